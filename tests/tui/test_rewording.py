@@ -20,7 +20,7 @@ from tests.scenarios.rewording import reword, reworded_card, scramble
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tests.tui import incident_views
 from tests.tui.builders import MODES
-from tui.modes.incidents.panes.values import counter_glyph_and_style, glyph_and_style
+from tui.modes.incidents.panes.values import counter_mark, value_mark
 from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
@@ -43,8 +43,8 @@ def reword_verdict(run_dir):
 
 
 def styles(run):
-    cells = {(name, i): glyph_and_style(run, name, i) for name, row in run.rows.items() for i in row}
-    return cells, [counter_glyph_and_style(run, i) for i in range(len(run.counters))]
+    cells = {(name, i): value_mark(run, name, i) for name, row in run.rows.items() for i in row}
+    return cells, [counter_mark(run, i) for i in range(len(run.counters))]
 
 
 def marked_rows(card, run_dir):

@@ -19,8 +19,8 @@ from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event, TuningChanged
 from cluster.telemetry.view import ClusterView, PastFault, display_end_reason
 from tui.cli import own_plain_text
-from tui.modes.lab.panes.narrator import describe_cluster_state, sentence_and_hint, sentence_for_listener
-from tui.modes.lab.panes.plain_text import plain, with_full_stop
+from tui.modes.lab.panes.narrator import sentence_and_hint, sentence_for_screen_reader, situation_key
+from tui.modes.lab.panes.plain_text import spell_out_symbols, with_full_stop
 from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 
 SETTLED_US: Micros = 300 * MS  # a state is announced once it has lasted this long
@@ -41,7 +41,7 @@ def describe_command_results(batch: Iterable[Event], client_name: str) -> list[s
         elif isinstance(event, TuningChanged) and event.by != client_name:
             action = "changed" if event.cause == "tune" else "reverted"
             lines.append(f"Gossip settings {action} by {event.by}. The values are now: {event.tuning.describe()}.")
-    return [plain(line) for line in lines if line]
+    return [spell_out_symbols(line) for line in lines if line]
 
 
 def _describe_result(done: CommandDone) -> str:
@@ -64,7 +64,7 @@ def _describe_fault_end(past: PastFault) -> str:
 
 
 def _identify_state(view: ClusterView) -> Hashable:
-    return own_plain_text.identify_state(view) if view.is_own else describe_cluster_state(view)
+    return own_plain_text.identify_state(view) if view.is_own else situation_key(view)
 
 
 class Announcer:
@@ -91,7 +91,7 @@ class Announcer:
         if (past := describe_recent_leader_change(view)) and past != self._last_just_now:
             lines.append(f"Just now: {past}.")
         self._last_just_now = past or self._last_just_now
-        return [plain(line) for line in [*lines, *self._settled_sentence(view, at_us)]]
+        return [spell_out_symbols(line) for line in [*lines, *self._settled_sentence(view, at_us)]]
 
     def mark_announced(self, view: ClusterView) -> None:
         """Record that the user has requested the current status, so that it is not announced again."""
@@ -133,7 +133,7 @@ class Announcer:
         if view.is_own:
             self._new_fault_ids = []
             return [own_plain_text.describe_state(view)]
-        text = sentence_for_listener(view, self._new_fault_ids)
+        text = sentence_for_screen_reader(view, self._new_fault_ids)
         _, hint = sentence_and_hint(view)
         self._new_fault_ids = []
         return [

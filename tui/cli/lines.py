@@ -36,9 +36,9 @@ from tui.cli.script_player import Steps, derive_interactive_verdict, run_script_
 from tui.cli.script_report import script_rows
 from tui.cli.summary import format_exit_summary
 from tui.cli.user_paths import config_file, state_home
-from tui.modes.lab.controller import CheckedCommand, check_command
+from tui.modes.lab.controller import ValidatedCommand, validate_command
 from tui.modes.lab.panes import plain_text
-from tui.modes.lab.summary import quit_sentence
+from tui.modes.lab.summary import describe_lab_stopped_by_quit
 from tui.shell.config import load_config
 from tui.shell.store import Store
 from tui.shell.verbs import find_verb
@@ -53,9 +53,9 @@ Queries = dict[str, tuple[Callable[[ClusterView], list[str]], str]]
 # The *queries*, which the client answers without the lab: word -> (function that builds the output, help text).
 QUERIES: Queries = {
     "": (plain_text.describe_status, "the cluster status. You can also type 'status'"),
-    "why": (plain_text.reasons, "why there is no leader, why writes do not commit, and which followers lag"),
-    "nodes": (plain_text.nodes, "the state of every node. For a single node, type its name, such as 'n2'"),
-    "faults": (plain_text.faults, "the active faults and their IDs"),
+    "why": (plain_text.describe_problems, "why there is no leader, why writes do not commit, and which followers lag"),
+    "nodes": (plain_text.describe_nodes, "the state of every node. For a single node, type its name, such as 'n2'"),
+    "faults": (plain_text.describe_faults, "the active faults and their IDs"),
     "phi": (
         plain_text.describe_phi_chart,
         "how long each failure detector would take to mark an unresponsive node as down. "
@@ -131,10 +131,12 @@ async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
             task.cancel()
         await session.close()
     for label, text in script_rows(line.document() for line in client.script.results.snapshot()):
-        print_line(plain_text.plain(f"{label}: {text}"))
+        print_line(plain_text.spell_out_symbols(f"{label}: {text}"))
     view = client.store.view
     print_line(
-        plain_text.plain(f"The lab {format_exit_summary(view)}." if view.lab is not None else "The lab did not start.")
+        plain_text.spell_out_symbols(
+            f"The lab {format_exit_summary(view)}." if view.lab is not None else "The lab did not start."
+        )
     )
     if session.run_dir.exists():
         name = session.run_dir.name
@@ -171,7 +173,7 @@ class LineClient:
         self._input_ended = False  # piped input has reached EOF
         self._script_exit_code = GOOD
         self._announcer = Announcer(suggest_commands=interactive and not store.ui.observer)
-        self._command_to_confirm: CheckedCommand | None = None
+        self._command_to_confirm: ValidatedCommand | None = None
         self._confirming_quit = False  # the previous line asked to quit and needs confirmation
         self._signalled = False
         self._connection_error = ""  # the error message, if the connection to the lab was lost
@@ -204,7 +206,7 @@ class LineClient:
                     self._record_response(ok=done.ok)
         except FaultlineError as error:
             self._connection_error = str(error)
-            print_line(plain_text.plain(f"Lost the connection to the lab: {error}."))
+            print_line(plain_text.spell_out_symbols(f"Lost the connection to the lab: {error}."))
         self.finished.set()
 
     async def announce(self) -> None:
@@ -246,8 +248,8 @@ class LineClient:
             for text in plain_text.answer_phi_query(self.store.view, line.lower().split()[1:]):
                 print_line(text)
         elif line in self.store.view.nodes:
-            describe = own_plain_text.describe_node if self.store.view.is_own else plain_text.node
-            print_line(plain_text.plain(describe(self.store.view, line)))
+            describe = own_plain_text.describe_node if self.store.view.is_own else plain_text.describe_node
+            print_line(plain_text.spell_out_symbols(describe(self.store.view, line)))
         else:
             self._validate_and_enqueue(line)
 
@@ -255,7 +257,7 @@ class LineClient:
         try:
             if self.store.ui.observer:
                 raise UsageError("this client is a read-only observer")
-            command = check_command(text, build_roster(self.store.view), self.store.view.dialect)
+            command = validate_command(text, build_roster(self.store.view), self.store.view.dialect)
         except UsageError as error:
             verb = find_verb(text, self.store.view.dialect)
             more = (
@@ -272,7 +274,7 @@ class LineClient:
             self._enqueue(command.text)
             return
         self._command_to_confirm = command
-        print_line(plain_text.plain(command.consequence))
+        print_line(plain_text.spell_out_symbols(command.consequence))
         print_line(f"Type '{command.confirmation_text or 'yes'}' to confirm, or enter an empty line to cancel.")
 
     def _enqueue(self, text: str) -> None:
@@ -311,13 +313,13 @@ class LineClient:
     def request_quit(self) -> None:
         """Quit. If that would stop the lab, first ask the user to confirm by quitting again."""
         store = self.store
-        stop_warning = quit_sentence(store.view, store.ui, store.client_name)
+        stop_warning = describe_lab_stopped_by_quit(store.view, store.ui, store.client_name)
         if self._confirming_quit or self._skip_quit_confirmation or not stop_warning:
             self.finished.set()
             return
         self._confirming_quit = True
         print_line(
-            plain_text.plain(
+            plain_text.spell_out_symbols(
                 f"{stop_warning} Type 'quit' again to confirm, or 'keep' to leave the lab running after you quit."
             )
         )

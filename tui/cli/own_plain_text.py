@@ -6,7 +6,7 @@ from collections.abc import Hashable
 
 from cluster.core.types import NodeId
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.panes.plain_text import plain, with_full_stop
+from tui.modes.lab.panes.plain_text import spell_out_symbols, with_full_stop
 from tui.modes.own.panes.narrator import narrate
 from tui.modes.own.servers.panes.narrator import narrate as narrate_servers
 from tui.modes.own.servers.view import describe_server_state, find_server
@@ -32,7 +32,7 @@ def identify_state(view: ClusterView) -> Hashable:
 
 def describe_state(view: ClusterView) -> str:
     """Return the dashboard's current narration as plain text."""
-    return plain(with_full_stop((narrate_servers(view) if view.servers else narrate(view)).text))
+    return spell_out_symbols(with_full_stop((narrate_servers(view) if view.servers else narrate(view)).text))
 
 
 def describe_status(view: ClusterView) -> list[str]:

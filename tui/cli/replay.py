@@ -72,7 +72,7 @@ def _print_as_text(file: str) -> int:
     from cluster.telemetry.view import EMPTY
     from cluster.text.plaintext import mask_controls
     from tui.cli.announcer import Announcer
-    from tui.modes.lab.panes.plain_text import plain
+    from tui.modes.lab.panes.plain_text import spell_out_symbols
     from tui.widgets.drawing.spans import duration
 
     playback = open_playback(file)
@@ -84,7 +84,7 @@ def _print_as_text(file: str) -> int:
         for number in range(recording.count):
             view = fold(view, recording.event(number))
             for line in announcer.poll(view, view.latest_event_us):
-                print(mask_controls(f"{plain(duration(view.now_us - recording.began_us))}: {line}"))
+                print(mask_controls(f"{spell_out_symbols(duration(view.now_us - recording.began_us))}: {line}"))
     return 0
 
 

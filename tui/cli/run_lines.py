@@ -12,7 +12,7 @@ from tui.cli.watch_summary import summarize_session
 from tui.modes.incidents.panes.narrator import describe_progress
 from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 from tui.modes.incidents.view import IncidentView
-from tui.modes.lab.panes.plain_text import plain
+from tui.modes.lab.panes.plain_text import spell_out_symbols
 
 
 class RunAnnouncer:
@@ -35,7 +35,7 @@ class RunAnnouncer:
         if state != self._announced_state:
             self._announced_state = state
             text, _ = describe_progress(view, self._side, run, at_onset=True)
-            print_line(plain(text))
+            print_line(spell_out_symbols(text))
 
 
 def _announced_state(run: RunView) -> tuple[object, ...]:
@@ -57,7 +57,7 @@ async def _run(slug: str, options: RunOptions, runs_dir: Path) -> int:
     incident_runs = IncidentRuns(
         runs_dir,
         announcer.on_view_change,
-        lambda text, is_error: print_line(plain(text)),
+        lambda text, is_error: print_line(spell_out_symbols(text)),
         RunDefaults(options.seed, options.scale, options.backends),
     )
     try:
@@ -70,5 +70,5 @@ async def _run(slug: str, options: RunOptions, runs_dir: Path) -> int:
         await incident_runs.close()
     lines, code = summarize_session(slug, incident_runs.latest_runs)
     for line in "\n".join(lines).splitlines():
-        print_line(plain(line.strip()))
+        print_line(spell_out_symbols(line.strip()))
     return code

@@ -14,7 +14,7 @@ from cluster.telemetry.roster import leader_of
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.cli.script_report import Row, format_rows, outcome_label, script_rows
-from tui.modes.lab.panes.plain_text import plain
+from tui.modes.lab.panes.plain_text import spell_out_symbols
 
 _TIME_ORIGINS = "script times are relative to the first election; all others are relative to lab start"
 
@@ -75,7 +75,7 @@ def format_report(report: dict[str, Any]) -> str:
 def format_spoken_report(report: dict[str, Any]) -> str:
     """Format a headless report without columns or symbols: `acked: 90 acknowledged writes, none lost`."""
     rows = (mask_controls(f"{label.replace('#', '')}: {text}" if label else text) for label, text in _rows(report))
-    return plain("\n".join([_heading(report), *rows]))
+    return spell_out_symbols("\n".join([_heading(report), *rows]))
 
 
 def _heading(report: dict[str, Any]) -> str:

@@ -16,7 +16,7 @@ from scenarios.verdict.report import compare_pair, format_pair, format_run
 from scenarios.watch.run_view import RunView
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, USAGE
 from tui.cli.incident_options import comparison_exit_code, exit_code, pair_exit_code
-from tui.modes.incidents.runs import STOPPED_EARLY, build_incident_details
+from tui.modes.incidents.runs import STOPPED_EARLY_REASON, build_incident_details
 from tui.modes.incidents.view import SIDES
 
 
@@ -35,7 +35,7 @@ def summarize_session(slug: str, latest_runs: Mapping[tuple[str, str], RunView])
                 comparison_exit_code([run.outcome]) if len(runs) == len(SIDES) else exit_code(run.outcome.verdict)
             )
         else:
-            stopped_early = run.lost_reason in ("", STOPPED_EARLY)
+            stopped_early = run.lost_reason in ("", STOPPED_EARLY_REASON)
             lines.append(
                 f"{slug} · {variant_name(side)} · "
                 + ("no verdict: stopped early" if stopped_early else f"no verdict: {run.lost_reason}")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import pairwise
 
 from scenarios.suppression.bloom_skips_urls.pages import PRELOADED_PAGES, build_hubs, page_url
-from tui.modes.incidents.panes.run_panel import NAME_CELLS_MAX
+from tui.modes.incidents.panes.run_panel import NAME_WIDTH_MAX
 
 
 def test_every_new_page_is_linked_and_neighbours_share_links() -> None:
@@ -19,4 +19,4 @@ def test_every_new_page_is_linked_and_neighbours_share_links() -> None:
 
 
 def test_hub_url_fits_in_the_view() -> None:
-    assert max(map(len, build_hubs([{"url": page_url(PRELOADED_PAGES + i)} for i in range(2_000)]))) <= NAME_CELLS_MAX
+    assert max(map(len, build_hubs([{"url": page_url(PRELOADED_PAGES + i)} for i in range(2_000)]))) <= NAME_WIDTH_MAX

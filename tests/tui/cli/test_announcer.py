@@ -24,7 +24,7 @@ def heard(announcer: Announcer, view: ClusterView, at_us: int) -> list[str]:
 def test_change_is_announced_once_after_it_settles() -> None:
     announcer = Announcer()
     assert announcer.poll(views.healthy(), 0) == []
-    assert announcer.poll(views.healthy(), SETTLED_US) == [narrator.sentence(views.healthy())[0]]
+    assert announcer.poll(views.healthy(), SETTLED_US) == [narrator.current_sentence(views.healthy())[0]]
     assert announcer.poll(views.healthy(), 60 * SECOND) == []
 
 

@@ -26,7 +26,7 @@ from tests.cluster.causes.live_reports import START_US, events, reports
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
 from tests.cluster.telemetry.sample_events import opened
 from tui.cli import run
-from tui.modes.debugger.panes.diagram import HEADING_INTERVAL
+from tui.modes.debugger.panes.diagram import HEADING_INTERVAL_ROWS
 
 CALM = ["debug", "4", "--calm", "--steps", "1500"]
 FAILING = Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000)
@@ -256,7 +256,7 @@ def test_svg_export_has_one_group_per_row(tmp_path: Path) -> None:
     lines = root.findall("{http://www.w3.org/2000/svg}g")
     trace = traced_run(Setup(seed=4, calm=True, faults=(), steps=1_500))[0]
     rows = build_rows(trace)
-    assert len(lines) == len(rows) + -(-len(rows) // HEADING_INTERVAL), (
+    assert len(lines) == len(rows) + -(-len(rows) // HEADING_INTERVAL_ROWS), (
         "the names of the nodes stand above, and again now and then"
     )
     texts = ["".join(text.text or "" for text in line) for line in lines]

@@ -15,7 +15,7 @@ from tests.tui import sample_views as views
 from tests.tui.fake_session import FakeSession
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, USAGE, VIOLATION
 from tui.cli.lines import LineClient
-from tui.modes.lab.controller import check_command
+from tui.modes.lab.controller import validate_command
 from tui.shell.store import Store
 from tui.state import UiState
 
@@ -49,7 +49,7 @@ async def test_quorum_loss_needs_confirmation_and_other_input_cancels_it(
     await given(seat, "disk all hang", "nodes", "yes")
     assert session.submitted == []
     assert (
-        f"{check_command('disk all hang', build_roster(seat.store.view)).consequence.rpartition('. ')[2]}\n"
+        f"{validate_command('disk all hang', build_roster(seat.store.view)).consequence.rpartition('. ')[2]}\n"
         "Type 'yes' to confirm" in capsys.readouterr().out
     )
     await given(seat, "disk all hang", "yes")

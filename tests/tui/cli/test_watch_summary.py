@@ -15,12 +15,12 @@ from tui.cli import run
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION
 from tui.cli.watch_summary import summarize_session
 from tui.modes.incidents.mode import IncidentsMode
-from tui.modes.incidents.runs import STOPPED_EARLY
+from tui.modes.incidents.runs import STOPPED_EARLY_REASON
 from tui.modes.incidents.view import SIDES
 
 SLUG = "stale-lock-holder"
 OVER = incidents_at().runs
-CUT_SHORT = replace(incidents_at(1.6).runs["broken"], lost_reason=STOPPED_EARLY)
+CUT_SHORT = replace(incidents_at(1.6).runs["broken"], lost_reason=STOPPED_EARLY_REASON)
 ENDED_LINE = f"{SLUG} · broken · no verdict: stopped early"
 
 

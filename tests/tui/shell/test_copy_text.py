@@ -13,7 +13,7 @@ from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.golden.scenes import view_at
 from tests.tui.modes.lab.panes.test_log_lines import chosen
 from tui.cli import faultline
-from tui.modes.incidents.copy_text import text_of_incident_row
+from tui.modes.incidents.copy_text import format_focused_pane
 from tui.modes.lab.copy_text import format_selected_row
 from tui.state import UiState
 
@@ -46,7 +46,7 @@ def test_run_is_copied_as_a_command_with_its_changed_settings(side: str) -> None
     assert run.description is not None
     opened = replace(run.description, settings={**run.description.settings, "fencing": "on"})
     words = shlex.split(
-        text_of_incident_row(
+        format_focused_pane(
             "course", replace(view, runs={side: replace(run, description=opened)}), with_fields(RUN, side=side)
         )
     )
@@ -59,6 +59,6 @@ def test_run_is_copied_as_a_command_with_its_changed_settings(side: str) -> None
 
 def test_incident_screens_copy_a_setting_a_comparison_and_a_spec() -> None:
     view = incidents_at()
-    assert text_of_incident_row("toggles", view, RUN) == "fencing=off"
-    assert "charges" in text_of_incident_row("differences", view, RUN)
-    assert view.incident.title in text_of_incident_row("incidents", view, replace(RUN, screen="incidents"))
+    assert format_focused_pane("toggles", view, RUN) == "fencing=off"
+    assert "charges" in format_focused_pane("differences", view, RUN)
+    assert view.incident.title in format_focused_pane("incidents", view, replace(RUN, screen="incidents"))

@@ -4,7 +4,14 @@ import pytest
 
 from tests.tui.builders import ui_state
 from tests.tui.modes.lab.test_controller import Bench
-from tui.modes.lab.reducer import LAYOUTS, ORDERS, CursorMoved, LineChosen, NodeMarked, OptionCycled
+from tui.modes.lab.reducer import (
+    NODE_SORT_ORDERS,
+    TOPOLOGY_LAYOUTS,
+    CursorMoved,
+    LogLineSelected,
+    NodeMarkToggled,
+    OptionCycled,
+)
 from tui.modes.lab.state import LabState
 from tui.shell import reducer as r
 from tui.state import HISTORY_MAX, Prompt, UiState
@@ -26,9 +33,9 @@ def test_the_cursor_stays_where_there_are_no_rows() -> None:
 
 
 def test_mark_toggles() -> None:
-    ui = r.reduce(ui_state(cursor="n2"), NodeMarked())
+    ui = r.reduce(ui_state(cursor="n2"), NodeMarkToggled())
     assert ui.of(LabState).marked == ("n2",)
-    assert r.reduce(ui, NodeMarked()).of(LabState).marked == ()
+    assert r.reduce(ui, NodeMarkToggled()).of(LabState).marked == ()
 
 
 def test_another_screen_begins_at_its_first_pane_and_newest_line() -> None:
@@ -52,8 +59,8 @@ def test_toggling_twice_restores_the_state() -> None:
     switches = (
         (r.FlagToggled("zoom"), 2),
         (r.FlagToggled("armed"), 2),
-        (OptionCycled("order"), len(ORDERS)),
-        (OptionCycled("layout"), len(LAYOUTS)),
+        (OptionCycled("order"), len(NODE_SORT_ORDERS)),
+        (OptionCycled("layout"), len(TOPOLOGY_LAYOUTS)),
     )
     for switch, times in switches:
         ui = UiState()
@@ -71,9 +78,9 @@ def test_scrolling_moves_back_and_returns_to_the_end() -> None:
 
 
 def test_a_chosen_line_stays_until_the_newest_is_followed_again() -> None:
-    ui = r.reduce(UiState(), LineChosen((5, 0)))
+    ui = r.reduce(UiState(), LogLineSelected((5, 0)))
     assert (ui.of(LabState).line, ui.follow) == ((5, 0), False)
-    for back in (LineChosen(None), r.Scrolled(end=True), r.EscapePressed()):
+    for back in (LogLineSelected(None), r.Scrolled(end=True), r.EscapePressed()):
         assert r.reduce(ui, back).follow
 
 

@@ -18,11 +18,11 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.sim.debugger import Debugger
 from cluster.sim.setup import Setup
 
-LINE: Final = "blame"  # the debugger command that the worker runs
+BLAME_COMMAND: Final = "blame"  # the debugger command that the worker runs
 
 
 class _BlameReply(msgspec.Struct):
-    """The worker's result: an answer, or the error message in `refused`."""
+    """The worker's result: an answer, or an error message."""
 
     answer: Answer | None = None
     refused: str = ""
@@ -84,7 +84,7 @@ def _run_blame_process() -> None:
     debugger = Debugger(msgspec.json.decode(sys.stdin.buffer.read(), type=Setup), lambda name, data: None)
     try:
         # The screen shows only the text. Claims are an open set of types, which the parent could not decode.
-        reply = _BlameReply(msgspec.structs.replace(debugger.answer(LINE), reasons=()))
+        reply = _BlameReply(msgspec.structs.replace(debugger.answer(BLAME_COMMAND), reasons=()))
     except UsageError as error:
         reply = _BlameReply(refused=str(error))
     sys.stdout.buffer.write(msgspec.json.encode(reply))

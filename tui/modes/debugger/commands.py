@@ -1,4 +1,7 @@
-"""Completion and usage hints for the debugger's command line."""
+"""Completion and usage hints for the debugger's command line.
+
+A *pattern* is a search expression such as `role leader` (see `cluster.causes.patterns`).
+"""
 
 from __future__ import annotations
 
@@ -34,30 +37,32 @@ USAGES: Final = {
     "break": "break on PATTERN | break off: set a breakpoint, or clear all breakpoints",
     "export": "export shiviz|chrome|mermaid|svg FILE [from 1] [to 9]: export the trace",
 }
-_LIVE_ONLY = frozenset({"break"})
-_UNSUPPORTED_LIVE = frozenset({"back", "delay", "branches", "branch", "compare", "save", "blame"})
-_PATTERNS = pattern_names(PROTOCOLS)
+_LIVE_ONLY_COMMANDS = frozenset({"break"})
+_COMMANDS_UNSUPPORTED_LIVE = frozenset({"back", "delay", "branches", "branch", "compare", "save", "blame"})
+_PATTERN_NAMES = pattern_names(PROTOCOLS)
 _WORDS_AFTER_VERB = {
-    "to": ("end", "violation", *_PATTERNS),
-    "break": ("off", *(f"on {word}" for word in _PATTERNS)),
-    "find": _PATTERNS,
-    "why": ("violation", *_PATTERNS),
+    "to": ("end", "violation", *_PATTERN_NAMES),
+    "break": ("off", *(f"on {word}" for word in _PATTERN_NAMES)),
+    "find": _PATTERN_NAMES,
+    "why": ("violation", *_PATTERN_NAMES),
     "export": debug_commands.FORMATS,
 }
 
 
-def completions(text: str, nodes: tuple[NodeId, ...], *, is_live: bool = False) -> tuple[str, ...]:
+def complete_command(text: str, nodes: tuple[NodeId, ...], *, is_live: bool = False) -> tuple[str, ...]:
     """Return the completions of `text`, including the lab's fault commands. `is_live` is true for a live cluster."""
     verb, space, rest = text.partition(" ")
-    matching_verbs = () if space else tuple(word for word in _verbs(is_live) if word.startswith(text.lower()))
+    matching_verbs = (
+        () if space else tuple(word for word in _supported_commands(is_live) if word.startswith(text.lower()))
+    )
     name = debug_commands.command_name(text)
     if matching_verbs or name not in USAGES:
         return matching_verbs or tuple(complete(text, Roster(nodes=nodes, voters=nodes)))
-    words = (*_WORDS_AFTER_VERB.get(name, ()), *_arguments_with_nodes(name, rest.lower(), nodes))
+    words = (*_WORDS_AFTER_VERB.get(name, ()), *_complete_node_arguments(name, rest.lower(), nodes))
     return tuple(f"{verb} {word}" for word in words if word.lower().startswith(rest.lower()))
 
 
-def _arguments_with_nodes(verb: str, typed: str, nodes: tuple[NodeId, ...]) -> tuple[str, ...]:
+def _complete_node_arguments(verb: str, typed: str, nodes: tuple[NodeId, ...]) -> tuple[str, ...]:
     """Return the possible continuations of arguments that name nodes, such as `n3 suspected by n1` and `n1 phi`."""
     *words, last_word = typed.split(" ")
     following: tuple[str, ...] = ()
@@ -93,9 +98,9 @@ def complete_pattern(text: str, protocols: ProtocolSet = PROTOCOLS) -> tuple[str
     return tuple(word for word in pattern_names(protocols) if word.lower().startswith(text.lower()))
 
 
-def _verbs(is_live: bool) -> tuple[str, ...]:
+def _supported_commands(is_live: bool) -> tuple[str, ...]:
     """Return the commands that a live or a simulated run supports."""
-    unsupported = _UNSUPPORTED_LIVE if is_live else _LIVE_ONLY
+    unsupported = _COMMANDS_UNSUPPORTED_LIVE if is_live else _LIVE_ONLY_COMMANDS
     return tuple(word for word in USAGES if word not in unsupported)
 
 
@@ -103,16 +108,16 @@ def usage_hints(text: str, *, is_live: bool = False) -> tuple[PreviewLine, ...]:
     """Return the usage hint for a partly typed command, followed by its syntax error if it has one."""
     verb = debug_commands.command_name(text)
     if not verb:
-        return hints(f"{', '.join(_verbs(is_live))}, or a fault such as 'crash n3 for 1s'")
+        return hints(f"{', '.join(_supported_commands(is_live))}, or a fault such as 'crash n3 for 1s'")
     if verb not in USAGES:
-        matching_verbs = [word for word in _verbs(is_live) if word.startswith(verb)]
+        matching_verbs = [word for word in _supported_commands(is_live) if word.startswith(verb)]
         fault = verb_at(text)
         usage = hints(f"{fault.usage}: {fault.help}") if fault is not None else ()
-        return hints(", ".join(matching_verbs)) if matching_verbs else (*usage, *_error_in_line(text))
-    return (*hints(USAGES[verb]), *(_error_in_line(text) if " " in text.strip() else ()))
+        return hints(", ".join(matching_verbs)) if matching_verbs else (*usage, *_describe_syntax_error(text))
+    return (*hints(USAGES[verb]), *(_describe_syntax_error(text) if " " in text.strip() else ()))
 
 
-def _error_in_line(text: str) -> tuple[PreviewLine, ...]:
+def _describe_syntax_error(text: str) -> tuple[PreviewLine, ...]:
     try:
         debug_commands.parse_command(text, PROTOCOLS)
     except UsageError as error:

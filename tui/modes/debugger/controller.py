@@ -27,10 +27,10 @@ from cluster.causes.debug_commands import command_name
 from cluster.causes.diagram import FAULT, FOLD, DiagramRow, is_violation_row
 from cluster.core.errors import FaultlineError
 from tui.modes.debugger import commands
-from tui.modes.debugger.copy_text import text_of_message
+from tui.modes.debugger.copy_text import format_selected_message
 from tui.modes.debugger.panes import related, selection, shown_nodes
 from tui.modes.debugger.panes.aligned import compared_branches
-from tui.modes.debugger.panes.diagram import row_at
+from tui.modes.debugger.panes.diagram import row_index_at_line
 from tui.modes.debugger.panes.reasons import explain_missing_causes
 from tui.modes.debugger.search import SearchController
 from tui.modes.debugger.state import DebuggerState
@@ -46,8 +46,11 @@ from tui.state import PreviewLine, UiState
 if TYPE_CHECKING:
     from tui.modes.debugger.timeline_tab import TimelineTab
 
-DIAGRAM, MESSAGE, WHY = 1, 2, 3  # pane numbers
-COMMAND_TASK = "run a debugger command"  # name of the background task
+# Pane numbers, as in `UiState.pane`.
+DIAGRAM_PANE = 1
+MESSAGE_PANE = 2
+WHY_PANE = 3
+COMMAND_TASK_NAME = "run a debugger command"  # identifies the background task
 
 
 class CommandDestination(Protocol):
@@ -206,7 +209,7 @@ class DebuggerController(Controller):
                 self._open()
 
     def row_text(self) -> str:
-        return text_of_message(self._view, self._store.ui)
+        return format_selected_message(self._view, self._store.ui)
 
     def title(self) -> str:
         return self._lab.title() if self._state.is_timeline_tab else APP_NAME
@@ -274,12 +277,12 @@ class DebuggerController(Controller):
                     r.StateChanged(replace(self._state, reason=min(max(0, self._state.reason + by), count - 1)))
                 )
                 return
-            self._focus_pane(DIAGRAM)
+            self._focus_pane(DIAGRAM_PANE)
         self._select(row=min(max(0, selection.selected_index(view, ui) + by), max(0, len(self._rows) - 1)), message=0)
 
     def point(self, line: int, height: int) -> None:
         """Select the row at screen line `line` of a diagram that is `height` lines high."""
-        row = row_at(self._view, self._store.ui, height, line)
+        row = row_index_at_line(self._view, self._store.ui, height, line)
         if row is not None:
             self._select(row=row, message=0)
 
@@ -292,12 +295,12 @@ class DebuggerController(Controller):
             self.show_notice("canceled before a result was found")
         elif self._store.ui.zoom:
             self._store.dispatch(r.FlagToggled("zoom"))
-            self._focus_pane(DIAGRAM)
+            self._focus_pane(DIAGRAM_PANE)
         elif self._view.command:
             self._run.clear_output()
-            self._focus_pane(DIAGRAM)
-        elif self._store.ui.pane != DIAGRAM:
-            self._focus_pane(DIAGRAM)
+            self._focus_pane(DIAGRAM_PANE)
+        elif self._store.ui.pane != DIAGRAM_PANE:
+            self._focus_pane(DIAGRAM_PANE)
         elif compared_branches(self._view, self._store.ui) is not None:
             self._compare()
         elif (fold := self._enclosing_fold()) is not None:
@@ -328,7 +331,7 @@ class DebuggerController(Controller):
         row = selection.row(view, ui)
         if row is None:
             return
-        position = row.messages.index(selection.message(view, ui)) + by if row.messages else -1
+        position = row.messages.index(selection.selected_message(view, ui)) + by if row.messages else -1
         if 0 <= position < len(row.messages):
             self._select(message=row.messages[position])
             return
@@ -346,17 +349,17 @@ class DebuggerController(Controller):
         if why_focused and (view.command or row is None or row.kind != FOLD):
             if reasons := related.why_entries(view, ui):
                 reason = reasons[min(self._state.reason, len(reasons) - 1)]
-                self._focus_pane(DIAGRAM)
+                self._focus_pane(DIAGRAM_PANE)
                 self.go_to(reason.step, reason.message)
         elif row is not None and row.kind == FOLD:
             self._select(expanded_folds=(*self._state.expanded_folds, row.step), message=0)
         elif not ui.zoom:
-            self._focus_pane(MESSAGE)
+            self._focus_pane(MESSAGE_PANE)
             self._store.dispatch(r.FlagToggled("zoom"))
 
     def _order_by_side(self) -> None:
         """Toggle grouping the node columns by side of a network partition."""
-        if shown_nodes.partitions(self._view.branch):
+        if shown_nodes.find_partitions(self._view.branch):
             self._store.dispatch(r.StateChanged(replace(self._state, sort_by_side=not self._state.sort_by_side)))
         else:
             self.show_notice("cannot sort by partition side: this run has no partition")
@@ -365,8 +368,10 @@ class DebuggerController(Controller):
         """Toggle between columns for all nodes and columns for Raft voters only."""
         view = self._view
         ui = self._store.ui
-        if len(shown_nodes.voters(view.branch)) < len(view.branch.nodes):
-            self._store.dispatch(r.StateChanged(replace(self._state, voters=not shown_nodes.only_voters(view, ui))))
+        if len(shown_nodes.find_voters(view.branch)) < len(view.branch.nodes):
+            self._store.dispatch(
+                r.StateChanged(replace(self._state, voters=not shown_nodes.shows_only_voters(view, ui)))
+            )
         else:
             self.show_notice("all nodes are voters: there are none to hide")
 
@@ -379,13 +384,13 @@ class DebuggerController(Controller):
         """
         row = selection.row(self._view, self._store.ui)
         if row is not None and row.kind == FOLD:
-            cause = related.effect_beyond_fold(self._view, self._store.ui)
+            cause = related.find_cause_inside_fold(self._view, self._store.ui)
             if cause is None:
                 self.show_notice("this row is collapsed: press enter to expand it, select a message, then press c")
             else:
                 self.go_to(cause.step, cause.message)
             return
-        older = related.cause(self._view, self._store.ui)
+        older = related.find_direct_cause(self._view, self._store.ui)
         if older is None:
             self.show_notice("no earlier cause: this event came from a timer, client, fault or startup")
         else:
@@ -396,7 +401,7 @@ class DebuggerController(Controller):
         view = self._view
         ui = self._store.ui
         row = selection.row(self._view, self._store.ui)
-        effect_rows = related.effects(view, ui) - {selection.selected_index(view, ui)}
+        effect_rows = related.effect_row_indexes(view, ui) - {selection.selected_index(view, ui)}
         if effect_rows:
             self._select(row=min(effect_rows), message=0)
         elif row is not None and row.kind == FOLD:
@@ -420,19 +425,19 @@ class DebuggerController(Controller):
         elif row is not None and is_violation_row(row):
             self.run_command("why violation", read=True)
             return
-        elif branch.violation and selection.step(self._view, self._store.ui) >= branch.steps:
+        elif branch.violation and selection.selected_step(self._view, self._store.ui) >= branch.steps:
             self.run_command("why violation")
         else:
             self._run.clear_output()
             if not related.why_entries(self._view, self._store.ui):
                 self.show_notice(explain_missing_causes(self._view, self._store.ui))
                 return
-        self._focus_pane(WHY)
+        self._focus_pane(WHY_PANE)
 
     # ---- commands and branches ----------------------------------------------------------------------------------
 
     def _complete_command(self, text: str) -> Sequence[str]:
-        return commands.completions(text, self._view.branch.nodes, is_live=self._view.is_live)
+        return commands.complete_command(text, self._view.branch.nodes, is_live=self._view.is_live)
 
     def _explain_command(self, text: str) -> tuple[PreviewLine, ...]:
         return commands.usage_hints(text, is_live=self._view.is_live)
@@ -445,17 +450,17 @@ class DebuggerController(Controller):
         verb, _, rest = line.partition(" ")
         if rest and self._timeline is not None and self._timeline.is_selection_held:
             self._handlers["time-end"]()  # a repeated question is about the present, not about the previous answer
-        number = selection.message(self._view, self._store.ui)
+        number = selection.selected_message(self._view, self._store.ui)
         if command_name(line) in ("drop", "delay") and number and not rest.lstrip().startswith("m"):
             line = f"{verb} m{number} {rest}".strip()
-        self._dashboard.run_in_background(self._run_command(line, read=read), COMMAND_TASK)
+        self._dashboard.run_in_background(self._run_command(line, read=read), COMMAND_TASK_NAME)
 
     async def _run_command(self, line: str, *, read: bool) -> None:
         """Run a command, select its destination, and run the new branch if the command switched branches."""
         previous_branch = self._view.current_name
         answer = self._view.answer
         try:
-            destination = await self._run.run_command(line, selection.step(self._view, self._store.ui))
+            destination = await self._run.run_command(line, selection.selected_step(self._view, self._store.ui))
         except FaultlineError as error:
             self.show_notice(str(error))
             return
@@ -466,9 +471,9 @@ class DebuggerController(Controller):
         if self._view.answer is not answer:
             self._store.dispatch(r.StateChanged(replace(self._state, reason=0)))
             if read and self._view.command:
-                self._focus_pane(WHY)
+                self._focus_pane(WHY_PANE)
         if destination is not None and not self._view.command and self._dashboard.focused_pane() == "reasons":
-            self._focus_pane(DIAGRAM)  # the command only moved the selection
+            self._focus_pane(DIAGRAM_PANE)  # the command only moved the selection
         if self._timeline is not None and (notice := self._timeline.describe_missing_history(self._view.reasons)):
             self.show_notice(notice)
         if self._view.current_name != previous_branch:
@@ -481,7 +486,7 @@ class DebuggerController(Controller):
 
     def _drop(self) -> None:
         """Drop the selected message, or explain why that is not possible."""
-        number = selection.message(self._view, self._store.ui)
+        number = selection.selected_message(self._view, self._store.ui)
         row = selection.row(self._view, self._store.ui)
         if row is not None and row.kind == "loss":
             self.show_notice(f"cannot drop message m{number}: it is already lost")

@@ -9,6 +9,6 @@ from tui.state import UiState
 from tui.widgets.drawing.spans import text_of
 
 
-def text_of_message(view: DebugView, ui: UiState) -> str:
+def format_selected_message(view: DebugView, ui: UiState) -> str:
     """Return the details of the selected message, followed by its causes."""
     return "\n".join(text_of(pane.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX)) for pane in (message, reasons))

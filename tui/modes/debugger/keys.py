@@ -20,7 +20,7 @@ _FOOTER_GROUPS = (
     GENERAL_KEYS,
 )
 # Keys without effect, by `DebuggerState.source`: only a live cluster can resume, and only a simulated run has branches.
-_IDLE_KEYS = {
+_UNAVAILABLE_ACTIONS = {
     "": ("go-on",),
     "living": ("compare-futures",),
     "recorded": ("go-on", "drop-message", "compare-futures", "leave-future"),
@@ -238,10 +238,10 @@ def scopes(ui: UiState) -> frozenset[str]:
     return (SHELL_SCOPES - {"tabs"}) | {"debugger", "branches"}
 
 
-def idle_keys(ui: UiState) -> tuple[str, ...]:
+def unavailable_actions(ui: UiState) -> tuple[str, ...]:
     """Return the actions that the footer and the help omit for this kind of run."""
-    return _IDLE_KEYS.get(ui.of(DebuggerState).source, ())
+    return _UNAVAILABLE_ACTIONS.get(ui.of(DebuggerState).source, ())
 
 
 def footer(ui: UiState) -> Footer:
-    return Footer(_FOOTER_GROUPS, idle_keys(ui))
+    return Footer(_FOOTER_GROUPS, unavailable_actions(ui))

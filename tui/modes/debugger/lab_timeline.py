@@ -35,19 +35,19 @@ from cluster.telemetry.turns import RECORD, START
 from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.run import DebugRun, Destination, build_branch
 
-REDRAW_S = 0.5  # the minimum interval between periodic redraws
-FIRST_DRAW_S = 0.05  # the interval instead, while a visible timeline has no rows yet
+REDRAW_INTERVAL_S = 0.5  # the minimum interval between periodic redraws
+FIRST_DRAW_INTERVAL_S = 0.05  # the interval instead, while a visible timeline has no rows yet
 # A hidden timeline is redrawn once it lags by this many steps, so that opening it never has a long backlog to draw.
 HIDDEN_LAG_STEPS = 3_000
 # Redrawing a visible timeline takes at most 1/8 of the dashboard's time.
-_TIME_SHARE: Final = 8
+_REDRAW_TIME_DIVISOR: Final = 8
 # On a busy machine, one node's reports can arrive this much later than another's.
-_LATE_US: Final[Micros] = 200 * MS
+_REPORT_DELAY_MAX_US: Final[Micros] = 200 * MS
 # Reports are merged in slices of this length, so that keys are handled in between.
-_SLICE_US: Final[Micros] = 100 * MS
+_MERGE_SLICE_US: Final[Micros] = 100 * MS
 # A running node reports far more often than this while tracing is on.
-_SILENT_US: Final[Micros] = 1_000 * MS
-_BEFORE_TRACE: Final = "before the trace"
+_REPORT_TIMEOUT_US: Final[Micros] = 1_000 * MS
+_BEFORE_TRACE_TEXT: Final = "before the trace"
 
 
 def _reject_export(name: str, data: bytes) -> None:
@@ -64,7 +64,7 @@ class _TraceReader(ReadOnlyDebugger[RecordedRun]):
 
 
 class LiveTimeline(DebugRun):
-    """Base class of the timelines that follow a running lab. Run `play` as a background task."""
+    """Base class of the timelines that follow a running lab. Run `advance` as a background task."""
 
     _is_shown: Callable[[], bool]
 
@@ -76,7 +76,9 @@ class LiveTimeline(DebugRun):
             waits_for_first = self._is_shown() and not self.view.branch.rows
             busy_s = time.monotonic() - began_s
             await asyncio.sleep(
-                FIRST_DRAW_S if waits_for_first else max(REDRAW_S, _TIME_SHARE * busy_s if self._is_shown() else 0)
+                FIRST_DRAW_INTERVAL_S
+                if waits_for_first
+                else max(REDRAW_INTERVAL_S, _REDRAW_TIME_DIVISOR * busy_s if self._is_shown() else 0)
             )
 
     async def refresh(self) -> None:
@@ -87,12 +89,12 @@ class LiveTimeline(DebugRun):
 class LabTimeline(LiveTimeline):
     """Builds the running lab's trace from the nodes' reports, redraws its diagram, and answers queries about it.
 
-    Pass it data with `add_reports` and `add_events`, and run `play` as a background task.
+    Pass it data with `add_reports` and `add_events`, and run `advance` as a background task.
 
     Args:
-        lab: Returns the current cluster view.
+        get_cluster_view: Returns the current cluster view.
         is_shown: Returns whether the timeline is on screen.
-        send: Submits a lab command.
+        send_command: Submits a lab command.
     """
 
     def __init__(
@@ -103,7 +105,7 @@ class LabTimeline(LiveTimeline):
         self._send = send
         self._merged_us = lab().latest_event_us
         self._last_report_us: Micros | None = None
-        self._reader = _TraceReader(_run_from(lab(), self._merged_us), _reject_export)
+        self._reader = _TraceReader(_create_run(lab(), self._merged_us), _reject_export)
         self._diagram = Diagram(self._reader.run.trace)
         super().__init__(self._reader, "")
         self.view = replace(self.view, is_live=True)
@@ -127,8 +129,8 @@ class LabTimeline(LiveTimeline):
 
     @property
     def is_receiving(self) -> bool:
-        """Whether a report has arrived within the last `_SILENT_US`, which shows that tracing is on."""
-        return self._last_report_us is not None and self._lab().now_us - self._last_report_us < _SILENT_US
+        """Whether a report has arrived within the last `_REPORT_TIMEOUT_US`, which shows that tracing is on."""
+        return self._last_report_us is not None and self._lab().now_us - self._last_report_us < _REPORT_TIMEOUT_US
 
     def add_reports(self, reports: TraceBatch | BreakpointReached) -> None:
         """Queue a batch of one node's reports. The first batch starts the trace. Ignore `BreakpointReached`."""
@@ -139,7 +141,7 @@ class LabTimeline(LiveTimeline):
             first = next(iter(decode_turn_reports(reports.body)), None)
             if first is None:
                 return
-            self._reader.run = _run_from(self._lab(), first.at_us)
+            self._reader.run = _create_run(self._lab(), first.at_us)
             self._reader.step = 0
             self._merged_us = first.at_us
             # If tracing was already on, the nodes' initial state was missed: mark the gap.
@@ -155,12 +157,13 @@ class LabTimeline(LiveTimeline):
     async def refresh(self) -> None:
         """Merge the queued reports into the trace, and redraw if the timeline is shown or lags far behind.
 
-        While the lab runs, the newest `_LATE_US` of reports stay queued, because earlier ones may still arrive.
+        While the lab runs, the newest `_REPORT_DELAY_MAX_US` of reports stay queued, because earlier ones may still
+        arrive.
         """
         async with self._debugger_lock:
             view = self._lab()
-            while self.has_messages and self._merged_us < view.latest_event_us - _LATE_US:
-                self._merged_us = min(self._merged_us + _SLICE_US, view.latest_event_us - _LATE_US)
+            while self.has_messages and self._merged_us < view.latest_event_us - _REPORT_DELAY_MAX_US:
+                self._merged_us = min(self._merged_us + _MERGE_SLICE_US, view.latest_event_us - _REPORT_DELAY_MAX_US)
                 self._reader.run.settle(self._merged_us)
                 await asyncio.sleep(0)
             run = self._reader.run
@@ -201,16 +204,16 @@ class LabTimeline(LiveTimeline):
         return await super().run_command(line, step)
 
 
-def _run_from(view: ClusterView, began_us: Micros) -> RecordedRun:
-    """Create a run that starts at `began_us`, with the processes, faults and violations that the lab already has."""
+def _create_run(view: ClusterView, start_us: Micros) -> RecordedRun:
+    """Create a run that starts at `start_us`, with the processes, faults and violations that the lab already has."""
     assert view.lab is not None, "the timeline opens only after the lab has started"
-    run = RecordedRun(replace(view.lab, at_us=began_us, nodes=tuple(view.nodes)), over=False)
+    run = RecordedRun(replace(view.lab, at_us=start_us, nodes=tuple(view.nodes)), over=False)
     earlier_us = view.lab.at_us
     # In a frozen lab every process is reported as paused.
     paused = {node for one in view.faults.values() if one.fault.kind == "pause" for node in one.fault.targets}
     for node in view.nodes.values():
         state = "up" if node.process == "paused" and view.frozen and node.node not in paused else node.process
-        run.add_event(ProcessChanged(earlier_us, node.node, state, 0, 0, _BEFORE_TRACE))
+        run.add_event(ProcessChanged(earlier_us, node.node, state, 0, 0, _BEFORE_TRACE_TEXT))
     for active in view.faults.values():
         run.add_event(replace(active.fault, at_us=earlier_us))
     for check in view.checks.values():
@@ -221,7 +224,7 @@ def _run_from(view: ClusterView, began_us: Micros) -> RecordedRun:
 
 
 def _without_initial_starts(rows: tuple[DiagramRow, ...]) -> tuple[DiagramRow, ...]:
-    """Hide the start events that `_run_from` added for nodes that were already up. They look like restarts."""
+    """Hide the start events that `_create_run` added for nodes that were already up. They look like restarts."""
     initial = list(takewhile(lambda row: row.events and not row.at_us, rows))
     cleaned = (
         replace(row, events=tuple(event for event in row.events if not is_first_start(event))) for row in initial

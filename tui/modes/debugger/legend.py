@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.modes.debugger.panes.lifelines import LINES
+from tui.modes.debugger.panes.lifelines import LIFELINE_GLYPHS
 from tui.widgets.legend import Legend, Symbol, node_symbol
 
 TIME_BAR_SYMBOLS = [
@@ -25,8 +25,8 @@ LEGENDS: dict[str, Legend] = {
             *(node_symbol(state) for state in ("leader", "follower", "candidate", "stale", "paused", "dead")),
             Symbol("○", "observer", "learner or observer"),
             Symbol("?", "dim", "unknown: gap in the trace"),
-            Symbol(LINES["leader"], "leader", "lifeline of a leader"),
-            Symbol(LINES["candidate"], "candidate", "lifeline of a candidate"),
+            Symbol(LIFELINE_GLYPHS["leader"], "leader", "lifeline of a leader"),
+            Symbol(LIFELINE_GLYPHS["candidate"], "candidate", "lifeline of a candidate"),
             Symbol("!", "bad", "conflicting log entries truncated"),
             Symbol("•", "warn", "suspicion or rumor"),
         ],

@@ -21,11 +21,11 @@ from cluster.causes.reasons import Reason
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND
 from cluster.session.live_debugger import LiveDebugger
-from tui.modes.debugger.run import NO_ANSWER, Destination, build_branch
+from tui.modes.debugger.run import CLEARED_OUTPUT_FIELDS, Destination, build_branch
 from tui.modes.debugger.view import Branch, DebugView
 
-_REDRAW_S: Final = 0.5  # faster updates would be unreadable
-_TIME_SHARE: Final = 8  # redrawing takes at most 1/8 of the time
+_REDRAW_INTERVAL_S: Final = 0.5  # faster updates would be unreadable
+_REDRAW_TIME_DIVISOR: Final = 8  # redrawing takes at most 1/8 of the time
 STATUS_FROZEN = "live cluster: FROZEN"
 STATUS_RUNNING = "live cluster: running"
 STATUS_STOPPED = "live cluster: stopped"
@@ -47,11 +47,11 @@ class LiveDebugRun:
     async def play(self) -> None:
         """Keep the diagram and the status up to date until canceled or until the cluster stops."""
         while not self._debugger.lost:
-            wait_s = _REDRAW_S
+            wait_s = _REDRAW_INTERVAL_S
             if self._debugger.run.steps_available != self.view.branch.steps:
                 began_s = time.monotonic()
                 self._update_view(branches=(await asyncio.to_thread(self._build_branch),))
-                wait_s = max(wait_s, _TIME_SHARE * (time.monotonic() - began_s))
+                wait_s = max(wait_s, _REDRAW_TIME_DIVISOR * (time.monotonic() - began_s))
             frozen_s = self._debugger.view.freeze_duration_us // SECOND
             source = f"{STATUS_FROZEN} {frozen_s} s" if self._debugger.view.frozen else STATUS_RUNNING
             if source != self.view.source:
@@ -76,7 +76,7 @@ class LiveDebugRun:
     def clear_output(self) -> None:
         """Clear the output of the last command."""
         if self.view.command:
-            self._update_view(**NO_ANSWER)
+            self._update_view(**CLEARED_OUTPUT_FIELDS)
 
     def cancel_command(self) -> bool:
         """Freeze the cluster, ending any command that waits for an event. Return whether it was running."""
@@ -95,7 +95,7 @@ class LiveDebugRun:
         self._update_view(
             busy=line,
             **(
-                {"is_cancelable": True, **NO_ANSWER}
+                {"is_cancelable": True, **CLEARED_OUTPUT_FIELDS}
                 if isinstance(command, _RESUMING_COMMANDS)
                 else {"is_cancelable": False}
             ),
@@ -114,7 +114,7 @@ class LiveDebugRun:
             self._update_view(busy="")
         newest = not debugger.held and answer.step >= debugger.run.steps_available
         if isinstance(command, _RESUMING_COMMANDS) and not newest:  # the diagram shows where the cluster stopped
-            self._update_view(**NO_ANSWER)
+            self._update_view(**CLEARED_OUTPUT_FIELDS)
         else:
             hits = tuple([Reason(hit.step, hit.text, hit.message) for hit in answer.hits])
             self._update_view(

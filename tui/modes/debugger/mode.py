@@ -51,4 +51,4 @@ class DebuggerMode(Mode["DebuggerController"]):
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.debugger.legend import LEGENDS
 
-        return ModeHelp(LEGENDS[ui.screen], hidden=keys.idle_keys(ui))
+        return ModeHelp(LEGENDS[ui.screen], hidden=keys.unavailable_actions(ui))

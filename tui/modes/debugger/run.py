@@ -29,7 +29,7 @@ from tui.modes.debugger.view import Branch, DebugView
 
 STEPS_PER_SLICE = 400  # about 20 ms
 # The `DebugView` field values that clear the command output.
-NO_ANSWER: Final[dict[str, object]] = {"command": "", "answer": (), "reasons": ()}
+CLEARED_OUTPUT_FIELDS: Final[dict[str, object]] = {"command": "", "answer": (), "reasons": ()}
 # Enough to include an election. After that, the diagram is rebuilt whenever the number of steps has doubled.
 STEPS_BEFORE_FIRST_DRAWING = 1_600
 
@@ -89,7 +89,7 @@ class DebugRun:
     def clear_output(self) -> None:
         """Clear the output of the last command."""
         if self.view.command:
-            self._update_view(**NO_ANSWER)
+            self._update_view(**CLEARED_OUTPUT_FIELDS)
 
     # ---- commands -----------------------------------------------------------------------------------------------
 
@@ -144,7 +144,7 @@ class DebugRun:
             return Destination(answer.step + bool(number), number), {}
         if answer.branch != branch_name:
             next_step = answer.step + isinstance(command, debug_commands.Drop | debug_commands.DelayMessage)
-            return Destination(next_step, getattr(command, "message", 0)), NO_ANSWER
+            return Destination(next_step, getattr(command, "message", 0)), CLEARED_OUTPUT_FIELDS
         text = answer.text[answer.summary_line :]
         hits = tuple([Reason(hit.step, hit.text, hit.message) for hit in answer.hits])
         output: dict[str, object] = {
@@ -155,17 +155,18 @@ class DebugRun:
         return Destination(answer.step) if answer.step != step else None, output
 
 
-def build_branch(run: DebuggableRun, held: tuple[int, ...] = (), diagram: Diagram | None = None) -> Branch:
+def build_branch(run: DebuggableRun, held_messages: tuple[int, ...] = (), diagram: Diagram | None = None) -> Branch:
     """Build the view of a branch, as far as it has run.
 
-    `held` lists the messages held at a breakpoint. `diagram` is an earlier diagram of the same trace to extend.
+    `held_messages` lists the messages held at a breakpoint. `diagram` is an earlier diagram of the same trace to
+    extend.
     """
     violation = run.violation
     rows = (diagram or Diagram(run.trace)).rows()
     rows += tuple(
         [
             DiagramRow(HELD, run.steps_available, run.steps_available, run.at_us(run.steps_available), (number,))
-            for number in held
+            for number in held_messages
         ]
     )
     return Branch(

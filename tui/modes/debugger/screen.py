@@ -7,7 +7,7 @@ from textual.containers import Horizontal
 
 from cluster.telemetry.chapters import Position
 from tui.modes.debugger.panes.aligned import compared_branches
-from tui.modes.debugger.panes.reasons import PANE as WHY
+from tui.modes.debugger.panes.reasons import WHY_PANE as WHY
 from tui.modes.debugger.panes.related import why_entries
 from tui.modes.debugger.view import Branch, DebugView
 from tui.shell.mode import View
@@ -15,8 +15,8 @@ from tui.shell.painter import Pane
 from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 
-BELOW_LINES = 10  # height of the MESSAGE and WHY panes below the diagram
-BELOW_LINES_ROOMY = 16  # on a large terminal, and while command output is shown
+BOTTOM_PANES_HEIGHT = 10  # height of the MESSAGE and WHY panes below the diagram
+BOTTOM_PANES_HEIGHT_LARGE = 16  # on a large terminal, and while command output is shown
 
 
 class TimeScreen(ModeScreen):
@@ -72,7 +72,7 @@ class TimeScreen(ModeScreen):
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
         roomy = self.has_class("-wide") or (self.has_class("-answers") and self._compared is None)
-        below_lines = BELOW_LINES_ROOMY if roomy else BELOW_LINES
+        below_lines = BOTTOM_PANES_HEIGHT_LARGE if roomy else BOTTOM_PANES_HEIGHT
         self.query_one("#below").styles.height = "1fr" if self.single else below_lines
 
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:

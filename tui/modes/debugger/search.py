@@ -91,7 +91,7 @@ class SearchController:
         view = self._store.get(DebugView)
         text = self._store.ui.filter
         state = selection.debugger_state(self._store.ui)
-        selected_step = selection.step(view, self._store.ui)
+        selected_step = selection.selected_step(view, self._store.ui)
         try:
             targets = (
                 [(hit.step, hit.message) for hit in matches.find_matches(view.branch, text)]

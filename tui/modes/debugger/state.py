@@ -5,7 +5,7 @@ from __future__ import annotations
 from tui.state import ModeState
 
 # The values of `DebuggerState.source` for which the screen is the dashboard's timeline tab, not `faultline debug`.
-TIMELINE_TABS = ("lab", "replay")
+TIMELINE_TAB_SOURCES = ("lab", "replay")
 
 
 class DebuggerState(ModeState, frozen=True):
@@ -23,7 +23,7 @@ class DebuggerState(ModeState, frozen=True):
         step: The selected step if it has no row of its own; 0 if the row determines the step.
         notice: Why the last key had no effect.
         sort_by_side: Whether the node columns are grouped by side of a network partition, instead of sorted by number.
-        voters: Whether only Raft voters have a column; None decides by cluster size.
+        voters_only: Whether only Raft voters have a column; None decides by cluster size.
         source: The kind of run that is shown:
             - "": a simulated run in `faultline debug`.
             - "living": a live cluster in `faultline debug --live`.
@@ -48,7 +48,7 @@ class DebuggerState(ModeState, frozen=True):
     @property
     def is_timeline_tab(self) -> bool:
         """Whether the screen is the dashboard's timeline tab, and not the standalone debugger."""
-        return self.source in TIMELINE_TABS
+        return self.source in TIMELINE_TAB_SOURCES
 
     @property
     def match_text(self) -> str:

@@ -25,7 +25,7 @@ from cluster.session.playback import Playback
 from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.turns import GapCause
 from cluster.telemetry.view import ClusterView
-from tui.modes.debugger.lab_timeline import FIRST_DRAW_S, LabTimeline, LiveTimeline, load_recorded_timeline
+from tui.modes.debugger.lab_timeline import FIRST_DRAW_INTERVAL_S, LabTimeline, LiveTimeline, load_recorded_timeline
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.state import DebuggerState
@@ -38,18 +38,18 @@ from tui.shell.controller import Context
 OBSERVER_WAIT_S = 1.0
 # How long a question waits for the first traced steps before it is asked anyway.
 FIRST_STEPS_WAIT_S = 3.0
-LOADING = "loading messages …"
-TRACING_STARTED = (
+LOADING_NOTICE = "loading messages …"
+TRACING_STARTED_NOTICE = (
     "Message tracing started. The lab is still running. Press p to partition, f to freeze, or 1 to go back."
 )
 # The notices for an answer that needs events from before the trace. A trace this short has "just started".
-NEW_TRACE_US: Micros = 5 * SECOND
-TRACE_IS_NEW = (
+NEW_TRACE_AGE_MAX_US: Micros = 5 * SECOND
+NEW_TRACE_NOTICE = (
     "Tracing has just started, so earlier suspicions and other events cannot be explained. "
     "Try again after the event recurs."
 )
-BEFORE_TRACE = "Events from before tracing began cannot be explained. Try again after a new event."
-TOO_OLD = "Earlier events are too old to explain: the timeline keeps only its newest steps, to limit memory use."
+BEFORE_TRACE_NOTICE = "Events from before tracing began cannot be explained. Try again after a new event."
+TOO_OLD_NOTICE = "Earlier events are too old to explain: the timeline keeps only its newest steps, to limit memory use."
 
 
 @runtime_checkable
@@ -59,7 +59,7 @@ class TracedSession(Protocol):
     def subscribe_to_trace(self, on_trace: Callable[[TraceBatch | BreakpointReached], None]) -> None: ...
 
 
-class Debugger(Protocol):
+class TimelineHost(Protocol):
     """The parts of the debugger's controller that the tab uses."""
 
     @property
@@ -71,7 +71,7 @@ class Debugger(Protocol):
 class TimelineTab:
     """Starts tracing or loads a recording on first use, and keeps the selection on the newest row of a running lab."""
 
-    def __init__(self, context: Context, debugger: Debugger) -> None:
+    def __init__(self, context: Context, debugger: TimelineHost) -> None:
         self._dashboard = context.dashboard
         self._store = context.store
         self._session = context.session
@@ -86,7 +86,7 @@ class TimelineTab:
     def open(self) -> None:
         """Show the timeline of the lab or replay, or report why there is none."""
         if not self._not_opening.is_set():
-            self._dashboard.show_toast(LOADING)
+            self._dashboard.show_toast(LOADING_NOTICE)
         elif isinstance(self._session, Playback):
             self._open_replay(self._session)
         elif isinstance(self._session, TracedSession) and self._store.view.lab is not None:
@@ -105,9 +105,9 @@ class TimelineTab:
         if self._trace is None or not any(gap.cause is GapCause.BEFORE_TRACE for gap in gaps):
             return ""
         if self._trace.is_trimmed:
-            return TOO_OLD
+            return TOO_OLD_NOTICE
         branch = self._trace.view.branch
-        return TRACE_IS_NEW if branch.at_us(branch.steps) < NEW_TRACE_US else BEFORE_TRACE
+        return NEW_TRACE_NOTICE if branch.at_us(branch.steps) < NEW_TRACE_AGE_MAX_US else BEFORE_TRACE_NOTICE
 
     def open_and_run_command(self, question: str) -> None:
         """Show the timeline, and ask a question about the lab's newest step or about the replay's position."""
@@ -120,14 +120,14 @@ class TimelineTab:
         `view` is the cluster view from when the user asked, because a replay keeps playing while its timeline loads.
         """
         await self._not_opening.wait()
-        for _ in range(round(FIRST_STEPS_WAIT_S / FIRST_DRAW_S)):
+        for _ in range(round(FIRST_STEPS_WAIT_S / FIRST_DRAW_INTERVAL_S)):
             if self._store.ui.screen != "time":
                 return  # there is no timeline, or the user has moved on
             if self._trace is not None:
                 await self._trace.refresh()
             if self._trace is None or self._has_detector_states():
                 break
-            await asyncio.sleep(FIRST_DRAW_S)
+            await asyncio.sleep(FIRST_DRAW_INTERVAL_S)
         self._debugger.run_command_at(self._replay_step(view), question)
 
     def _has_detector_states(self) -> bool:
@@ -193,7 +193,7 @@ class TimelineTab:
                 "no timeline: this recording has no messages. While recording, run ':messages on' first", bad=True
             )
         elif not self._debugger.has_run:
-            self._dashboard.show_toast(LOADING)
+            self._dashboard.show_toast(LOADING_NOTICE)
             self._show_when_ready(load)
         else:
             self._show()
@@ -216,15 +216,15 @@ class TimelineTab:
             self._show_when_ready(lambda: self._wait_for_messages(trace))
         else:
             self._show()
-            self._store.dispatch(r.StateChanged(DebuggerState(source="lab", notice=TRACING_STARTED)))
+            self._store.dispatch(r.StateChanged(DebuggerState(source="lab", notice=TRACING_STARTED_NOTICE)))
         self._dashboard.run_in_background(trace.refresh(), "timeline")
 
     async def _wait_for_messages(self, trace: LabTimeline) -> bool:
         """Wait up to `OBSERVER_WAIT_S` for a first report, and return whether one arrived."""
-        for _ in range(round(OBSERVER_WAIT_S / FIRST_DRAW_S)):
+        for _ in range(round(OBSERVER_WAIT_S / FIRST_DRAW_INTERVAL_S)):
             if trace.has_messages:
                 return True
-            await asyncio.sleep(FIRST_DRAW_S)
+            await asyncio.sleep(FIRST_DRAW_INTERVAL_S)
         self._dashboard.show_toast("no timeline: tracing is off; an operator can start it by pressing 4", bad=True)
         return False
 
@@ -275,6 +275,6 @@ class TimelineTab:
                 state, row=max(0, len(selection.visible_rows(new, ui)) - 1), message=0, step=new.branch.steps
             )
         if new.branch.trace is not old.branch.trace:
-            step = min(selection.step(old, ui), new.branch.steps)
+            step = min(selection.selected_step(old, ui), new.branch.steps)
             return selection.select_step(new.branch, replace(state, expanded_folds=(), match_number=0), step)
         return state

@@ -25,9 +25,9 @@ class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
         name: "a" for the original run.
         trace: The trace of the branch.
         rows: The rows of its sequence diagram.
-        steps: Number of steps run so far.
-        at_us: Returns the time of a step.
-        over: Whether the branch has run to its end.
+        step_count: Number of steps run so far.
+        time_of_step: Returns the time of a step.
+        is_finished: Whether the branch has run to its end.
         parent: Name of the branch from which this one forked; "" for the original run.
         fork_step: The step of `parent` after which this branch diverges.
         fork_command: The command that created this branch.
@@ -53,13 +53,13 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
     """The branches of a run and the state of the command line.
 
     Attributes:
-        source: Description of the run, for the title bar.
+        description: Description of the run, for the title bar.
         branches: All branches of the run, oldest first.
         current_name: Name of the current branch.
         command: The command whose output is shown, or "".
-        answer: The output lines of `command`.
+        output_lines: The output lines of `command`.
         reasons: The same output as steps to jump to, if it lists any.
-        busy: The text of the command that is running, or "".
+        running_command: The text of the command that is running, or "".
     """
 
     source: str = ""
@@ -90,4 +90,4 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
         )
 
 
-NO_RUN = DebugView()
+EMPTY_DEBUG_VIEW = DebugView()

@@ -1,10 +1,12 @@
 """The demo controller: steps through the presentation and manages its runs.
 
+A slug is an incident's name.
+
 A demo presents the incidents on its agenda in turn. Each incident has five steps: question, broken run, fixes, fixed
 run and lesson. A side is one of the two runs: "broken", or "canonical" for the fixed variant. The steps that show the
 runs have the same two names. A recording is a stored pair of runs that can be replayed instead of live runs.
 
-Each switch to an incident or a recording gets a number, called `request`. Background work is skipped if a later switch
+Each switch to an incident or a recording gets a `switch_id`. Background work is skipped if a later switch
 has happened since it was scheduled.
 
 Invariants:
@@ -29,18 +31,18 @@ from scenarios.records.outcome import variant_name
 from tui.modes.demo.playback import IncidentViewOwner, PairPlayback
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.reducer import reconcile_selection
-from tui.modes.incidents.view import EXPECTED, SIDES, IncidentView
+from tui.modes.incidents.view import EXPECTED_VERDICTS, SIDES, IncidentView
 from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.controller import Context, Controller
 from tui.state import UiState
 
-TICK_S = 1.0
+CLOCK_INTERVAL_S = 1.0
 START_TIMEOUT_S = 10  # how long to wait for a run to start after its step is reached
 LIVE_RUN_MAX_S = 60  # the longest run to show live; a busy machine scales up all of a run's timings
 
 
-class Runs(IncidentViewOwner, Protocol):
+class DemoRuns(IncidentViewOwner, Protocol):
     """The part of `IncidentRuns` that the demo uses."""
 
     def select(self, slug: str) -> None: ...
@@ -54,7 +56,7 @@ class Runs(IncidentViewOwner, Protocol):
 class DemoController(Controller):
     """Handles the demo's actions. Call `enter()` once before `do()`."""
 
-    def __init__(self, context: Context, runs: Runs) -> None:
+    def __init__(self, context: Context, runs: DemoRuns) -> None:
         super().__init__(context)
         self._runs = runs
         self._pair_lock = asyncio.Lock()  # held by the pair of runs on screen
@@ -109,7 +111,7 @@ class DemoController(Controller):
     async def _run_clock(self) -> None:
         """Advance the demo's clocks and check the current run, once per second."""
         while True:
-            await asyncio.sleep(TICK_S)
+            await asyncio.sleep(CLOCK_INTERVAL_S)
             self._set_state(
                 replace(self._demo, remaining_s=self._demo.remaining_s - 1, elapsed_s=self._demo.elapsed_s + 1)
             )
@@ -136,8 +138,8 @@ class DemoController(Controller):
             run = view.runs.get(side)
             if run is not None and run.is_over and not view.is_from_earlier_session(side):
                 verdict = run.outcome.verdict if run.outcome is not None else "no verdict"
-                if verdict != EXPECTED[side]:
-                    return f"the {variant_name(side)} run ended with {verdict} instead of {EXPECTED[side]}"
+                if verdict != EXPECTED_VERDICTS[side]:
+                    return f"the {variant_name(side)} run ended with {verdict} instead of {EXPECTED_VERDICTS[side]}"
             is_delayed = is_delayed or (side in view.running_sides and (run is None or not run.workload_start_ns))
         self._start_delay_s = self._start_delay_s + 1 if is_delayed else 0
         return "the run did not start" if self._start_delay_s > START_TIMEOUT_S else ""
@@ -224,7 +226,7 @@ class DemoController(Controller):
         self._dashboard.run_in_background(self._set_up(self._latest_request), "pair")
 
     async def _set_up(self, request: int) -> None:
-        """Set up both runs once the previous pair has stopped. Do nothing if a newer request has arrived."""
+        """Set up both runs once the previous pair has stopped. Do nothing if a later switch has happened."""
         await self._stop_runs()
         async with self._pair_lock:
             if request != self._latest_request:
@@ -262,7 +264,7 @@ class DemoController(Controller):
         await self._play_if_latest(pair, request)
 
     async def _play_if_latest(self, pair: tuple[Path, Path], request: int) -> None:
-        """Stop the current runs and replay `pair`, unless a newer request has arrived."""
+        """Stop the current runs and replay `pair`, unless a later switch has happened."""
         await self._stop_runs()
         async with self._pair_lock:
             if request == self._latest_request:

@@ -63,10 +63,10 @@ class PairPlayback:
     async def play(
         self, slug: str, pair: tuple[Path, Path], presented: Collection[str] = (), time_scale: float = 1.0
     ) -> None:
-        """Replay the runs in the directories `pair`, and return when they finish or `stop` is called.
+        """Replay the runs in `run_dirs`, and return when they finish or `stop` is called.
 
         Args:
-            presented: The sides whose step has passed. They appear complete immediately.
+            completed_sides: The sides whose step has passed. They appear complete immediately.
             time_scale: The factor for all durations, so 2 plays at half speed. It replaces the recording's own scale.
         """
         try:

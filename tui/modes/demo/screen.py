@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from textual.app import ComposeResult
 
-from tui.modes.demo.panes.steps import presenter_status_row
+from tui.modes.demo.panes.steps import render_presenter_status
 from tui.modes.incidents.view import IncidentView
 from tui.shell.mode import View
 from tui.shell.painter import Pane
@@ -33,4 +33,4 @@ class DemoScreen(ModeScreen):
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, IncidentView)
-        return [presenter_status_row(view, ui)]
+        return [render_presenter_status(view, ui)]

@@ -12,7 +12,7 @@ class DemoState(ModeState, frozen=True):
 
     Attributes:
         slugs: The names of the incidents on the agenda, in order.
-        index: The position of the current incident in `slugs`.
+        agenda_index: The position of the current incident in `slugs`.
         step: The current step, one of `STEPS`. "remedies" shows the possible fixes, and "canonical" the fixed run.
         incident_duration_s: The time planned for each incident.
         remaining_s: The time left for this incident; negative when it overruns.
@@ -21,8 +21,8 @@ class DemoState(ModeState, frozen=True):
         elapsed_s: The time since the demo started.
         agenda_cursor: The index of the selected agenda entry, or -1 if the agenda is closed.
         recorded_only: Whether to replay recordings instead of starting live runs.
-        frozen: Whether the runs are frozen.
-        discarding_runs: Whether the displayed runs are being stopped to make way for new ones.
+        is_frozen: Whether the runs are frozen.
+        is_discarding_runs: Whether the displayed runs are being stopped to make way for new ones.
     """
 
     STEPS: ClassVar = ("question", "broken", "remedies", "canonical", "lesson")

@@ -29,12 +29,12 @@ def command_dialect(view: IncidentView, side: str) -> Dialect:
     processes of a collaborative editing incident that accept the `type` command.
     """
     live_settings = {setting.name: setting.values for setting in view.settings if setting.live}
-    return incident_dialect(view.processes(side), live_settings, _failpoints(view, side), view.editors(side))
+    return incident_dialect(view.processes(side), live_settings, _failpoint_names(view, side), view.editors(side))
 
 
-def preview_lines(view: IncidentView, side: str, text: str) -> tuple[PreviewLine, ...]:
+def preview_command(view: IncidentView, side: str, text: str) -> tuple[PreviewLine, ...]:
     """Return the preview lines for `text`: completions, usage, and the predicted effect or the parse error."""
-    next_words = [line[len(text) - len(text.rsplit(" ", 1)[-1]) :] for line in completions(view, side, text)]
+    next_words = [line[len(text) - len(text.rsplit(" ", 1)[-1]) :] for line in complete_command(view, side, text)]
     lines = ["  ".join(next_words)] if next_words else []
     verb = verb_at(text) or RUN_BY_NAME.get(text.split(" ", 1)[0].lower())
     if " " in text.strip():
@@ -50,7 +50,7 @@ def preview_lines(view: IncidentView, side: str, text: str) -> tuple[PreviewLine
     return hints(*lines)
 
 
-def completions(view: IncidentView, side: str, text: str) -> list[str]:
+def complete_command(view: IncidentView, side: str, text: str) -> list[str]:
     """Return the completions of `text`, each as a full command line."""
     stem, _, partial = text.rpartition(" ")
     words = stem.split()
@@ -63,7 +63,7 @@ def completions(view: IncidentView, side: str, text: str) -> list[str]:
         else:
             candidates = named_setting.values if named_setting is not None else ()
     elif words[0] == "arm":
-        candidates = (_failpoints(view, side), ACTIONS, ("2s",))[min(len(words), 3) - 1]
+        candidates = (_failpoint_names(view, side), ACTIONS, ("2s",))[min(len(words), 3) - 1]
     elif words[0] == "type":
         candidates = view.editors(side) if len(words) == 1 else ()
     elif words[0] in RUN_BY_NAME:
@@ -99,7 +99,7 @@ def _complete_response_fault(view: IncidentView, side: str, words: list[str]) ->
     return ("800ms",) if words[0] == "hold-response" and len(words) == 4 else ()
 
 
-def _failpoints(view: IncidentView, side: str) -> tuple[str, ...]:
+def _failpoint_names(view: IncidentView, side: str) -> tuple[str, ...]:
     description = _run_description(view, side)
     return description.failpoints if description is not None else ()
 

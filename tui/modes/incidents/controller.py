@@ -1,7 +1,8 @@
 """The controller of the incident screens: handles keys and commands in the catalog and on the run screen.
 
-A side is a variant of the selected incident: "broken", or "canonical" for the fixed one. In a manual run, the run
-freezes before each planned fault and the user chooses what to inject. `IncidentRuns` loads and starts the runs.
+A slug is an incident's name. A side is a variant of the selected incident: "broken", or "canonical" for the fixed one.
+In a manual run, the run freezes before each planned fault and the user chooses what to inject. `IncidentRuns` loads and
+starts the runs.
 
 Invariants:
 - A command is not reported as done until the run responds.
@@ -20,9 +21,9 @@ from cluster.core.errors import UsageError
 from scenarios.records.outcome import variant_name
 from scenarios.watch.messages import AS_PLANNED, NO_FAULT
 from tui.modes.incidents import commands
-from tui.modes.incidents.copy_text import text_of_incident_row
-from tui.modes.incidents.reducer import SelectionChanged, after_new_view, reconcile_selection
-from tui.modes.incidents.search import SEARCH_VERB, IncidentSearch
+from tui.modes.incidents.copy_text import format_focused_pane
+from tui.modes.incidents.reducer import SelectionChanged, apply_view_change, reconcile_selection
+from tui.modes.incidents.search import SEARCH_PROMPT_KIND, IncidentSearch
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.summary import describe_interrupted_runs, summarize_verdicts
 from tui.modes.incidents.view import COMPARISON_PANE, SIDES, IncidentView
@@ -37,8 +38,8 @@ if TYPE_CHECKING:
 
 SCREENS = ("incidents", "run")
 TABLE_PANES = (*SIDES, "differences")  # the panes whose table scrolls when zoomed
-WRITE_VERB = "write:"  # identifies the prompt for typing into a collaborative editor
-WRITE_HINT = "Press space or enter to send each word, or esc to stop typing."
+EDITOR_PROMPT_KIND = "write:"  # identifies the prompt for typing into a collaborative editor
+EDITOR_PROMPT_HINT = "Press space or enter to send each word, or esc to stop typing."
 
 
 class IncidentController(Controller):
@@ -56,16 +57,16 @@ class IncidentController(Controller):
             dashboard,
             "run:",
             label=lambda: f"{variant_name(self._state.side)}:",
-            complete=lambda text: commands.completions(self._view, self._state.side, text),
-            preview=lambda text: commands.preview_lines(self._view, self._state.side, text),
+            complete=lambda text: commands.complete_command(self._view, self._state.side, text),
+            preview=lambda text: commands.preview_command(self._view, self._state.side, text),
             run_command=self.send_command,
         )
         self._search = IncidentSearch(store, self._go_to)
         self.prompts = {
-            SEARCH_VERB: self._search.answer,
+            SEARCH_PROMPT_KIND: self._search.answer,
             "run-pause": self._pause_prompt.handle_key,
             "run:": self._command_line.handle_key,
-            WRITE_VERB: self._handle_editor_key,
+            EDITOR_PROMPT_KIND: self._handle_editor_key,
         }
 
     @cached_property
@@ -90,7 +91,7 @@ class IncidentController(Controller):
 
     def publish(self, view: IncidentView) -> None:
         """Publish a new view, and update the UI state that depends on it."""
-        self._store.publish(view, after_new_view(self._store.ui, self._view, view))
+        self._store.publish(view, apply_view_change(self._store.ui, self._view, view))
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         return reconcile_selection(ui, self._view) if ui.screen in SCREENS else ui
@@ -109,7 +110,7 @@ class IncidentController(Controller):
             evidence = outcome.violations.evidence
             violation = evidence[min(self._state.violation_index, len(evidence) - 1)]
             return "\n".join((violation.text, *(f"{where} {record}" for where, record in records)))
-        return text_of_incident_row(pane, self._view, self._store.ui)
+        return format_focused_pane(pane, self._view, self._store.ui)
 
     def title(self) -> str:
         text = summarize_verdicts(self._view)
@@ -155,7 +156,10 @@ class IncidentController(Controller):
         self._dashboard.run_in_background(self._load(), "list")
 
     def watch(self, side: str, settings: tuple[str, ...], *, without: tuple[str, ...] = ()) -> None:
-        """Start one run immediately, for `run --watch`. `settings` are given as NAME=VALUE."""
+        """Start one run immediately, for `run --watch`.
+
+        `settings` are given as NAME=VALUE. `without` names the parts to leave out: "faults", "workload" or both.
+        """
         self._select_initial_incident()
         slug = self._state.slug
 
@@ -255,7 +259,7 @@ class IncidentController(Controller):
         from tui.modes.incidents.panes import broken, differences, fixed, scrolling
 
         rows = {"broken": broken.rows, "canonical": fixed.rows, "differences": differences.rows}[name]
-        last = scrolling.last_offset(
+        last = scrolling.find_last_offset(
             lambda at: rows(self._view, at, sizes[0].content_width, sizes[0].content_height), ui
         )
         offset = min(max(0, min(ui.scroll, last) + by), last)
@@ -429,7 +433,9 @@ class IncidentController(Controller):
     def _open_editor_prompt(self) -> None:
         """Open a prompt for typing into a collaborative editor. Each word is sent as soon as it is complete."""
         if name := self._state.editor:
-            self._store.dispatch(r.PromptOpened(Prompt(WRITE_VERB, f"{name} writes:", "", hints(WRITE_HINT))))
+            self._store.dispatch(
+                r.PromptOpened(Prompt(EDITOR_PROMPT_KIND, f"{name} writes:", "", hints(EDITOR_PROMPT_HINT)))
+            )
         else:
             self._dashboard.show_toast("no editor is running", bad=True)
 

@@ -13,7 +13,7 @@ from tui.state import UiState
 from tui.widgets.drawing.spans import text_of
 
 
-def text_of_incident_row(pane: str, view: IncidentView, ui: UiState) -> str:
+def format_focused_pane(pane: str, view: IncidentView, ui: UiState) -> str:
     """Return the text to copy while `pane` has the focus.
 
     - In the catalog: the details of the selected incident.

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from tui.modes.incidents.panes import timeline
 from tui.modes.incidents.panes.run_status import CHANGED_MARK
-from tui.modes.incidents.panes.strips import MARK, SHADES
-from tui.modes.incidents.panes.values import CAUSED_BY_FAULT
+from tui.modes.incidents.panes.strips import HIGHLIGHT_GLYPH, SHADES
+from tui.modes.incidents.panes.values import CAUSED_BY_FAULT_MARK
 from tui.widgets.legend import Legend, Symbol, node_symbol
 
-PROCESS_LANES = [Symbol(*entry) for entry in timeline.LEGEND]
+PROCESS_LANE_SYMBOLS = [Symbol(*entry) for entry in timeline.LEGEND]
 LEGENDS: dict[str, Legend] = {
     "incidents": {
         "List": [
@@ -23,15 +23,15 @@ LEGENDS: dict[str, Legend] = {
         "Processes and timeline": [
             Symbol("▸", "marked", "selected process, run or setting"),
             node_symbol("follower", "running"),
-            *PROCESS_LANES,
+            *PROCESS_LANE_SYMBOLS,
         ],
         "Results": [
             Symbol("✓", "good", "correct value, or condition met"),
             Symbol("✖", "bad", "violation, or value over its limit"),
             Symbol("✗", "bad", "condition not met"),
-            Symbol(*CAUSED_BY_FAULT, "expected effect of the fault"),
+            Symbol(*CAUSED_BY_FAULT_MARK, "expected effect of the fault"),
             Symbol("".join(dict.fromkeys(SHADES)), "text", "value scale, from low to high"),
-            Symbol(MARK, "accent", "tracked entry, such as one visitor's counters"),
+            Symbol(HIGHLIGHT_GLYPH, "accent", "tracked entry, such as one visitor's counters"),
             Symbol(CHANGED_MARK, "warn", "run with changed settings"),
             Symbol("→", "accent", "value for the next run"),
             Symbol("·", "dim", "no value"),

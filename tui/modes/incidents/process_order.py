@@ -23,12 +23,12 @@ def ordered_processes(run: RunView) -> list[ObservedProcess]:
     clients = {member.name for member in description.processes if member.client}
 
     def sort_key(process: ObservedProcess) -> tuple[bool, bool, str, int]:
-        return process.name not in targeted, process.name not in clients, *_name_and_number(process.name)
+        return process.name not in targeted, process.name not in clients, *_natural_sort_key(process.name)
 
     return sorted(run.processes.values(), key=sort_key)
 
 
-def _name_and_number(name: str) -> tuple[str, int]:
+def _natural_sort_key(name: str) -> tuple[str, int]:
     """Split a name into a natural sort key, so that n2 precedes n10."""
     letters = name.rstrip("0123456789")
     return letters, int(name[len(letters) :] or 0)

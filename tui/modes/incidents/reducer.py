@@ -33,7 +33,7 @@ class SelectionChanged(ModeChange, frozen=True):
         return ui
 
 
-def after_new_view(ui: UiState, old: IncidentView, new: IncidentView) -> UiState:
+def apply_view_change(ui: UiState, old: IncidentView, new: IncidentView) -> UiState:
     """Update the UI state after the view has changed from `old` to `new`.
 
     - If the comparison of the two runs has just become available, move the focus to it from either side's pane.

@@ -41,7 +41,7 @@ from scenarios.watch.run_view import RunView
 from tui.modes.incidents.view import SIDES, CatalogEntry, IncidentDetails, IncidentView, SettingInfo, with_differences
 
 SEED_BITS = 16
-STOPPED_EARLY = "stopped before completion"
+STOPPED_EARLY_REASON = "stopped before completion"
 
 
 class RunDefaults(msgspec.Struct, frozen=True):
@@ -49,7 +49,7 @@ class RunDefaults(msgspec.Struct, frozen=True):
 
     seed: int | None = None  # None: random for each pair
     scale: float | None = None  # None: measured from the machine's load when a run starts
-    backends: dict[str, tuple[str, ...]] = {}
+    backends: dict[str, tuple[str, ...]] = {}  # the `--backend` options: the URLs of external servers, by kind
 
 
 class IncidentRuns:
@@ -196,7 +196,7 @@ class IncidentRuns:
 
     async def show(self, *run_dirs: Path) -> None:
         """Show finished runs of one incident. Raise `UsageError` if a path is not a run directory."""
-        finished = [await asyncio.to_thread(_finished_run, run_dir) for run_dir in run_dirs]
+        finished = [await asyncio.to_thread(_load_finished_run, run_dir) for run_dir in run_dirs]
         slug = finished[0][0].slug
         self.select(slug)
         self._loaded_slug = slug
@@ -225,7 +225,7 @@ class IncidentRuns:
 
     def override_setting(self, slug: str, side: str, name: str, value: str) -> None:
         """Change a setting for a side's next run. Raise `UsageError` if the setting or combination is invalid."""
-        spec = _implemented_spec(slug)
+        spec = _require_spec(slug)
         view = self._view_of(slug)
         name, value = parse_setting(spec, f"{name}={value}")
         overrides = {**view.manual_partial_fix(side, name), **view.overrides.get(side, {}), name: value}
@@ -256,7 +256,7 @@ class IncidentRuns:
             if running.slug == slug:
                 raise UsageError("a run is already in progress: press s to stop it first")
             raise UsageError(f"{running.slug} is still running: select it and press s to stop it")
-        spec = _implemented_spec(slug)
+        spec = _require_spec(slug)
         overrides = self._view_of(slug).overrides
         if manual or len(requested) == len(SIDES):
             self._reset_tried_settings(slug)
@@ -376,7 +376,7 @@ class IncidentRuns:
                 self._handle_events(side, batch)
                 self._store_run(request.slug, side, run)
             if run.outcome is None:
-                self._store_run(request.slug, side, replace(run, lost_reason=STOPPED_EARLY, pending_faults=()))
+                self._store_run(request.slug, side, replace(run, lost_reason=STOPPED_EARLY_REASON, pending_faults=()))
         except FaultlineError as error:
             self._store_run(request.slug, side, replace(run, lost_reason=str(error), pending_faults=()))
             self._notify(f"{variant_name(side)}: {error}", True)
@@ -473,14 +473,14 @@ def typical_durations_s(spec: IncidentSpec, scale: float) -> dict[str, float]:
     }
 
 
-def _implemented_spec(slug: str) -> IncidentSpec:
+def _require_spec(slug: str) -> IncidentSpec:
     incident = find_entry(slug)
     if incident.spec is None:
         raise UsageError(incident.error or "this incident is not implemented yet")
     return incident.spec
 
 
-def _finished_run(run_dir: Path) -> tuple[IncidentDetails, str, RunView]:
+def _load_finished_run(run_dir: Path) -> tuple[IncidentDetails, str, RunView]:
     """Load a run directory and return its incident, side and run. Raise `UsageError` if it is invalid."""
     try:
         params = Records(run_dir).params()

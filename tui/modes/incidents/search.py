@@ -13,7 +13,7 @@ from tui.shell import reducer as r
 from tui.shell.store import Store
 from tui.state import Prompt, hints
 
-SEARCH_VERB = "incident:"
+SEARCH_PROMPT_KIND = "incident:"
 SEARCH_HINT = "Search by number, name, title, family or fix. Press enter to select."
 _MATCHES_SHOWN = 3  # matches to name; the rest are counted
 
@@ -26,7 +26,7 @@ class IncidentSearch:
         self._go_to = go_to
 
     def open(self) -> None:
-        self._store.dispatch(r.PromptOpened(Prompt(SEARCH_VERB, "/", "", hints(SEARCH_HINT))))
+        self._store.dispatch(r.PromptOpened(Prompt(SEARCH_PROMPT_KIND, "/", "", hints(SEARCH_HINT))))
 
     def answer(self, prompt: Prompt, key: str, character: str) -> None:
         """Handle a key press in the prompt."""
@@ -40,19 +40,19 @@ class IncidentSearch:
         matches = [
             entry.slug
             for entry in self._store.get(IncidentView).catalog
-            if _matches(entry, typed.value.lower().split())
+            if _matches_all_words(entry, typed.value.lower().split())
         ]
         if typed.value.strip() and matches and self._store.ui.of(IncidentState).slug != matches[0]:
             self._go_to(matches[0])
-        self._store.dispatch(r.PromptOpened(replace(typed, preview=hints(_preview_text(typed.value, matches)))))
+        self._store.dispatch(r.PromptOpened(replace(typed, preview=hints(_describe_matches(typed.value, matches)))))
 
 
-def _matches(entry: CatalogEntry, words: list[str]) -> bool:
+def _matches_all_words(entry: CatalogEntry, words: list[str]) -> bool:
     text = f"{format_incident_number(entry.number)} {entry.slug} {entry.family} {entry.title} {entry.mechanism}".lower()
     return all(word in text for word in words)
 
 
-def _preview_text(text: str, matches: list[str]) -> str:
+def _describe_matches(text: str, matches: list[str]) -> str:
     if not text.strip():
         return SEARCH_HINT
     if not matches:

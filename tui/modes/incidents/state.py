@@ -19,7 +19,7 @@ class IncidentState(ModeState, frozen=True):
         editor: The collaborative editor process that the `w` key types into, or "" if none is running.
         settings_locked: Whether no setting can be changed now.
         prompt_target: The target of the fault that a frozen manual run is asking about, or "".
-        busy: Whether a run is in progress or queued.
+        is_busy: Whether a run is in progress or queued.
         has_no_runs: Whether neither variant of the incident has been run yet.
         has_no_faults: Whether the incident injects no faults, because its settings alone cause the failure.
     """

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from scenarios.records.outcome import variant_name
-from tui.modes.incidents.panes.run_status import short_run_state
+from tui.modes.incidents.panes.run_status import describe_run_state_briefly
 from tui.modes.incidents.view import SIDES, IncidentView
 
 
@@ -24,6 +24,8 @@ def describe_interrupted_runs(view: IncidentView) -> str:
 def summarize_verdicts(view: IncidentView) -> str:
     """Return the incident's number and verdicts, such as "03 FAIL 10, PASS", or "" if there are none."""
     results = [
-        short_run_state(view, side)[0] for side in SIDES if side in view.runs and view.runs[side].outcome is not None
+        describe_run_state_briefly(view, side)[0]
+        for side in SIDES
+        if side in view.runs and view.runs[side].outcome is not None
     ]
     return f"{view.incident.short_name} {', '.join(results)}" if view.incident is not None and results else ""

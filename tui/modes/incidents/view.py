@@ -27,7 +27,10 @@ from tui.modes.incidents.process_order import ordered_processes
 from tui.state import ModeView
 
 SIDES = ("broken", "canonical")
-EXPECTED = {"broken": "FAIL", "canonical": "PASS"}  # verdicts of a pair that reproduces the incident and its fix
+EXPECTED_VERDICTS = {
+    "broken": "FAIL",
+    "canonical": "PASS",
+}  # verdicts of a pair that reproduces the incident and its fix
 # Positions on the run screen. Panes 1 and 2 are the run panels.
 TIMELINE_PANE = 3
 COMPARISON_PANE = 6
@@ -61,11 +64,11 @@ class SettingInfo(msgspec.Struct, frozen=True):
     """A setting from the incident spec.
 
     Attributes:
-        broken: The value in the broken variant.
-        fixed: The value in the fixed variant.
-        live: Whether the setting can change during a run.
+        broken_value: The value in the broken variant.
+        fixed_value: The value in the fixed variant.
+        is_live: Whether the setting can change during a run.
         former_values: Maps old value names, as found in stored runs, to current ones.
-        late_limitation: What the fixed value cannot repair if it is set in the middle of a run.
+        mid_run_limitation: What the fixed value cannot repair if it is set in the middle of a run.
     """
 
     name: str
@@ -105,7 +108,7 @@ class IncidentDetails(msgspec.Struct, frozen=True):
     settings: tuple[SettingInfo, ...] = ()
     lesson: str = ""
     root_cause: str = ""
-    window: str = ""  # describes the vulnerable window, the interval in which a fault triggers the bug
+    window: str = ""  # describes the interval in which a fault triggers the bug
     runs_sequentially: bool = False  # too timing-sensitive to run both variants in parallel
     spec_error: str = ""  # the spec's validation error
     symptoms: tuple[str, ...] = ()  # what to watch for in the broken run
@@ -154,9 +157,10 @@ class IncidentView(ModeView, frozen=True):
         overrides: For each side, the settings that the user changed for its next run.
         manual_sides: The sides that were started as manual runs.
         session_run_dirs: The directories of the runs that were started in this session.
-        differences: The comparison of the two runs, or None unless they form a `pair`.
+        differences: The comparison of the two runs, or None unless they are comparable.
         background_view: The view of another incident that is running while this one is selected.
-        expected_s: Each side's expected workload duration, from its last run on this machine or else from the spec.
+        expected_duration_s: Each side's expected workload duration, from its last run on this machine or else from the
+            spec.
         stored_runs_loaded: Whether the incident's earlier runs have been read from disk.
         baseline_violations: The violation count of the latest broken run with default settings.
     """

@@ -1,4 +1,4 @@
-"""Helpers for the lab panes that derive connectivity and timing facts from the cluster view.
+"""Derives partition sides, link faults and ages from the cluster view, for the lab panes.
 
 A side is a group of nodes in a network partition. The actual state of processes, links and sides comes from the
 supervisor. Roles and terms come from the status report that each node last sent (`NodeState`).
@@ -37,7 +37,7 @@ def has_quorum_contact(view: ClusterView, state: NodeState) -> bool:
     """Return whether a quorum responded to the leader within its election timeout (check-quorum)."""
     limit = 2 * view.lab.election_min_us if view.lab else 0
     # A large lab reports less often than the timeout, so only an overdue report counts against the leader.
-    overdue_us = max(0, state_age_us(view, state) - report_interval_us(len(view.nodes)))
+    overdue_us = max(0, report_age_us(view, state) - report_interval_us(len(view.nodes)))
     age = state.quorum_age_us + overdue_us
     return view.nodes[state.node].process == "up" and 0 <= state.quorum_age_us and age <= limit
 
@@ -52,16 +52,16 @@ def sorted_by_side(view: ClusterView, nodes: Iterable[NodeId]) -> list[NodeId]:
     return sorted(sorted_by_number(nodes), key=lambda node: view.nodes[node].side)
 
 
-def state_age_us(view: ClusterView, state: NodeState) -> Micros:
+def report_age_us(view: ClusterView, state: NodeState) -> Micros:
     """Return the age of a node's report in lab time. Ages inside the report are as of sending, so add this to them."""
     return max(0, round((view.now_us - state.at_us) * view.plan.pace))
 
 
-def remaining_us(view: ClusterView, fault: FaultBegan) -> Micros:
+def fault_remaining_us(view: ClusterView, fault: FaultBegan) -> Micros:
     """Return the lab time until a fault expires."""
     return max(0, round((fault.until_us - view.now_us) * view.plan.pace))
 
 
-def time_in_process_state(view: ClusterView, node: NodeView) -> Micros:
+def time_in_process_state_us(view: ClusterView, node: NodeView) -> Micros:
     """Return how long the process has been in its current state."""
     return max(0, view.now_us - node.since_us)

@@ -1,4 +1,7 @@
-"""Key handling for the lab mode: commands, confirmations, prompts and selection.
+"""The lab mode's controller: turns keys into commands, confirmations, prompts and changes of the selection.
+
+A *roster* is a snapshot of the nodes, roles and faults, against which commands are validated. A *dialect* is the set of
+targets and settings that commands may name. The fault keys work only while they are *armed*.
 
 Invariants:
 - The view changes only in response to events, never because a command was sent.
@@ -26,21 +29,21 @@ from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.roster import build_roster
 from tui.modes.lab import tuning_prompt
 from tui.modes.lab.keys import MENUS, find_choice
-from tui.modes.lab.panes.fault_preview import partition_command, preview, targets
-from tui.modes.lab.panes.live.nodes import order
-from tui.modes.lab.panes.log_lines import filtered_lines, key_after_move
-from tui.modes.lab.playback import Playback, PlaybackKeys
+from tui.modes.lab.panes.fault_preview import build_partition_command, preview_command, target_nodes
+from tui.modes.lab.panes.live.nodes import nodes_in_display_order
+from tui.modes.lab.panes.log_lines import filtered_groups, key_after_move
+from tui.modes.lab.playback import Playback, PlaybackController
 from tui.modes.lab.reducer import (
     CursorMoved,
-    LineChosen,
-    NodeMarked,
+    LogLineSelected,
+    NodeMarkToggled,
     OptionCycled,
-    RumourChosen,
+    RumourSelected,
     describe_undo,
     drop_missing_nodes,
 )
 from tui.modes.lab.state import CHART_SPANS_S, LabState
-from tui.modes.lab.summary import lab_status, quit_sentence
+from tui.modes.lab.summary import describe_lab_stopped_by_quit, summarize_lab
 from tui.shell import reducer as r
 from tui.shell.action import SAFE, TAB_GROUP, Action
 from tui.shell.controller import APP_NAME, Click, Context, Controller, QuitNotice, QuitOption
@@ -85,17 +88,17 @@ class LabController(Controller):
             ":": self._command_line.handle_key,
             "cut": self._handle_partition_key,
             "pause": self._pause_prompt.handle_key,
-            tuning_prompt.VERB: self._tuning_prompt.answer,
+            tuning_prompt.TUNE_COMMAND: self._tuning_prompt.answer,
             **dict.fromkeys(MENUS, self._handle_menu_key),
         }
         self._display_actions: dict[str, Callable[[], None]] = {
-            "mark": lambda: store.dispatch(NodeMarked()),
+            "mark": lambda: store.dispatch(NodeMarkToggled()),
             "filter": FilterLine(store).open,
             "inspect": self._inspect,
             "order": lambda: store.dispatch(OptionCycled("order")),
             "layout": lambda: store.dispatch(OptionCycled("layout")),
-            "older-rumour": lambda: store.dispatch(RumourChosen(1, len(store.view.rumours))),
-            "newer-rumour": lambda: store.dispatch(RumourChosen(-1, len(store.view.rumours))),
+            "older-rumour": lambda: store.dispatch(RumourSelected(1, len(store.view.rumours))),
+            "newer-rumour": lambda: store.dispatch(RumourSelected(-1, len(store.view.rumours))),
             "next-observer": lambda: self._move_chart_pair(observer_by=1),
             "previous-observer": lambda: self._move_chart_pair(observer_by=-1),
             "auto-pair": lambda: store.dispatch(r.StateChanged(replace(self._state, observer_node=""))),
@@ -103,7 +106,7 @@ class LabController(Controller):
             "look-command": self._command_line.open,
         }
         is_replay = hasattr(context.session, "seek")
-        self.playback = PlaybackKeys(store, cast("Playback", context.session)) if is_replay else None
+        self.playback = PlaybackController(store, cast("Playback", context.session)) if is_replay else None
         store.listen_to_events(self._watch_recording)
 
     @property
@@ -149,7 +152,7 @@ class LabController(Controller):
         """Run a key action that changes the cluster: send its command, or open the prompt that builds the command."""
         ui = self._store.ui
         view = self._store.view
-        target_list = ",".join(targets(view, ui))
+        target_list = ",".join(target_nodes(view, ui))
         match action.name:
             case "cut":
                 self._propose_partition()
@@ -183,6 +186,7 @@ class LabController(Controller):
                 self.validate_and_send(action.command.format(T=target_list))
 
     def _toggle_armed(self) -> None:
+        """Enable or disable the keys that inject faults."""
         self._store.dispatch(r.FlagToggled("armed"))
         self._dashboard.show_toast(
             "armed" if self._store.ui.armed else "disarmed: keys cannot inject faults; press ! to arm"
@@ -232,14 +236,14 @@ class LabController(Controller):
 
     def _move_line_selection(self, by: int) -> None:
         ui = self._store.ui
-        self._store.dispatch(LineChosen(key_after_move(filtered_lines(self._store.view, ui), ui, by)))
+        self._store.dispatch(LogLineSelected(key_after_move(filtered_groups(self._store.view, ui), ui, by)))
 
     def _selected_fault(self) -> int:
         fault_ids = self._faults_in_order()
         return self._state.fault if self._state.fault in fault_ids else fault_ids[0]
 
     def _nodes_in_order(self) -> tuple[NodeId, ...]:
-        return tuple(order(self._store.view, self._store.ui))
+        return tuple(nodes_in_display_order(self._store.view, self._store.ui))
 
     def _faults_in_order(self) -> tuple[int, ...]:
         """Return the ids of the active faults as listed, if their list has the focus."""
@@ -247,6 +251,7 @@ class LabController(Controller):
         return tuple(sorted(self._store.view.faults, reverse=True)) if is_focused else ()
 
     def step_overlay(self, by: int) -> None:
+        """Show the next or previous node in the inspector."""
         self._store.dispatch(CursorMoved(by, self._nodes_in_order()))
 
     def back(self) -> bool:
@@ -267,7 +272,7 @@ class LabController(Controller):
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         view = self._store.view
-        if ui.prompt is not None and ui.prompt.kind == tuning_prompt.VERB and view.tuning is not None:
+        if ui.prompt is not None and ui.prompt.kind == tuning_prompt.TUNE_COMMAND and view.tuning is not None:
             prompt = tuning_prompt.build_prompt(ui.prompt.value, view.tuning)
             ui = ui if prompt == ui.prompt else replace(ui, prompt=prompt)
         return drop_missing_nodes(ui, view).changed(LabState, undo=describe_undo(view, self._store.client_name))
@@ -288,12 +293,12 @@ class LabController(Controller):
         )
 
     def title(self) -> str:
-        status = lab_status(self._store.view)
+        status = summarize_lab(self._store.view)
         return f"{APP_NAME}: {status}" if status else APP_NAME
 
     def quit_notice(self) -> QuitNotice:
         store = self._store
-        sentence = quit_sentence(store.view, store.ui, store.client_name)
+        sentence = describe_lab_stopped_by_quit(store.view, store.ui, store.client_name)
         if not sentence:
             return QuitNotice()
         keep = QuitOption(
@@ -337,7 +342,7 @@ class LabController(Controller):
             self._dashboard.show_toast(self.debugger_query_hint)
             return
         try:
-            checked = check_command(text, self._roster, self._dialect)
+            checked = validate_command(text, self._roster, self._dialect)
         except UsageError as error:
             self._dashboard.show_toast(str(error), bad=True)
             return
@@ -359,9 +364,10 @@ class LabController(Controller):
     # ---- prompts ----------------------------------------------------------------------------------------------------
 
     def _propose_partition(self) -> None:
+        """Open the prompt that previews a partition and asks the user to confirm it."""
         try:
-            text = partition_command(self._store.ui, self._roster)
-            sides = preview(text, self._roster, self._dialect)
+            text = build_partition_command(self._store.ui, self._roster)
+            sides = preview_command(text, self._roster, self._dialect)
         except UsageError as error:
             self._dashboard.show_toast(str(error), bad=True)
             return
@@ -407,12 +413,12 @@ class LabController(Controller):
             sentence = _predict_consequence(parse(text, dialect), roster, dialect)
             if sentence:
                 return (PreviewLine(sentence, "warning"), *lines)
-            return (*preview(text, roster, dialect), *lines)
+            return (*preview_command(text, roster, dialect), *lines)
         except UsageError as error:
             return (*lines, PreviewLine(str(error), "warning")) if " " in text.strip() else lines
 
 
-class CheckedCommand(NamedTuple):
+class ValidatedCommand(NamedTuple):
     """A validated command.
 
     Attributes:
@@ -427,7 +433,7 @@ class CheckedCommand(NamedTuple):
     confirmation_text: str = ""
 
 
-def check_command(text: str, roster: Roster, dialect: Dialect = LAB) -> CheckedCommand:
+def validate_command(text: str, roster: Roster, dialect: Dialect = LAB) -> ValidatedCommand:
     """Parse a command and determine the confirmation it needs. Raise `UsageError` if it is invalid.
 
     `roster` is a snapshot of the nodes, roles and faults. `dialect` defines the valid targets and settings.
@@ -437,10 +443,10 @@ def check_command(text: str, roster: Roster, dialect: Dialect = LAB) -> CheckedC
     danger = BY_NAME[command.verb].danger if command.verb in BY_NAME else "reversible"
     sentence = _predict_consequence(command, roster, dialect)
     if sentence is None:
-        return CheckedCommand(text, danger)
+        return ValidatedCommand(text, danger)
     # Resolve roles now, so that the command targets the nodes named in the dialog even if the leader changes.
     resolved = command if command.has_random_target else command.resolved(roster)
-    return CheckedCommand(
+    return ValidatedCommand(
         text if resolved == command else display_command(resolved.canonical()),
         danger,
         sentence,

@@ -1,4 +1,4 @@
-"""The full text of the selected row, for the clipboard. A pane may truncate the row; the copy never does."""
+"""Formats the selected row or the visible events of a lab pane for the clipboard, without truncation."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes import inspector
 from tui.modes.lab.panes.faults import fault_list
 from tui.modes.lab.panes.folding import LineGroup
-from tui.modes.lab.panes.log_lines import filtered_lines, selected_index
+from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
 from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.state import UiState
 from tui.widgets.drawing.spans import format_clock, text_of, window_around
@@ -17,7 +17,7 @@ def format_selected_row(pane: str, view: ClusterView, ui: UiState) -> str:
     """Return the selected event, fault command or node details, or "" if nothing is selected."""
     match pane:
         case "events" | "journal":
-            lines = filtered_lines(view, ui)
+            lines = filtered_groups(view, ui)
             return _format_event(lines[selected_index(lines, ui)], view) if lines else ""
         case "faultlist":
             fault = view.faults.get(fault_list.selected_fault_id(view, ui))
@@ -27,7 +27,7 @@ def format_selected_row(pane: str, view: ClusterView, ui: UiState) -> str:
 
 def format_events(view: ClusterView, ui: UiState, height: int) -> str:
     """Return up to `height` events around the selected one, one per line."""
-    lines = filtered_lines(view, ui)
+    lines = filtered_groups(view, ui)
     return (
         "\n".join(
             _format_event(lines[index], view) for index in window_around(len(lines), selected_index(lines, ui), height)
@@ -37,8 +37,8 @@ def format_events(view: ClusterView, ui: UiState, height: int) -> str:
     )
 
 
-def _format_event(line: LineGroup, view: ClusterView) -> str:
+def _format_event(group: LineGroup, view: ClusterView) -> str:
     zero_us = view.lab.at_us if view.lab is not None else 0
-    hundredths = max(0, line.first_us - zero_us) // 10_000 % 10
-    timestamp = f"{format_clock(line.first_us, zero_us)}{hundredths}"
-    return f"{timestamp} {','.join(line.nodes) or '-'} {line.kind} {line.text}{line.tail}"
+    hundredths = max(0, group.first_us - zero_us) // 10_000 % 10
+    timestamp = f"{format_clock(group.first_us, zero_us)}{hundredths}"
+    return f"{timestamp} {','.join(group.nodes) or '-'} {group.kind} {group.text}{group.tail}"

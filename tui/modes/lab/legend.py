@@ -1,4 +1,4 @@
-"""The legends of the lab screens."""
+"""The symbols of each lab screen and their meanings, as listed in the help."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ FAULT_MEANINGS = {
 _LAG_MEANINGS = {
     lag.OLD_KEYS: "observer has outdated data",
     lag.OLD_GENERATION: "observer has not seen a restart",
-    lag.NEVER: "unknown to this observer",
+    lag.NEVER_SEEN: "unknown to this observer",
     lag.NO_DATA: "no report from this observer",
     lag.SELF: "the node itself",
 }
@@ -98,7 +98,7 @@ LEGENDS: dict[str, Legend] = {
         "Lag": [
             Symbol("·", "text", "up to date"),
             Symbol("2-99", "text", "lag, in heartbeats"),
-            *(Symbol(lag.SYMBOLS[k], "warn", v) for k, v in _LAG_MEANINGS.items()),
+            *(Symbol(lag.SPECIAL_VALUE_SYMBOLS[k], "warn", v) for k, v in _LAG_MEANINGS.items()),
         ],
         _NODES_HEADING: _NODE_SYMBOLS,
         "Cluster": _CLUSTER_SYMBOLS,
@@ -130,6 +130,6 @@ LEGENDS: dict[str, Legend] = {
 }
 
 
-def legend(ui: UiState) -> Legend:
+def legend_for_screen(ui: UiState) -> Legend:
     """Return the legend of the current screen."""
     return {**LEGENDS[ui.screen], "Replay bar": REPLAY_SYMBOLS} if ui.mode == "REPLAY" else LEGENDS[ui.screen]

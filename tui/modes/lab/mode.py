@@ -26,6 +26,7 @@ class LabMode(Mode["LabController"]):
         "faults": "tui.modes.lab.screens.faults:FaultsScreen",
     }
     overlays = {"inspect": "tui.modes.lab.screens.inspector:InspectorScreen"}
+    # The IDs of the panes that change on every frame.
     animated_panes = frozenset({"metrics", "ribbon", "phichart"})
     matrix_panes = frozenset({"phi", "lag", "beliefs", "bands"})
     panes = {
@@ -69,6 +70,6 @@ class LabMode(Mode["LabController"]):
         return keys.footer(ui)
 
     def help(self, ui: UiState) -> ModeHelp:
-        from tui.modes.lab.legend import legend
+        from tui.modes.lab.legend import legend_for_screen
 
-        return ModeHelp(legend(ui), lists_commands=not ui.observer)
+        return ModeHelp(legend_for_screen(ui), lists_commands=not ui.observer)

@@ -1,8 +1,8 @@
 """The dashboard's controls for replaying a recorded lab: play, pause, step, seek, speed and search.
 
-`PlaybackKeys` translates keys into calls to a `Playback`, which owns the position in the recording. The dashboard's
-store only receives updates from the `Playback`. A *chapter* is a section of the recording that covers one cause, such
-as a fault, and its consequences.
+`PlaybackController` translates keys into calls to a `Playback`, which owns the position in the recording. The
+dashboard's store only receives updates from the `Playback`. A *chapter* is a section of the recording that covers one
+cause, such as a fault, and its consequences.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from cluster.telemetry.chapters import Position, SearchMatches
 from cluster.telemetry.view import ClusterView, LogLine
-from tui.modes.lab.panes.log_lines import line_filter
+from tui.modes.lab.panes.log_lines import build_line_filter
 from tui.shell.store import Store
 from tui.state import StatusText
 
@@ -23,8 +23,8 @@ SECOND_US = 1_000_000
 SEARCH_SLICE_S = 0.04  # the longest that a search may delay a key press
 
 
-class Search(Protocol):
-    """An incremental search of a recording. `advance` searches for up to `for_s` seconds, and updates `hits`."""
+class RecordingSearch(Protocol):
+    """An incremental search of a recording. `advance` searches for up to `budget_s` seconds, and updates `hits`."""
 
     hits: SearchMatches
 
@@ -54,7 +54,7 @@ class Playback(Protocol):
     def step(self, events: int = ..., /) -> ClusterView: ...
     def step_line(self, lines: int = ..., matches: Callable[[LogLine], bool] = ..., /) -> ClusterView: ...
     def step_chapter(self, chapters: int = ..., /) -> ClusterView: ...
-    def search(self, matches: Callable[[LogLine], bool], /) -> Search: ...
+    def search(self, matches: Callable[[LogLine], bool], /) -> RecordingSearch: ...
     @property
     def position(self) -> Position:
         """The current position and the chapters."""
@@ -64,13 +64,13 @@ class Playback(Protocol):
         """A description of the newest event in the view."""
 
 
-class PlaybackKeys:
+class PlaybackController:
     """Applies the replay keys to a `Playback`."""
 
     def __init__(self, store: Store, playback: Playback) -> None:
         self._store = store
         self._playback = playback
-        self._search: Search | None = None
+        self._search: RecordingSearch | None = None
         self._filter_searched = ""  # the filter that `_search` was started with
 
     @property
@@ -86,7 +86,7 @@ class PlaybackKeys:
             case "play":
                 self._toggle_playback()
             case "line-on" | "line-back":
-                matches = line_filter(self._store.view, self._store.ui)
+                matches = build_line_filter(self._store.view, self._store.ui)
                 self._store.jump(playback.step_line(1 if name == "line-on" else -1, matches))
                 event_text = playback.current_event_text
             case "chapter-on" | "chapter-back":
@@ -137,7 +137,7 @@ class PlaybackKeys:
         changed = ui.filter != self._filter_searched
         if changed:
             self._filter_searched = ui.filter
-            self._search = self._playback.search(line_filter(self._store.view, ui)) if ui.filter.split() else None
+            self._search = self._playback.search(build_line_filter(self._store.view, ui)) if ui.filter.split() else None
         if self._search is None or self._search.hits.is_complete:
             return changed
         self._search.advance(SEARCH_SLICE_S)

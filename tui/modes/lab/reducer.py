@@ -1,4 +1,8 @@
-"""Pure updates to the UI state of the lab mode, and the lookup of the fault that the undo key would end."""
+"""Pure updates to the UI state of the lab mode, and the lookup of the fault that the undo key would end.
+
+Each `ModeChange` class is one user action, and its `apply` method returns the new state. The *cursor* is the selected
+node. If any nodes are *marked*, the fault keys target them instead.
+"""
 
 from __future__ import annotations
 
@@ -12,8 +16,8 @@ from tui.modes.lab.state import LabState
 from tui.shell.reducer import ModeChange
 from tui.state import StatusText, UiState
 
-ORDERS = ("side", "id", "commit")  # node sort orders: by partition side, node number or commit index
-LAYOUTS = ("ring", "grid")  # arrangements of the nodes in the TOPOLOGY pane
+NODE_SORT_ORDERS = ("side", "id", "commit")  # node sort orders: by partition side, node number or commit index
+TOPOLOGY_LAYOUTS = ("ring", "grid")  # arrangements of the nodes in the TOPOLOGY pane
 
 
 class CursorMoved(ModeChange, frozen=True):
@@ -30,7 +34,7 @@ class CursorMoved(ModeChange, frozen=True):
         return ui.changed(LabState, cursor=self.nodes[min(max(index, 0), len(self.nodes) - 1)])
 
 
-class NodeMarked(ModeChange, frozen=True):
+class NodeMarkToggled(ModeChange, frozen=True):
     """Marks or unmarks the selected node."""
 
     def apply(self, ui: UiState) -> UiState:
@@ -46,13 +50,13 @@ class OptionCycled(ModeChange, frozen=True):
     option: str
 
     def apply(self, ui: UiState) -> UiState:
-        values = {"order": ORDERS, "layout": LAYOUTS}[self.option]
+        values = {"order": NODE_SORT_ORDERS, "layout": TOPOLOGY_LAYOUTS}[self.option]
         current = getattr(ui.of(LabState), self.option)
         next_value = values[(values.index(current) + 1) % len(values)] if current in values else values[0]
         return ui.changed(LabState, **{self.option: next_value})
 
 
-class LineChosen(ModeChange, frozen=True):
+class LogLineSelected(ModeChange, frozen=True):
     """Selects a log line, or follows the newest line again if `line` is None."""
 
     line: tuple[int, int] | None
@@ -63,7 +67,7 @@ class LineChosen(ModeChange, frozen=True):
         return replace(ui, follow=False).changed(LabState, line=self.line)
 
 
-class RumourChosen(ModeChange, frozen=True):
+class RumourSelected(ModeChange, frozen=True):
     """Selects the rumour that is `by` places older, out of `rumour_count` rumours."""
 
     by: int

@@ -21,7 +21,7 @@ def stops_on_quit(view: ClusterView, ui: UiState, client_name: str) -> bool:
     )
 
 
-def quit_sentence(view: ClusterView, ui: UiState, client_name: str) -> str:
+def describe_lab_stopped_by_quit(view: ClusterView, ui: UiState, client_name: str) -> str:
     """Describe the lab that quitting would stop, or return "" if it would keep running."""
     if view.lab is None or not stops_on_quit(view, ui, client_name):
         return ""
@@ -31,7 +31,7 @@ def quit_sentence(view: ClusterView, ui: UiState, client_name: str) -> str:
     return f"The lab will stop: {count(len(view.nodes), 'node')}, uptime {minutes}:{seconds:02}, {faults}, {recording}."
 
 
-def lab_status(view: ClusterView) -> str:
+def summarize_lab(view: ClusterView) -> str:
     """Return the status for the terminal title, such as `leader n2, 1 fault`, or "" before the lab starts."""
     if view.lab is None:
         return ""

@@ -12,7 +12,7 @@ from tui.shell import reducer as r
 from tui.shell.store import Store
 from tui.state import Prompt, hints
 
-VERB = "tune"
+TUNE_COMMAND = "tune"
 KEYS_HINT = "← → change · ↑ ↓ other setting · e enter a value · u undo · esc close"
 _FIELD_NAMES = tuple(TUNABLE_FIELDS)
 
@@ -31,11 +31,11 @@ def build_prompt(field_name: str, tuning: Tuning) -> Prompt:
     current = tuning.text(field_name)
     values = "".join(f"[{value}]" if value == current else f" {value} " for value in selectable_values(field, tuning))
     position = f"{_FIELD_NAMES.index(field_name) + 1}/{len(_FIELD_NAMES)}"
-    return Prompt(VERB, f"tune {position} {field_name}:  {values}", field_name, hints(field.help, KEYS_HINT))
+    return Prompt(TUNE_COMMAND, f"tune {position} {field_name}:  {values}", field_name, hints(field.help, KEYS_HINT))
 
 
 class TuningPrompt:
-    """Handles the prompt's keys. `send` sends a command, and `edit` puts one on the command line."""
+    """Handles the prompt's keys. `edit_command` puts a command on the command line instead of sending it."""
 
     def __init__(self, store: Store, send: Callable[[str], None], edit: Callable[[str], None]) -> None:
         self._store = store

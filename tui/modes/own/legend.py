@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tui.modes.debugger.legend import LEGENDS, TIME_BAR_SYMBOLS
-from tui.modes.debugger.panes.lifelines import LINES
+from tui.modes.debugger.panes.lifelines import LIFELINE_GLYPHS
 from tui.modes.lab.legend import FAULT_MEANINGS, REPLAY_SYMBOLS
 from tui.modes.lab.panes.faults.fault_list import FAULT_GLYPHS
 from tui.state import UiState
@@ -53,7 +53,7 @@ TIMELINE_LEGEND: Legend = {
         Symbol("┄‖", "warn", "held message, or one in flight during a freeze"),
         Symbol("+3", "warn", "more messages wait on the same link: press ← → to select"),
     ],
-    "Nodes": [*_NODE_SYMBOLS, Symbol(LINES["leader"], "leader", "lifeline of a leader")],
+    "Nodes": [*_NODE_SYMBOLS, Symbol(LIFELINE_GLYPHS["leader"], "leader", "lifeline of a leader")],
     "Time bar": TIME_BAR_SYMBOLS,
 }
 

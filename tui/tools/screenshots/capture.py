@@ -14,7 +14,7 @@ from cluster.session.idle import IdleSession
 from cluster.session.protocol import Session
 from cluster.telemetry.view import ClusterView
 from tui.app import DashboardOptions, FaultlineApp
-from tui.modes.debugger.controller import COMMAND_TASK, DebuggedRun
+from tui.modes.debugger.controller import COMMAND_TASK_NAME, DebuggedRun
 from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.drill.console_context import Drill
 from tui.modes.drill.mode import DrillMode
@@ -89,7 +89,7 @@ async def wait_until_painted(app: FaultlineApp, pilot: Pilot[None]) -> None:
 
 
 def _has_work(app: FaultlineApp) -> bool:
-    is_answering = any(worker.name == COMMAND_TASK and worker.is_running for worker in app.workers)
+    is_answering = any(worker.name == COMMAND_TASK_NAME and worker.is_running for worker in app.workers)
     return app.frame_due or is_answering or has_pending_work(app)
 
 

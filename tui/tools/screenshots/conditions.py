@@ -13,7 +13,7 @@ from cluster.core.types import Micros
 from cluster.telemetry.events import Event
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY, ClusterView
-from tui.modes.lab.panes.gossip.beliefs import live_set_count
+from tui.modes.lab.panes.gossip.beliefs import count_live_sets
 from tui.widgets.drawing.node_glyphs import display_states
 
 Condition = Callable[[ClusterView], bool]
@@ -77,7 +77,7 @@ def rumour_stopped_by_partition(view: ClusterView) -> bool:
 
 def split_view(view: ClusterView) -> bool:
     """Check for a partition with as many different gossip views of the set of live nodes as it has sides."""
-    return len(view.sides) > 1 and live_set_count(view) == len(view.sides)
+    return len(view.sides) > 1 and count_live_sets(view) == len(view.sides)
 
 
 def many_faults(view: ClusterView) -> bool:

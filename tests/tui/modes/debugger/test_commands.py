@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tui.modes.debugger.commands import completions, usage_hints
+from tui.modes.debugger.commands import complete_command, usage_hints
 
 
 @pytest.mark.parametrize(("is_live", "offered", "left_out"), [(True, "break", "blame"), (False, "blame", "break")])
@@ -12,12 +12,12 @@ def test_completion_offers_only_supported_commands(is_live: bool, offered: str, 
     words = usage_hints("", is_live=is_live)[0].text.split(", ")
     assert offered in words
     assert left_out not in words
-    assert set(completions("b", (), is_live=is_live)) & {"break", "blame"} == {offered}
+    assert set(complete_command("b", (), is_live=is_live)) & {"break", "blame"} == {offered}
 
 
 def test_completion_offers_standard_words_and_explains_released_ones() -> None:
-    assert set(completions("bra", ())) == {"branch", "branches"}
-    assert completions("find tr", ()) == ("find truncate",)
+    assert set(complete_command("bra", ())) == {"branch", "branches"}
+    assert complete_command("find tr", ()) == ("find truncate",)
     assert usage_hints("future b") == usage_hints("branch b")
     assert usage_hints("late 5ms") == usage_hints("delay 5ms") != usage_hints("delay n1 5ms")
 
@@ -34,4 +34,4 @@ def test_completion_offers_standard_words_and_explains_released_ones() -> None:
     ],
 )
 def test_completion_continues_questions_about_nodes(typed, offered):
-    assert completions(typed, ("n1", "n2")) == offered
+    assert complete_command(typed, ("n1", "n2")) == offered

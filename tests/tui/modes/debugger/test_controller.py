@@ -55,7 +55,7 @@ class Driver:
 
     @property
     def step(self) -> int:
-        return selection.step(self.store.get(DebugView), self.store.ui)
+        return selection.selected_step(self.store.get(DebugView), self.store.ui)
 
     # ---- Dashboard protocol
 
@@ -118,10 +118,10 @@ def test_keys_jump_between_elections_and_along_causes(driver: Driver) -> None:
 
 def test_cause_of_vote_is_its_request(driver: Driver) -> None:
     driver.press("n", "n", "n")
-    won = selection.turn(driver.row, selection.message(driver.store.get(DebugView), driver.store.ui))
+    won = selection.turn(driver.row, selection.selected_message(driver.store.get(DebugView), driver.store.ui))
     assert won is not None
     driver.press("c")
-    request = selection.turn(driver.row, selection.message(driver.store.get(DebugView), driver.store.ui))
+    request = selection.turn(driver.row, selection.selected_message(driver.store.get(DebugView), driver.store.ui))
     assert request is not None
     assert (request.node, request.input_kind, request.sender) == (won.sender, "RequestVote", won.node)
 
@@ -146,7 +146,7 @@ def test_effect_key_on_fold_shows_notice(driver: Driver) -> None:
 
 def test_dropping_vote_creates_branch_and_undo_leaves_it(driver: Driver) -> None:
     driver.press("n")
-    vote = selection.message(driver.store.get(DebugView), driver.store.ui)
+    vote = selection.selected_message(driver.store.get(DebugView), driver.store.ui)
     driver.press("d")
     branch = driver.store.get(DebugView).branch
     assert (branch.name, branch.parent, branch.fork_command) == ("b", "a", f"drop m{vote}")
@@ -187,7 +187,7 @@ def test_cause_key_on_fold_selects_message_with_later_effect(driver: Driver) -> 
 def test_end_key_selects_last_step(driver: Driver) -> None:
     driver.press("end")
     branch = driver.store.get(DebugView).branch
-    assert (driver.step, selection.at_us(driver.store.get(DebugView), driver.store.ui)) == (
+    assert (driver.step, selection.selected_time_us(driver.store.get(DebugView), driver.store.ui)) == (
         branch.steps,
         branch.length_us,
     )
@@ -204,7 +204,7 @@ def test_typed_commands_match_batch_mode(driver: Driver) -> None:
     driver.type("crash leader for 1s")
     assert driver.store.get(DebugView).branch.fork_command == "crash leader for 1s"
     driver.press("home", "n")
-    vote = selection.message(driver.store.get(DebugView), driver.store.ui)
+    vote = selection.selected_message(driver.store.get(DebugView), driver.store.ui)
     driver.press("colon")
     driver.type("late 2ms")
     assert driver.store.get(DebugView).branch.fork_command == f"delay m{vote} 2ms"
@@ -352,7 +352,7 @@ def test_arrow_keys_stop_at_last_output_line(driver: Driver) -> None:
 def test_time_matches_selected_step_even_without_a_row(driver: Driver) -> None:
     driver.press("colon")
     driver.type("to 0.5s")
-    at_us = selection.at_us(driver.store.get(DebugView), driver.store.ui)
+    at_us = selection.selected_time_us(driver.store.get(DebugView), driver.store.ui)
     assert at_us > driver.row.at_us
     assert driver.run.view.branch.at_us(driver.step) == at_us <= 500_000 < driver.run.view.branch.at_us(driver.step + 1)
 

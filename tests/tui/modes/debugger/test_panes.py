@@ -23,7 +23,7 @@ from tests.tui.builders import MODES, ui_state, with_fields
 from tests.tui.debug_runs import finished_debug_run, new_debug_run
 from tests.tui.row_text import lines
 from tui.modes.debugger.panes import selection
-from tui.modes.debugger.panes.labels import faults_and_changes
+from tui.modes.debugger.panes.labels import describe_external_events
 from tui.modes.debugger.panes.narrator import explain_row
 from tui.modes.debugger.run import build_branch
 from tui.modes.debugger.state import DebuggerState
@@ -318,7 +318,9 @@ def test_narrator_reports_membership_changes() -> None:
 @pytest.mark.parametrize(("previous_state", "said"), [("", "starts"), ("down", "starts"), ("paused", "resumes")])
 def test_restart_is_distinguished_from_resume(previous_state: str, said: str) -> None:
     assert (
-        faults_and_changes([ExternalEvent(9, ProcessChanged(9_000, "n4", "up", 7, 2, "any text"), previous_state)])
+        describe_external_events(
+            [ExternalEvent(9, ProcessChanged(9_000, "n4", "up", 7, 2, "any text"), previous_state)]
+        )
         == f"n4 {said}"
     )
 

@@ -76,7 +76,7 @@ class TracedSession(FakeSession):
 
 @pytest.fixture(autouse=True)
 def short_waits(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(lab_timeline, "REDRAW_S", 0.01)
+    monkeypatch.setattr(lab_timeline, "REDRAW_INTERVAL_S", 0.01)
     monkeypatch.setattr(timeline_tab, "OBSERVER_WAIT_S", 0.5)
 
 
@@ -228,7 +228,7 @@ async def test_key_w_on_the_phi_chart_starts_tracing_and_asks_about_the_charted_
         answer = [reason.claim for reason in app.store.get(DebugView).reasons]
         assert (type(answer[0]), answer[0].node, answer[0].subject) == (PhiReading, observer, peer)
         assert session.submitted == ["messages on"]
-        await until(pilot, lambda: selection.debugger_state(app.store.ui).notice == timeline_tab.TRACE_IS_NEW)
+        await until(pilot, lambda: selection.debugger_state(app.store.ui).notice == timeline_tab.NEW_TRACE_NOTICE)
 
 
 async def ask_why_after_a_suspicion(app, session, pilot):
@@ -266,7 +266,7 @@ async def test_discarded_suspicion_is_reported_as_too_old(monkeypatch):
     async with dashboard(session=session) as (app, _, pilot):
         answer = await ask_why_after_a_suspicion(app, session, pilot)
         assert not any(isinstance(claim, SuspicionStarted) for claim in answer)
-        assert selection.debugger_state(app.store.ui).notice == timeline_tab.TOO_OLD
+        assert selection.debugger_state(app.store.ui).notice == timeline_tab.TOO_OLD_NOTICE
 
 
 async def test_hidden_timeline_draws_its_backlog(monkeypatch):

@@ -43,7 +43,7 @@ async def test_next_step_key_only_dismisses_an_overlay() -> None:
 async def test_demo_starts_with_the_question_and_a_running_clock(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("tui.modes.demo.controller.TICK_S", 0.01)
+    monkeypatch.setattr("tui.modes.demo.controller.CLOCK_INTERVAL_S", 0.01)
     ui = ui_state(DemoState(("stale-lock-holder",), recorded_only=True), screen="demo", has_lab=False)
     options = DashboardOptions([IncidentsMode(tmp_path)], on_start=lambda app: app.context.controller(DemoMode).enter())
     app = FaultlineApp(IdleSession(), EMPTY, ui, dashboard_options=options)

@@ -17,7 +17,7 @@ from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.row_text import joined_text
 from tui.modes.demo.controller import LIVE_RUN_MAX_S, START_TIMEOUT_S
 from tui.modes.demo.mode import DemoMode
-from tui.modes.demo.panes.steps import presenter_status_row
+from tui.modes.demo.panes.steps import render_presenter_status
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.view import IncidentView
@@ -193,7 +193,7 @@ async def test_restart_hides_the_aborted_runs() -> None:
         for pane in ("stage", "stage_sentence")
     ]
     assert "stopped before completion" not in joined_text([row for rows in shown for row in rows])
-    assert "starting" in joined_text([presenter_status_row(stage.store.get(IncidentView), stage.store.ui)])
+    assert "starting" in joined_text([render_presenter_status(stage.store.get(IncidentView), stage.store.ui)])
     await stage.settled()
     assert not stage.store.ui.of(DemoState).discarding_runs
     stage.close()

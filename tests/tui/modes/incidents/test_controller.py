@@ -426,7 +426,7 @@ def test_manual_prompt_is_answered_with_one_key() -> None:
 @pytest.mark.parametrize("suffix", ["", " "])
 def test_command_preview_is_not_truncated_at_80_columns(verb, suffix):
     prompt = Prompt(
-        "run:", "broken:", preview=commands.preview_lines(with_a_proxy(), "broken", verb + suffix), value=""
+        "run:", "broken:", preview=commands.preview_command(with_a_proxy(), "broken", verb + suffix), value=""
     )
     shown = " ".join(text for row in prompt_rows(prompt, 80, 3)[1:] for text, _ in row)
     assert shown.split() == " ".join(line.text for line in prompt.preview).split()

@@ -18,7 +18,7 @@ from scenarios.watch.run_view import RunView
 from tests.scenarios.run_dirs import stale_lock_run
 from tests.tui.golden.recorded_runs import load_recorded_runs
 from tui.modes.incidents import runs as runs_module
-from tui.modes.incidents.runs import STOPPED_EARLY, IncidentRuns, RunDefaults, build_incident_details
+from tui.modes.incidents.runs import STOPPED_EARLY_REASON, IncidentRuns, RunDefaults, build_incident_details
 from tui.modes.incidents.view import IncidentView
 
 SLUG = "stale-lock-holder"
@@ -173,7 +173,7 @@ async def test_session_runs_are_distinguished_from_stored_runs(
     ]
     assert harness.incident_runs.latest_runs == {(SLUG, "broken"): harness.run("broken")}
     assert (harness.run("broken").outcome is not None) == judged
-    assert harness.run("broken").lost_reason == ("" if judged else STOPPED_EARLY)
+    assert harness.run("broken").lost_reason == ("" if judged else STOPPED_EARLY_REASON)
 
 
 async def test_second_side_reuses_the_seed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -274,7 +274,7 @@ async def test_run_stopped_during_startup_does_not_continue(tmp_path: Path, monk
         await harness.until(lambda view: view.running_sides)
         await harness.incident_runs.stop()
         Waiting.up.set()
-    assert harness.run("broken").lost_reason == STOPPED_EARLY
+    assert harness.run("broken").lost_reason == STOPPED_EARLY_REASON
     assert harness.incident_runs.view.running_sides == ()
 
 

@@ -11,7 +11,7 @@ from tests.tui.sample_heartbeats import MS, at, report, tuned, view_of
 from tests.tui.sample_raft_gossip import cut, healthy, spread
 from tui.modes.lab.panes import narrator
 from tui.modes.lab.panes.detector.pair import selected_pair
-from tui.modes.lab.panes.gossip.wave import build_wave
+from tui.modes.lab.panes.gossip.wave import group_by_round
 from tui.modes.lab.reducer import describe_undo
 from tui.modes.lab.state import LabState
 
@@ -88,18 +88,18 @@ def test_narrator_explains_a_tuning_for_a_few_seconds(values: dict[str, object],
     view = view_of([report(100, 0), leader])
     now_ms = (view.now_us - at(0)) // MS
     view = fold_all(view, [tuned(now_ms, **values)])
-    assert narrator.sentence(view)[0].endswith(effect)
-    assert effect not in narrator.sentence(fold_all(view, [e.Heartbeat(at(now_ms + 6000), 0)]))[0]
+    assert narrator.current_sentence(view)[0].endswith(effect)
+    assert effect not in narrator.current_sentence(fold_all(view, [e.Heartbeat(at(now_ms + 6000), 0)]))[0]
 
 
 def test_newer_fault_replaces_the_narration_of_a_tuning() -> None:
     tuning = tuned(1000, threshold=12.0)
-    assert narrator.has_priority(view_of([tuning]))
-    assert not narrator.has_priority(view_of([tuning, *cut(at(2000), 1, ("n2", "n3"), ("n1",))]))
+    assert narrator.overrides_screen_narration(view_of([tuning]))
+    assert not narrator.overrides_screen_narration(view_of([tuning, *cut(at(2000), 1, ("n2", "n3"), ("n1",))]))
 
 
 def test_rumour_keeps_the_settings_with_which_it_started() -> None:
     view = spread(view_of([tuned(100, fanout=1, interval_us=500 * MS)]), {1: [("n1", "n3")]})
     view = fold_all(view, [tuned(5000, fanout=5)])
-    wave = build_wave(view, view.rumours[-1])
+    wave = group_by_round(view, view.rumours[-1])
     assert (wave.fanout, wave.interval_us) == (1, 500 * MS)

@@ -52,7 +52,7 @@ class User:
 
     @property
     def selected(self):
-        return selection.message(self.app.store.get(DebugView), self.app.store.ui)
+        return selection.selected_message(self.app.store.get(DebugView), self.app.store.ui)
 
     def text(self, pane):
         return " ".join(text_of(self.app, pane).replace("│", " ").split())

@@ -9,7 +9,8 @@ from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import Branch, DebugView
 from tui.state import UiState
 
-Line = tuple[DiagramRow | None, DiagramRow | None]
+# The rows of the left and the right branch that share one screen line.
+RowPair = tuple[DiagramRow | None, DiagramRow | None]
 
 
 def compared_branches(view: DebugView, ui: UiState) -> tuple[Branch, Branch] | None:
@@ -22,14 +23,15 @@ def compared_branches(view: DebugView, ui: UiState) -> tuple[Branch, Branch] | N
 
 
 @lru_cache(maxsize=4)
-def align_rows(left: Branch, right: Branch, opened: selection.Opened) -> tuple[Line, ...]:
+def align_rows(left: Branch, right: Branch, expanded_folds: selection.ExpandedFolds) -> tuple[RowPair, ...]:
     """Merge the rows of both branches by time, pairing those that show the same event. No row is omitted.
 
-    A row without a counterpart is paired with None. `opened` identifies the collapsed rows that the user has expanded.
+    A row without a counterpart is paired with None. `expanded_folds` identifies the collapsed rows that the user has
+    expanded.
     """
-    left_rows = list(selection.expand_folds(left, opened))
-    right_rows = list(selection.expand_folds(right, opened))
-    pairs: list[Line] = []
+    left_rows = list(selection.expand_folds(left, expanded_folds))
+    right_rows = list(selection.expand_folds(right, expanded_folds))
+    pairs: list[RowPair] = []
     i = j = 0
     while i < len(left_rows) or j < len(right_rows):
         left_row = left_rows[i] if i < len(left_rows) else None
@@ -50,10 +52,10 @@ def align_rows(left: Branch, right: Branch, opened: selection.Opened) -> tuple[L
 def _is_same_event(left_row: DiagramRow, right_row: DiagramRow) -> bool:
     """Return whether two rows show the same request, or responses to the same node, at about the same time."""
     is_near = abs(left_row.at_us - right_row.at_us) <= ROW_SPAN_MAX_US
-    return is_near and _identity_of_row(left_row) == _identity_of_row(right_row)
+    return is_near and _event_key(left_row) == _event_key(right_row)
 
 
-def _identity_of_row(row: DiagramRow) -> tuple[object, ...]:
+def _event_key(row: DiagramRow) -> tuple[object, ...]:
     """Return a key that is equal for rows that show the same event in different branches."""
     if not row.turns or row.kind in (FOLD, NOTE):
         return row.kind, row.turns[0].node if row.turns else len(row.messages)

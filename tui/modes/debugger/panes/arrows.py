@@ -9,7 +9,7 @@ from tui.modes.debugger.panes.labels import first_fitting
 from tui.state import Row
 
 
-class Line:
+class LineBuffer:
     """A line of styled cells. Later writes overwrite earlier ones."""
 
     def __init__(self, width: int) -> None:
@@ -18,6 +18,7 @@ class Line:
         self._styles = [""] * width
 
     def put(self, x: int, text: str, style: str) -> None:
+        """Write `text` from position `x`. Characters outside the line are dropped."""
         shown = text[max(0, -x) : max(0, self._width - x)]
         first = max(0, x)
         self._text[first : first + len(shown)] = shown
@@ -34,10 +35,10 @@ class Line:
         crossed: Sequence[int],
         stroke: str,
     ) -> None:
-        """Draw an arrow between two lifelines, with the longest of `names` that fits next to the sender.
+        """Draw an arrow between two lifelines, with the first of `labels` that fits next to the sender.
 
-        `passed` holds the x positions of the lifelines in between. `crossed` holds those that are not involved in the
-        row, which are drawn as crossings.
+        `lifelines_between` holds the x positions of the lifelines that the arrow passes. `crossings` holds those of
+        them that are not involved in the row. `stroke` is the character for the arrow's shaft.
         """
         step = 1 if end > start else -1
         for left, right in pairwise(sorted((start, end, *passed))):

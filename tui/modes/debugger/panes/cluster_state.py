@@ -19,7 +19,7 @@ from tui.widgets.drawing.spans import fit, width_of
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     branch = view.branch
-    step = selection.step(view, ui)
+    step = selection.selected_step(view, ui)
     traced = [node for node in branch.nodes if branch.trace.gap_at(node, step) is None]
     states = {node: lifelines.node_at_step(branch.trace, node, step) for node in branch.nodes}
     leaders = sorted(
@@ -27,7 +27,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         for node, state in states.items()
         if node in traced and state.state in ("leader", "stale")
     )[::-1]
-    committed = _committed(branch, step)
+    committed = _describe_commit_index(branch, step)
     parts: list[Span] = []
     for stale_text in ("is a stale leader of term {}", "is a stale leader"):
         parts = [
@@ -37,19 +37,19 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         parts = parts or [
             ("no leader" if len(traced) == len(states) else "leader unknown: the trace has a gap here", "warn")
         ]
-        parts += violation_spans(branch, step)
+        parts += render_violation(branch, step)
         if traced:
             parts.append((committed, "text"))
-        if _fits(parts, width):
+        if _fits_in_line(parts, width):
             break
     holds = ("all invariants hold" if branch.over else "no violation so far", "good")
-    if not branch.violation and _fits([*parts, holds], width):
+    if not branch.violation and _fits_in_line([*parts, holds], width):
         parts.append(holds)
     spans = [span for part in parts for span in ((" · ", "line"), part)]
     return fit([[(" ", ""), *spans[1:]]], width, height, ascii=ui.ascii)
 
 
-def violation_spans(branch: Branch, step: int) -> list[Span]:
+def render_violation(branch: Branch, step: int) -> list[Span]:
     """Describe the latest violation up to `step`, else the step of the first one."""
     violations = list_violations(branch.trace)
     if so_far := [check for at, check in violations if at <= step]:
@@ -62,11 +62,11 @@ def _is_stale_leader(leader: lifelines.NodeAtStep, states: Mapping[NodeId, lifel
     return leader.state == "stale" or 2 * sum(node.term > leader.term for node in states.values()) > len(states)
 
 
-def _fits(parts: list[Span], width: int) -> bool:
+def _fits_in_line(parts: list[Span], width: int) -> bool:
     return width_of(parts) + len(" · ") * (len(parts) - 1) < width
 
 
-def _committed(branch: Branch, step: int) -> str:
+def _describe_commit_index(branch: Branch, step: int) -> str:
     trace = branch.trace
     commit, node = max([(int(trace.value(node, "commit", step) or 0), node) for node in branch.nodes], default=(0, ""))
     if not commit:

@@ -1,7 +1,8 @@
 """The TIMELINE pane: a sequence diagram with one column per node, in which time runs downward.
 
-A message is drawn in the row of its delivery. The selected row (`▸`), its causes (`↑`) and its effects (`↓`) are
-marked with glyphs, so that the diagram is readable without colour.
+A message is drawn in the row of its delivery, as an arrow between two lifelines (the nodes' vertical lines). The
+selected row (`▸`), its causes (`↑`) and its effects (`↓`) are marked with glyphs, so that the diagram is readable
+without colour.
 
 The pane draws one `Branch` of the run from its trace. A `Turn` is one node's handling of one input, such as a message
 or a timer. `row.events` are external events such as faults. The main kinds of row are:
@@ -26,19 +27,19 @@ from cluster.core.types import SECOND, NodeId
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.turns import SentMessage, Turn
 from tui.modes.debugger.panes import aligned, labels, lifelines, related, selection, shown_nodes
-from tui.modes.debugger.panes.arrows import Line
-from tui.modes.debugger.panes.lifelines import Columns
+from tui.modes.debugger.panes.arrows import LineBuffer
+from tui.modes.debugger.panes.lifelines import ColumnLayout
 from tui.modes.debugger.view import Branch, DebugView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, window_around
 
-_TIME_CELLS = 7  # width of a row's timestamp
-_MARK_CELL = 8  # x position of the selection, cause or effect mark
-_GUTTER = 10  # cells left of the diagram, for the timestamp and the mark
-HEADING_INTERVAL = 40  # rows between repeated headings in an export
-_ROWS_BEFORE = 3  # rows above the selection in a comparison, where the differences follow it
+_TIMESTAMP_WIDTH = 7  # in cells
+_MARK_X = 8  # x position of the selection, cause or effect mark
+_GUTTER_WIDTH = 10  # cells left of the diagram, for the timestamp and the mark
+HEADING_INTERVAL_ROWS = 40  # rows between repeated headings in an export
+_COMPARISON_CONTEXT_ROWS = 3  # rows above the selection in a comparison, where the differences follow it
 _MARKS = {"here": ("▸", "marked"), "cause": ("↑", "accent"), "effect": ("↓", "good")}
-_PRE_VOTE = "starts a pre-vote"  # short label, without the term
+_PRE_VOTE_LABEL = "starts a pre-vote"  # short label, without the term
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -51,16 +52,18 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     if not visible:
         return fit([(("starting the run …", "dim"),)], width, height, ascii=ui.ascii)
     selected_index = selection.selected_index(view, ui)
-    layout = shown_nodes.columns(view, ui, branch, _GUTTER, width, _nodes_involved(branch, visible[selected_index]))
+    layout = shown_nodes.lay_out_visible_nodes(
+        view, ui, branch, _GUTTER_WIDTH, width, _nodes_involved(branch, visible[selected_index])
+    )
     marks = {
         selected_index: "here",
-        **dict.fromkeys(related.effects(view, ui), "effect"),
-        **dict.fromkeys(related.causes(view, ui), "cause"),
+        **dict.fromkeys(related.effect_row_indexes(view, ui), "effect"),
+        **dict.fromkeys(related.cause_row_indexes(view, ui), "cause"),
     }
     marks[selected_index] = "here"
     shown = window_around(len(visible), selected_index, height - 1)
-    message = selection.message(view, ui)
-    lines = [_heading(branch, layout, selection.step(view, ui), width, ascii=ui.ascii)]
+    message = selection.selected_message(view, ui)
+    lines = [_render_heading(branch, layout, selection.selected_step(view, ui), width, ascii=ui.ascii)]
     lines += [
         _draw_row(
             branch, visible[index], layout, width, marks.get(index, ""), message if index == selected_index else 0
@@ -73,62 +76,68 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 def render_all_rows(branch: Branch, width: int) -> list[Row]:
     """Render all rows for export, without a selection and with the heading repeated at intervals."""
     shown = shown_nodes.default_nodes(branch)
-    layout = lifelines.columns(shown, _GUTTER, width, frozenset(), len(branch.nodes) - len(shown))
+    layout = lifelines.lay_out_columns(shown, _GUTTER_WIDTH, width, frozenset(), len(branch.nodes) - len(shown))
     lines: list[Row] = []
     for index, row in enumerate(branch.rows):
-        if index % HEADING_INTERVAL == 0:
-            lines.append(_heading(branch, layout, row.last, width, ascii=False))
+        if index % HEADING_INTERVAL_ROWS == 0:
+            lines.append(_render_heading(branch, layout, row.last, width, ascii=False))
         lines.append(_draw_row(branch, row, layout, width, "", 0))
     return lines
 
 
-def row_at(view: DebugView, ui: UiState, height: int, line: int) -> int | None:
+def row_index_at_line(view: DebugView, ui: UiState, height: int, line: int) -> int | None:
     """Return the index of the row at a line of the pane. Return None if there is none, or in a comparison."""
     shown = window_around(len(selection.visible_rows(view, ui)), selection.selected_index(view, ui), height - 1)
     return shown[line - 1] if 0 < line <= len(shown) and aligned.compared_branches(view, ui) is None else None
 
 
 def render_comparison_side(
-    view: DebugView, ui: UiState, branches: tuple[Branch, Branch], side: int, width: int, height: int
+    view: DebugView, ui: UiState, branches: tuple[Branch, Branch], branch_index: int, width: int, height: int
 ) -> list[Row]:
-    """Render the older (`side` 0) or newer (`side` 1) of two compared branches, aligned with the other one."""
-    branch = branches[side]
+    """Render the older (`branch_index` 0) or newer (`branch_index` 1) of two compared branches, aligned with the other
+    one.
+    """
+    branch = branches[branch_index]
     row = selection.row(view, ui)
     if row is None:
         return fit([(("starting the run …", "dim"),)], width, height, ascii=ui.ascii)
     pairs = aligned.align_rows(*branches, selection.debugger_state(ui).expanded_folds)
     selected_side = branches.index(view.branch)
     selected_index = next((index for index, pair in enumerate(pairs) if pair[selected_side] is row), 0)
-    layout = shown_nodes.columns(view, ui, branch, _GUTTER, width, _nodes_involved(view.branch, row))
-    lines = [_heading(branch, layout, selection.step(view, ui), width, ascii=ui.ascii)]
+    layout = shown_nodes.lay_out_visible_nodes(
+        view, ui, branch, _GUTTER_WIDTH, width, _nodes_involved(view.branch, row)
+    )
+    lines = [_render_heading(branch, layout, selection.selected_step(view, ui), width, ascii=ui.ascii)]
     lines_of_both = height // 2 * 2 - 1  # the panes may differ by one line, but must start at the same row
-    first = max(0, min(selected_index - min(_ROWS_BEFORE, lines_of_both // 2), len(pairs) - lines_of_both))
+    first = max(0, min(selected_index - min(_COMPARISON_CONTEXT_ROWS, lines_of_both // 2), len(pairs) - lines_of_both))
     shown = range(first, min(first + height - 1, len(pairs)))
-    step = next((row.last for pair in reversed(pairs[: shown.start]) if (row := pair[side]) is not None), 0)
+    step = next((row.last for pair in reversed(pairs[: shown.start]) if (row := pair[branch_index]) is not None), 0)
     for index in shown:
-        side_row = pairs[index][side]
+        side_row = pairs[index][branch_index]
         step = step if side_row is None else side_row.last
-        mark = "here" if index == selected_index and side == selected_side else ""
+        mark = "here" if index == selected_index and branch_index == selected_side else ""
         if side_row is None:
-            lines.append(_row_without_event(branch, layout, step, width))
+            lines.append(_draw_lifelines_only(branch, layout, step, width))
         else:
-            lines.append(_draw_row(branch, side_row, layout, width, mark, selection.message(view, ui) if mark else 0))
+            lines.append(
+                _draw_row(branch, side_row, layout, width, mark, selection.selected_message(view, ui) if mark else 0)
+            )
     return fit(lines, width, height, ascii=ui.ascii)
 
 
-def _row_without_event(branch: Branch, layout: Columns, step: int, width: int) -> Row:
+def _draw_lifelines_only(branch: Branch, layout: ColumnLayout, step: int, width: int) -> Row:
     """Draw only the lifelines, opposite an event that occurs only in the other branch."""
-    line = Line(width)
+    line = LineBuffer(width)
     for node, x in layout.at.items():
         line.put(x, *lifelines.node_at_step(branch.trace, node, step).line)
     return line.row()
 
 
-def _heading(branch: Branch, layout: Columns, step: int, width: int, *, ascii: bool) -> Row:
-    line = Line(width)
+def _render_heading(branch: Branch, layout: ColumnLayout, step: int, width: int, *, ascii: bool) -> Row:
+    line = LineBuffer(width)
     if layout.hidden:
         line.put(0, f"+ {layout.hidden}", "dim")
-    for x, (text, style) in lifelines.heading(branch.trace, layout, step, width, ascii=ascii):
+    for x, (text, style) in lifelines.render_headings(branch.trace, layout, step, width, ascii=ascii):
         line.put(x, text, style)
     return line.row()
 
@@ -143,17 +152,19 @@ def _nodes_involved(branch: Branch, row: DiagramRow) -> frozenset[NodeId]:
     )
 
 
-def _draw_row(branch: Branch, row: DiagramRow, layout: Columns, width: int, mark: str, message: int) -> Row:
-    """Draw a row. `mark` is a key of `_MARKS` or "", and `message` is the number of the selected message."""
-    time = (f"{row.at_us / SECOND:.4f}"[:_TIME_CELLS].ljust(_MARK_CELL), "dim")
-    spans = (time, _MARKS.get(mark, (" ", "")), *_draw_events(branch.trace, row, layout, width, message))
+def _draw_row(
+    branch: Branch, row: DiagramRow, layout: ColumnLayout, width: int, mark: str, selected_message: int
+) -> Row:
+    """Draw a row. `mark` is a key of `_MARKS`, or "" for none."""
+    time = (f"{row.at_us / SECOND:.4f}"[:_TIMESTAMP_WIDTH].ljust(_MARK_X), "dim")
+    spans = (time, _MARKS.get(mark, (" ", "")), *_draw_events(branch.trace, row, layout, width, selected_message))
     return tuple([(text, f"{style or 'text'}+cursor") for text, style in spans]) if mark == "here" else spans
 
 
 @lru_cache(maxsize=512)  # a key changes only the marks; past events never change, even in a live cluster
-def _draw_events(trace: RunTrace, row: DiagramRow, layout: Columns, width: int, message: int) -> Row:
+def _draw_events(trace: RunTrace, row: DiagramRow, layout: ColumnLayout, width: int, selected_message: int) -> Row:
     """Draw a row without its timestamp and mark."""
-    line = Line(width)
+    line = LineBuffer(width)
     for x in layout.partition_boundaries(row.step):
         line.put(x, "╎", "cut")
     step_by_node = dict(row.ahead) | {turn.node: turn.step for turn in row.turns}
@@ -167,51 +178,51 @@ def _draw_events(trace: RunTrace, row: DiagramRow, layout: Columns, width: int, 
     elif row.kind == NOTE:
         _draw_note(line, row.turns[0], layout, width)
     elif row.kind == HELD and len(row.messages) > 1:
-        _draw_held_queue(line, trace, row, layout, message, width)
+        _draw_held_queue(line, trace, row, layout, selected_message, width)
     else:
-        _draw_messages(line, trace, row, layout, message, width)
-    return line.row(_MARK_CELL + 1)
+        _draw_messages(line, trace, row, layout, selected_message, width)
+    return line.row(_MARK_X + 1)
 
 
-def _draw_fault(line: Line, trace: RunTrace, row: DiagramRow, width: int) -> None:
+def _draw_fault(line: LineBuffer, trace: RunTrace, row: DiagramRow, width: int) -> None:
     begins = any(
         isinstance(external.event, FaultBegan) or getattr(external.event, "state", "up") != "up"
         for external in row.events
     )
-    line.put(_GUTTER, "━" * (width - _GUTTER), "cut" if begins else "line")
+    line.put(_GUTTER_WIDTH, "━" * (width - _GUTTER_WIDTH), "cut" if begins else "line")
     style = "bad" if is_violation_row(row) else "warn" if begins else "text"
-    label = f" {labels.faults_and_changes(row.events)} "
-    room = width - _GUTTER - 3
+    label = f" {labels.describe_external_events(row.events)} "
+    room = width - _GUTTER_WIDTH - 3
     if len(label) > room and trace.protocols.is_observed:  # the evidence lists values, and half of one misleads
         label = f"{label[: room - 2].rpartition(' ')[0]} … "
-    line.put(_GUTTER + 2, label[:room], style)
+    line.put(_GUTTER_WIDTH + 2, label[:room], style)
 
 
-def _draw_fold(line: Line, trace: RunTrace, row: DiagramRow, layout: Columns, width: int) -> None:
+def _draw_fold(line: LineBuffer, trace: RunTrace, row: DiagramRow, layout: ColumnLayout, width: int) -> None:
     first = min(layout.at.values()) + 2
     text = labels.first_fitting(labels.fold_labels(row, is_observed=trace.protocols.is_observed), width - first - 5)
     line.put(first, f" · {text} · ", "dim")
 
 
-def _draw_note(line: Line, turn: Turn, layout: Columns, width: int) -> None:
+def _draw_note(line: LineBuffer, turn: Turn, layout: ColumnLayout, width: int) -> None:
     """Draw a node's state change: its glyph, and a label on whichever side of the lifeline has room."""
     x = layout.at.get(turn.node)
     if x is None:
-        line.put(_GUTTER + 4, f" {turn.node}: {labels.state_change_labels(turn)[-1]} ", "text")
+        line.put(_GUTTER_WIDTH + 4, f" {turn.node}: {labels.state_change_labels(turn)[-1]} ", "text")
         return
-    line.put(x, *step_glyph(turn))
+    line.put(x, *state_change_glyph(turn))
     change_labels = labels.state_change_labels(turn)
     role = turn.change("role")
-    for texts in (change_labels, (_PRE_VOTE,) if role is not None and role.after == "precandidate" else ()):
+    for texts in (change_labels, (_PRE_VOTE_LABEL,) if role is not None and role.after == "precandidate" else ()):
         if text := labels.first_fitting(texts, width - x - 3):
             line.put(x + 1, f" {text} ", "text")
             return
-        if text := labels.first_fitting(texts, x - _GUTTER - 2):
+        if text := labels.first_fitting(texts, x - _GUTTER_WIDTH - 2):
             line.put(x - len(text) - 2, f" {text} ", "text")
             return
 
 
-def step_glyph(turn: Turn) -> tuple[str, str]:
+def state_change_glyph(turn: Turn) -> tuple[str, str]:
     """Return the glyph and style for a role, leader or log change, a suspicion or a rumor, or else ("", "")."""
     role = turn.change("role")
     leader = turn.change("leader")
@@ -228,40 +239,46 @@ def step_glyph(turn: Turn) -> tuple[str, str]:
     return ("•", "warn") if labels.gossip_event_labels(turn) else ("", "")
 
 
-def _draw_held_queue(line: Line, trace: RunTrace, row: DiagramRow, layout: Columns, message: int, width: int) -> None:
+def _draw_held_queue(
+    line: LineBuffer, trace: RunTrace, row: DiagramRow, layout: ColumnLayout, selected_message: int, width: int
+) -> None:
     """Draw the selected or first of the messages that wait on one link, and count the others."""
-    _draw_messages(line, trace, replace(row, messages=(message or row.messages[0],)), layout, message, width)
+    _draw_messages(
+        line, trace, replace(row, messages=(selected_message or row.messages[0],)), layout, selected_message, width
+    )
     line.put(max(layout.at.values()) + 1, f" +{len(row.messages) - 1}", "warn")
 
 
-def _draw_messages(line: Line, trace: RunTrace, row: DiagramRow, layout: Columns, message: int, width: int) -> None:
+def _draw_messages(
+    line: LineBuffer, trace: RunTrace, row: DiagramRow, layout: ColumnLayout, selected_message: int, width: int
+) -> None:
     """Draw a row's arrows, longest first, so that shorter ones stay visible on top."""
     sent_messages = [
         message_record.sent for number in row.messages if (message_record := trace.message(number)) is not None
     ]
     drawable = [sent for sent in sent_messages if sent.sender in layout.at and sent.receiver in layout.at]
     drawable.sort(key=lambda sent: -abs(layout.at[sent.receiver] - layout.at[sent.sender]))
-    late = late_votes(row)
+    late = find_late_votes(row)
     endpoints = {sent.sender if row.kind == GATHER else sent.receiver for sent in drawable}
     for sent in drawable:
-        if sent.number == message:
+        if sent.number == selected_message:
             style = "marked"
         elif sent.number in late:
             style = "faint"
         else:
             style = "bad" if row.kind == LOSS else "text"
-        names = labels.arrow_labels(sent, late=sent.number in late)
+        names = labels.arrow_labels(sent, is_late=sent.number in late)
         _draw_message(
             line,
             sent,
             names,
             layout,
             style,
-            end={LOSS: ("✗", "bad"), HELD: ("‖", "warn")}.get(row.kind),
-            ends=endpoints,
+            arrowhead={LOSS: ("✗", "bad"), HELD: ("‖", "warn")}.get(row.kind),
+            endpoint_nodes=endpoints,
         )
     for turn in row.turns:
-        glyph = step_glyph(turn)
+        glyph = state_change_glyph(turn)
         if glyph[0] and turn.node in layout.at:
             line.put(layout.at[turn.node], *glyph)
     if len(drawable) < len(sent_messages):
@@ -271,50 +288,56 @@ def _draw_messages(line: Line, trace: RunTrace, row: DiagramRow, layout: Columns
 
 
 def _draw_message(
-    line: Line,
+    line: LineBuffer,
     sent: SentMessage,
-    names: Sequence[str],
-    layout: Columns,
+    labels: Sequence[str],
+    layout: ColumnLayout,
     style: str,
     *,
-    end: Span | None,
-    ends: set[NodeId],
+    arrowhead: Span | None,
+    endpoint_nodes: set[NodeId],
 ) -> None:
     """Draw one arrow.
 
-    `end` replaces the arrowhead of a lost or held message. The arrow crosses the lifelines that it passes, except
-    those in `ends`, where other arrows of the row begin or end.
+    `arrowhead` replaces the arrowhead of a lost or held message. The arrow crosses the lifelines that it passes, except
+    those in `endpoint_nodes`, where other arrows of the row begin or end.
     """
     start = layout.at[sent.sender]
     stop = layout.at[sent.receiver]
     low, high = sorted((start, stop))
     passed = {node: x for node, x in layout.at.items() if low < x < high}
-    crossed = [x for node, x in passed.items() if node not in ends]
+    crossed = [x for node, x in passed.items() if node not in endpoint_nodes]
     line.arrow(
-        start, stop, names, style, passed=[*passed.values()], crossed=crossed, stroke="─" if end is None else "┄"
+        start, stop, labels, style, passed=[*passed.values()], crossed=crossed, stroke="─" if arrowhead is None else "┄"
     )
-    if end is not None:
-        line.put(stop + (-1 if stop > start else 1), *end)
+    if arrowhead is not None:
+        line.put(stop + (-1 if stop > start else 1), *arrowhead)
 
 
-def late_votes(row: DiagramRow) -> frozenset[int]:
+def find_late_votes(row: DiagramRow) -> frozenset[int]:
     """Return the numbers of the votes that arrived after the election was decided."""
     decided = next((index for index, turn in enumerate(row.turns) if turn.change("role") is not None), len(row.turns))
     return frozenset(row.messages[decided + 1 :]) if row.kind == GATHER else frozenset()
 
 
-def _draw_outcomes(line: Line, row: DiagramRow, layout: Columns, drawable: Sequence[SentMessage], width: int) -> None:
+def _draw_outcomes(
+    line: LineBuffer, row: DiagramRow, layout: ColumnLayout, drawn_messages: Sequence[SentMessage], width: int
+) -> None:
     """Label the state changes of the leftmost and rightmost nodes, where no arrow is in the way."""
-    positions = [layout.at[node] for sent in drawable for node in (sent.sender, sent.receiver)]
+    positions = [layout.at[node] for sent in drawn_messages for node in (sent.sender, sent.receiver)]
     last = max(layout.at.values())
     for turn in row.turns:
         x = layout.at.get(turn.node)
-        if not step_glyph(turn)[0] or x not in (min(positions), max(positions)):
+        if not state_change_glyph(turn)[0] or x not in (min(positions), max(positions)):
             continue
         texts = labels.outcome_labels(turn)
         if x == max(positions) and (
             text := labels.first_fitting(texts, width - x - 2 if x == last else layout.gap - 3)
         ):
             line.put(x + 2, text, "text")
-        elif x == min(positions) and x - layout.gap > _GUTTER and (text := labels.first_fitting(texts, layout.gap - 3)):
+        elif (
+            x == min(positions)
+            and x - layout.gap > _GUTTER_WIDTH
+            and (text := labels.first_fitting(texts, layout.gap - 3))
+        ):
             line.put(x - 1 - len(text), text, "text")

@@ -44,7 +44,7 @@ from cluster.telemetry.turns import (
 from tui.widgets.drawing.spans import count, duration, join_names
 
 # The short label for each kind of message.
-_SHORT = {
+_SHORT_LABELS = {
     REQUEST_VOTE: "vote?",
     PRE_VOTE: "pre?",
     SNAPSHOT: "snapshot",
@@ -53,7 +53,7 @@ _SHORT = {
     GOSSIP: "gossip",
 }
 # Process state -> (singular, plural) verb phrase.
-_PROCESSES = {
+_PROCESS_STATE_PHRASES = {
     "up": ("starts", "start"),
     "down": ("is down", "are down"),
     "paused": ("is paused", "are paused"),
@@ -61,26 +61,26 @@ _PROCESSES = {
 }
 
 
-def first_fitting(texts: Iterable[str], room: int) -> str:
-    """Return the first text that fits in `room` cells, or ""."""
-    return next((text for text in texts if len(text) <= room), "")
+def first_fitting(texts: Iterable[str], max_width: int) -> str:
+    """Return the first text that fits in `max_width` cells, or ""."""
+    return next((text for text in texts if len(text) <= max_width), "")
 
 
-def arrow_labels(sent: SentMessage, *, late: bool = False) -> tuple[str, ...]:
-    """Return labels for a message's arrow, longest first. `late` marks a vote that arrived after the decision."""
+def arrow_labels(sent: SentMessage, *, is_late: bool = False) -> tuple[str, ...]:
+    """Return labels for a message's arrow, longest first. `is_late` marks a vote that arrived after the decision."""
     kind = sent.kind
-    short = _SHORT.get(sent.kind, sent.kind)
+    short = _SHORT_LABELS.get(sent.kind, sent.kind)
     match sent.message:
         case ObservedMessage() as message:
-            return _observed_labels(kind, message)
+            return _user_node_message_labels(kind, message)
         case RequestVoteResponse(granted=granted, pre=True):
             texts: tuple[str, ...] = (
                 ("pre-vote: yes", "pre: yes", "yes") if granted else ("pre-vote: no", "pre: no", "no")
             )
-            return (f"{texts[0]}, late", f"{texts[1]}, late", *texts) if late else texts
+            return (f"{texts[0]}, late", f"{texts[1]}, late", *texts) if is_late else texts
         case RequestVoteResponse(granted=granted):
             texts = ("vote: yes", "yes") if granted else ("vote: no", "no")
-            return (f"{texts[0]}, late", f"{texts[1]}, late", *texts) if late else texts
+            return (f"{texts[0]}, late", f"{texts[1]}, late", *texts) if is_late else texts
         case AppendEntries(prev_index=last, entries=entries) if entries:
             carried = entries_carried(sent)
             assert carried is not None, "it has entries"
@@ -92,7 +92,7 @@ def arrow_labels(sent: SentMessage, *, late: bool = False) -> tuple[str, ...]:
     return *with_term, kind, short
 
 
-def _observed_labels(kind: str, message: ObservedMessage) -> tuple[str, ...]:
+def _user_node_message_labels(kind: str, message: ObservedMessage) -> tuple[str, ...]:
     """Return labels for a message of a user-supplied node, longest first.
 
     1. The message type `kind` and the body's fields as `name=value`, dropping one field at a time.
@@ -114,7 +114,9 @@ def fold_labels(row: DiagramRow, *, is_observed: bool = False) -> tuple[str, ...
     `is_observed` is true for user-supplied nodes, whose messages are counted by their own type names.
     """
     kinds, lost = count_messages(row)
-    amounts = [f"{number:,} {kind}" for kind, number in kinds.most_common()] if is_observed else _amounts(kinds)
+    amounts = (
+        [f"{number:,} {kind}" for kind, number in kinds.most_common()] if is_observed else _format_message_counts(kinds)
+    )
     span_us = row.inside[-1].at_us - (row.inside[0].at_us if kinds.keys() == {GOSSIP} else row.at_us)
     span = f" in {duration(span_us)}" if span_us >= MS else ""
     lost_text = f", {lost:,} lost" if lost else ""
@@ -127,20 +129,20 @@ def fold_labels(row: DiagramRow, *, is_observed: bool = False) -> tuple[str, ...
     )
 
 
-def _amounts(kinds: Counter[str]) -> list[str]:
+def _format_message_counts(count_by_kind: Counter[str]) -> list[str]:
     named_kinds = ((HEARTBEAT, "heartbeat"), (APPEND, APPEND), (GOSSIP, GOSSIP.lower()))
     amounts = [
-        f"{kinds[kind]:,} {name}{'s' * (name == 'heartbeat' and kinds[kind] > 1)}"
+        f"{count_by_kind[kind]:,} {name}{'s' * (name == 'heartbeat' and count_by_kind[kind] > 1)}"
         for kind, name in named_kinds
-        if kinds[kind]
+        if count_by_kind[kind]
     ]
-    others = kinds.total() - sum(kinds[kind] for kind, _ in named_kinds)
-    responses = sum(number for kind, number in kinds.items() if kind.endswith("Response"))
+    others = count_by_kind.total() - sum(count_by_kind[kind] for kind, _ in named_kinds)
+    responses = sum(number for kind, number in count_by_kind.items() if kind.endswith("Response"))
     amounts += [f"{responses:,} response{'s' * (responses > 1)}"] if responses else []
     return amounts + ([f"{others - responses} others"] if others > responses else [])
 
 
-def faults_and_changes(external_events: Sequence[ExternalEvent]) -> str:
+def describe_external_events(external_events: Sequence[ExternalEvent]) -> str:
     """Describe the faults, violations and process changes of one step: `#1 crash n3 for 1s: n3 is down`."""
     faults = []
     processes: dict[str, list[NodeId]] = {}
@@ -157,7 +159,7 @@ def faults_and_changes(external_events: Sequence[ExternalEvent]) -> str:
                     "resumed" if state == "up" and external_event.previous_state == "paused" else state, []
                 ).append(node)
     changes = [
-        f"{join_names(nodes)} {_PROCESSES.get(state, _PROCESSES['up'])[len(nodes) > 1]}"
+        f"{join_names(nodes)} {_PROCESS_STATE_PHRASES.get(state, _PROCESS_STATE_PHRASES['up'])[len(nodes) > 1]}"
         for state, nodes in processes.items()
     ]
     return ": ".join(part for part in ("; ".join(faults), "; ".join(changes)) if part)
@@ -194,17 +196,17 @@ def state_change_labels(turn: Turn) -> tuple[str, ...]:
         return gossip_event_labels(turn) or ("resumes",)
     role = turn.change("role")
     steps_down = role is not None and role.before == "leader"  # that text already has the reason
-    reason = role_change_reason(turn)
+    reason = describe_role_change_reason(turn)
     return (f"{reason}: {change}", change) if reason and not steps_down else (change,)
 
 
-def role_change_reason(turn: Turn) -> str:
+def describe_role_change_reason(turn: Turn) -> str:
     """Describe why a node changed its role or leader in a step, or return "" if it did not."""
     reports = [report for report in turn.reports if isinstance(report, RoleChanged)]
     return "; ".join([report.why if report.cause is None else describe_role_change(report.cause) for report in reports])
 
 
-def vote_reason(trace: RunTrace, sent: SentMessage) -> str:
+def describe_vote_reason(trace: RunTrace, sent: SentMessage) -> str:
     """Describe the rule by which the sender of a vote response granted or rejected the request."""
     assert isinstance(sent.message, RequestVoteResponse), "only a vote response has a vote reason"
     sender = trace.sender_of(sent.number)

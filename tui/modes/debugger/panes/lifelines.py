@@ -18,12 +18,12 @@ from tui.state import Span
 from tui.widgets.drawing.node_glyphs import node_glyph
 from tui.widgets.log_cells import term_style
 
-LINES = {"leader": "┃", "stale": "┃", "candidate": "╎", "paused": "‖", "dead": " ", "starting": " "}
+LIFELINE_GLYPHS = {"leader": "┃", "stale": "┃", "candidate": "╎", "paused": "‖", "dead": " ", "starting": " "}
 COLUMN_GAP_MIN = 7  # cells between two lifelines
-_LEFT = 2  # margin before the first lifeline, in cells
-_RIGHT = 15  # margin after the last lifeline
-_RIGHT_NARROW = 5
-_NARROW = 90  # a pane narrower than this uses `_RIGHT_NARROW` as its right margin
+_LEFT_MARGIN = 2  # before the first lifeline, in cells
+_RIGHT_MARGIN = 15  # after the last lifeline
+_RIGHT_MARGIN_NARROW = 5
+_NARROW_PANE_WIDTH = 90  # a narrower pane uses the narrow right margin
 
 
 class NodeAtStep(msgspec.Struct, frozen=True):
@@ -35,7 +35,7 @@ class NodeAtStep(msgspec.Struct, frozen=True):
     @property
     def line(self) -> Span:
         """The glyph and style of the node's lifeline."""
-        return LINES.get(self.state, "│"), term_style(self.term)
+        return LIFELINE_GLYPHS.get(self.state, "│"), term_style(self.term)
 
 
 class PartitionSides(msgspec.Struct, frozen=True):
@@ -50,14 +50,14 @@ class PartitionSides(msgspec.Struct, frozen=True):
         return next((index for index, side in enumerate(self.sides) if node in side), len(self.sides))
 
 
-class Columns(msgspec.Struct, frozen=True, eq=False):
+class ColumnLayout(msgspec.Struct, frozen=True, eq=False):
     """The column layout of the diagram.
 
     Attributes:
-        at: The x position of each node, from left to right.
-        gap: Cells between adjacent lifelines.
-        hidden: Number of nodes without a column.
-        cut: The partition by whose sides the columns are sorted.
+        x_by_node: The x position of each node, from left to right.
+        spacing: Cells between adjacent lifelines.
+        hidden_count: Number of nodes without a column.
+        partition: The partition by whose sides the columns are sorted.
     """
 
     at: dict[NodeId, int]
@@ -77,42 +77,54 @@ class Columns(msgspec.Struct, frozen=True, eq=False):
         ]
 
 
-def columns(
+def lay_out_columns(
     nodes: Sequence[NodeId],
-    first: int,
+    left_x: int,
     width: int,
-    wanted: frozenset[NodeId],
-    left_out: int = 0,
+    priority_nodes: frozenset[NodeId],
+    hidden_count: int = 0,
     partition: PartitionSides | None = None,
-) -> Columns:
-    """Lay out the columns between cell `first` and `width`.
+) -> ColumnLayout:
+    """Lay out the columns between `left_x` and `width`.
 
-    If not all nodes fit, those in `wanted` have priority. `left_out` counts nodes that the caller has already hidden.
+    If not all nodes fit, those in `priority_nodes` have priority. `hidden_count` counts nodes that the caller has
+    already hidden.
     """
-    left = first + _LEFT
-    right = _RIGHT if width >= _NARROW else _RIGHT_NARROW
+    left = left_x + _LEFT_MARGIN
+    right = _RIGHT_MARGIN if width >= _NARROW_PANE_WIDTH else _RIGHT_MARGIN_NARROW
     room = max(1, width - left - right)
     columns_max = max(1, room // COLUMN_GAP_MIN + 1)
-    return _columns(
-        tuple(nodes), left, room, columns_max, wanted if len(nodes) > columns_max else frozenset(), left_out, partition
+    return _place_columns(
+        tuple(nodes),
+        left,
+        room,
+        columns_max,
+        priority_nodes if len(nodes) > columns_max else frozenset(),
+        hidden_count,
+        partition,
     )
 
 
 @lru_cache(maxsize=32)
-def _columns(
+def _place_columns(
     nodes: tuple[NodeId, ...],
-    left: int,
-    room: int,
+    first_x: int,
+    usable_width: int,
     columns_max: int,
-    wanted: frozenset[NodeId],
-    left_out: int,
+    priority_nodes: frozenset[NodeId],
+    hidden_count: int,
     partition: PartitionSides | None,
-) -> Columns:
-    first = frozenset(sorted(nodes, key=lambda node: (node not in wanted, participant_number(node)))[:columns_max])
+) -> ColumnLayout:
+    first = frozenset(
+        sorted(nodes, key=lambda node: (node not in priority_nodes, participant_number(node)))[:columns_max]
+    )
     kept = [node for node in nodes if node in first]
-    gap = room // max(1, len(kept) - 1)
-    return Columns(
-        {node: left + index * gap for index, node in enumerate(kept)}, gap, left_out + len(nodes) - len(kept), partition
+    gap = usable_width // max(1, len(kept) - 1)
+    return ColumnLayout(
+        {node: first_x + index * gap for index, node in enumerate(kept)},
+        gap,
+        hidden_count + len(nodes) - len(kept),
+        partition,
     )
 
 
@@ -125,20 +137,25 @@ def node_at_step(trace: RunTrace, node: NodeId, step: int) -> NodeAtStep:
     if process != "up":
         return NodeAtStep({"down": "dead", "paused": "paused"}.get(process, "starting"), term)
     role = str(trace.value(node, "role", step))
-    if role == "leader" and any(_term_led(trace, other, step) > term for other in trace.nodes):
+    if role == "leader" and any(_term_as_leader(trace, other, step) > term for other in trace.nodes):
         return NodeAtStep("stale", term)
     return NodeAtStep("candidate" if role == "precandidate" else role, term)
 
 
-def _term_led(trace: RunTrace, node: NodeId, step: int) -> int:
+def _term_as_leader(trace: RunTrace, node: NodeId, step: int) -> int:
     """Return the term in which a node is leader, or 0."""
     return int(trace.value(node, "term", step) or 0) if trace.value(node, "role", step) == "leader" else 0
 
 
-def heading(trace: RunTrace, layout: Columns, step: int, width: int, *, ascii: bool) -> list[tuple[int, Span]]:
-    """Return each node's name, role glyph and term, centered on its lifeline. A gap in the trace shows as `?`."""
+def render_headings(
+    trace: RunTrace, layout: ColumnLayout, step: int, width: int, *, ascii: bool
+) -> list[tuple[int, Span]]:
+    """Return the x position and text of each node's heading: its name, role glyph and term.
+
+    A role and term that the trace does not show appear as `?`.
+    """
     labels = []
-    in_full = layout.gap >= 16 and width - max(layout.at.values(), default=0) > _RIGHT_NARROW * 2
+    in_full = layout.gap >= 16 and width - max(layout.at.values(), default=0) > _RIGHT_MARGIN_NARROW * 2
     longest = max(map(len, layout.at), default=0)
     for node, x in layout.at.items():
         state = node_at_step(trace, node, step)
@@ -150,7 +167,7 @@ def heading(trace: RunTrace, layout: Columns, step: int, width: int, *, ascii: b
         )
         term = state.term if traced else "?"
         if trace.protocols.is_observed:
-            labels.append(_observed_heading(node, x, state, (glyph, style), layout.gap, width))
+            labels.append(_render_user_node_heading(node, x, state, (glyph, style), layout.gap, width))
             continue
         if in_full:
             text = f"{node} {glyph} term {term}"
@@ -162,10 +179,12 @@ def heading(trace: RunTrace, layout: Columns, step: int, width: int, *, ascii: b
     return labels
 
 
-def _observed_heading(name: str, x: int, state: NodeAtStep, glyph: Span, gap: int, width: int) -> tuple[int, Span]:
+def _render_user_node_heading(
+    name: str, x: int, state: NodeAtStep, glyph: Span, spacing: int, width: int
+) -> tuple[int, Span]:
     """Return the heading of a user-supplied node, the clients or a service. Only a leader's term is known."""
     if not is_node(name):
-        text = name[: max(1, gap - 1)]
+        text = name[: max(1, spacing - 1)]
         return min(x - len(text) // 2, width - len(text)), (text, "dim")
-    term = f" t{state.term}" if state.term and state.state in ("leader", "stale") and gap > len(name) + 6 else ""
+    term = f" t{state.term}" if state.term and state.state in ("leader", "stale") and spacing > len(name) + 6 else ""
     return max(0, x - len(name) - 1), (f"{name} {glyph[0]}{term}", glyph[1])

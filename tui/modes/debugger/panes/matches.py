@@ -14,34 +14,34 @@ from tui.modes.debugger.view import Branch
 
 
 @lru_cache(maxsize=8)
-def find_matches(branch: Branch, text: str) -> tuple[Hit, ...]:
+def find_matches(branch: Branch, pattern_text: str) -> tuple[Hit, ...]:
     """Return the matches so far, oldest first. Raise `UsageError` for an invalid pattern."""
-    pattern = debug_commands.parse_pattern_line(text, branch.trace.protocols)
+    pattern = debug_commands.parse_pattern_line(pattern_text, branch.trace.protocols)
     if not branch.trace.protocols.is_observed:
         return tuple(find_hits(branch.trace, pattern, 0))
-    search = _search_of(branch.trace, pattern)
+    search = _cached_progress(branch.trace, pattern)
     search.hits += [hit for hit in find_hits(branch.trace, pattern, search.steps) if hit.step <= branch.steps]
     search.steps = max(search.steps, branch.steps)
     return tuple(search.hits)
 
 
 @dataclass
-class _Search:
-    """The matches in the first `steps` steps. Bodies are slow to search, so a live trace is searched incrementally."""
+class _SearchProgress:
+    """The matches found so far. Message bodies are slow to search, so a live trace is searched incrementally."""
 
     steps: int = 0
     hits: list[Hit] = field(default_factory=list)
 
 
 @lru_cache(maxsize=2)
-def _search_of(trace: RunTrace, pattern: Pattern) -> _Search:
-    return _Search()
+def _cached_progress(trace: RunTrace, pattern: Pattern) -> _SearchProgress:
+    return _SearchProgress()
 
 
-def times(branch: Branch, text: str) -> frozenset[Micros]:
+def match_times(branch: Branch, pattern_text: str) -> frozenset[Micros]:
     """Return the times of the matches, or an empty set for an invalid pattern."""
     try:
-        return frozenset([_time_of_hit(branch, hit) for hit in find_matches(branch, text)])
+        return frozenset([_time_of_hit(branch, hit) for hit in find_matches(branch, pattern_text)])
     except UsageError:
         return frozenset()
 

@@ -30,9 +30,9 @@ from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
-_LEAD = 10  # width of the label column, in cells
+_LABEL_WIDTH = 10  # in cells
 # Display names of a node's state fields.
-_FIELDS = {
+_FIELD_DISPLAY_NAMES = {
     "last_index": "last index",
     "last_term": "last term",
     "durable_index": "synced",
@@ -45,10 +45,10 @@ _FIELDS = {
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the pane, with the most important lines first because the rest may not fit."""
-    return fit([*_message_rows(view, ui, width)], width, height, ascii=ui.ascii)
+    return fit([*_render_message_rows(view, ui, width)], width, height, ascii=ui.ascii)
 
 
-def _message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[Row]:
+def _render_message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[Row]:
     row = selection.row(view, ui)
     trace = view.branch.trace
     if row is None:
@@ -65,71 +65,76 @@ def _message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[Row]:
         yield from [((f"{number:>8,}  ", "text"), (kind, "dim")) for kind, number in kinds.most_common()]
         yield from [((f"{lost:>8,}  ", "bad"), ("lost", "dim"))] if lost else []
         return
-    number = selection.message(view, ui)
+    number = selection.selected_message(view, ui)
     message_record = trace.message(number)
     turn = selection.turn(row, number)
     if message_record is not None:
-        yield from _delivery_rows(trace, message_record, width)
+        yield from _render_delivery_rows(trace, message_record, width)
     elif turn is not None:
         yield ((describe_input(PROTOCOLS, turn), "title"),)
     if turn is not None:
-        yield from _changes_of_receiver(turn, width)
-        yield from _unchanged_fields(trace, turn)
+        yield from _render_receiver_changes(turn, width)
+        yield from _render_unchanged_fields(trace, turn)
 
 
-def _delivery_rows(trace: RunTrace, message_record: TracedMessage, width: int) -> Iterator[Row]:
+def _render_delivery_rows(trace: RunTrace, message_record: TracedMessage, width: int) -> Iterator[Row]:
     sent = message_record.sent
     sending_turn = trace.sender_of(sent.number)
     yield ((f"{sent.kind} ", "title"), (f"m{sent.number}  ", "dim"), (f"{sent.sender} → {sent.receiver}", "accent"))
-    reason = f": “{labels.vote_reason(trace, sent)}”" if isinstance(sent.message, RequestVoteResponse) else ""
+    reason = f": “{labels.describe_vote_reason(trace, sent)}”" if isinstance(sent.message, RequestVoteResponse) else ""
     yield from wrap_to_rows(message_content(PROTOCOLS, sent) + reason, width, "text", lines_max=3)
     disk_note = "  after a disk write" if sending_turn is not None and sending_turn.input_kind == DISK else ""
     yield from wrap_to_rows(
-        f"{format_seconds(sent.at_us)}  step {sent.step}{disk_note}", width, "text", "sent".ljust(_LEAD)
+        f"{format_seconds(sent.at_us)}  step {sent.step}{disk_note}", width, "text", "sent".ljust(_LABEL_WIDTH)
     )
     if (received := message_record.received) is not None:
         latency_ms = (received.at_us - sent.at_us) / MS
         text = f"{format_seconds(received.at_us)}  step {received.step}  {latency_ms:.2f} ms later"
-        yield from wrap_to_rows(text, width, "text", "received".ljust(_LEAD))
+        yield from wrap_to_rows(text, width, "text", "received".ljust(_LABEL_WIDTH))
     elif message_record.lost is not None:
         yield from wrap_to_rows(
             f"{format_seconds(message_record.lost.at_us)}  {describe_loss(message_record.lost)}",
             width,
             "bad",
-            "lost".ljust(_LEAD),
+            "lost".ljust(_LABEL_WIDTH),
         )
     else:
-        yield from wrap_to_rows(f"{sent.receiver} has not read this message yet", width, "warn", "unread".ljust(_LEAD))
+        yield from wrap_to_rows(
+            f"{sent.receiver} has not read this message yet", width, "warn", "unread".ljust(_LABEL_WIDTH)
+        )
 
 
-def _changes_of_receiver(turn: Turn, width: int) -> Iterator[Row]:
+def _render_receiver_changes(turn: Turn, width: int) -> Iterator[Row]:
     """Yield the receiver's state changes and the messages that it sent in response."""
     changes = [changed for changed in turn.changed if not changed.field.endswith("_us")]
     if not changes:
         yield (("", ""), (f"{turn.node}: no state change", "dim"))
     for changed in changes:
-        yield _change(turn, changed)
+        yield _render_field_change(turn, changed)
     for text in describe_sent_messages(PROTOCOLS, turn):
         yield from wrap_to_rows(text, width, "text", lines_max=2)
 
 
-def _unchanged_fields(trace: RunTrace, turn: Turn) -> Iterator[Row]:
+def _render_unchanged_fields(trace: RunTrace, turn: Turn) -> Iterator[Row]:
     """Yield the fields that the step did not change. They usually fit only in the zoomed pane."""
     yield ()
     for field in FIELDS:
         if turn.change(field) is None and not field.endswith("_us"):
-            value = _value(trace.value(turn.node, field, turn.step))
-            yield ((f"{turn.node} {_FIELDS.get(field, field)}".ljust(_LEAD + 7), "dim"), (value, "text"))
+            value = _format_value(trace.value(turn.node, field, turn.step))
+            yield (
+                (f"{turn.node} {_FIELD_DISPLAY_NAMES.get(field, field)}".ljust(_LABEL_WIDTH + 7), "dim"),
+                (value, "text"),
+            )
 
 
-def _change(turn: Turn, changed: FieldChange) -> Row:
-    name = _FIELDS.get(changed.field, changed.field)
+def _render_field_change(turn: Turn, changed: FieldChange) -> Row:
+    name = _FIELD_DISPLAY_NAMES.get(changed.field, changed.field)
     return (
-        (f"{turn.node} {name}".ljust(_LEAD + 7), "dim"),
-        (f"{_value(changed.before)} → ", "dim"),
-        (_value(changed.after), "title"),
+        (f"{turn.node} {name}".ljust(_LABEL_WIDTH + 7), "dim"),
+        (f"{_format_value(changed.before)} → ", "dim"),
+        (_format_value(changed.after), "title"),
     )
 
 
-def _value(value: Value) -> str:
+def _format_value(value: Value) -> str:
     return "none" if value is None else str(value)

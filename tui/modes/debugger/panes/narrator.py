@@ -36,7 +36,7 @@ from cluster.telemetry.turns import (
     SentMessage,
 )
 from tui.modes.debugger.panes import labels, selection
-from tui.modes.debugger.panes.diagram import late_votes
+from tui.modes.debugger.panes.diagram import find_late_votes
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, join_names, wrap_to_rows
@@ -65,11 +65,11 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 def explain_row(trace: RunTrace, row: DiagramRow) -> str:
     """Explain a row in one or two sentences."""
     if row.kind == FAULT:
-        return f"{labels.faults_and_changes(row.events)}.{'' if row.step else _INTRODUCTION}"
+        return f"{labels.describe_external_events(row.events)}.{'' if row.step else _INTRODUCTION}"
     if row.kind == FOLD:
         return f"Routine traffic: {labels.fold_labels(row)[0]}. No roles or votes change. Press enter to expand."
     if row.kind == NOTE:
-        return _explain_note(row)
+        return _explain_local_event(row)
     sent = [message_record.sent for number in row.messages if (message_record := trace.message(number)) is not None]
     first = sent[0]
     if row.kind == HELD:
@@ -78,30 +78,30 @@ def explain_row(trace: RunTrace, row: DiagramRow) -> str:
     if row.kind == LOSS:
         lost = next(message for message in trace.losses if message.number == first.number)
         receivers = {message.receiver for message in sent}
-        to = _joined_names(receivers)
+        to = _format_node_names(receivers)
         summary = f"{first.kind} from {first.sender} to {to} is lost"
         if lost.why == "down":
             return f"{summary}: {to} {'were' if len(receivers) > 1 else 'was'} down."
-        return f"{summary}: {describe_loss(lost)}.{_votes_still_needed(trace, row, first)}"
+        return f"{summary}: {describe_loss(lost)}.{_describe_votes_still_needed(trace, row, first)}"
     if first.kind in (PRE_VOTE_RESPONSE, VOTE_RESPONSE):
-        return _explain_vote_answers(trace, row, sent)
+        return _explain_vote_responses(trace, row, sent)
     return _EXPLANATIONS.get(first.kind, _explain_other_message)(row, sent)
 
 
 @lru_cache(maxsize=64)
-def _votes_still_needed(trace: RunTrace, row: DiagramRow, sent: SentMessage) -> str:
+def _describe_votes_still_needed(trace: RunTrace, row: DiagramRow, sent: SentMessage) -> str:
     """Describe the candidate's vote count without a lost vote. Return "" for any other message."""
     if not isinstance(sent.message, RequestVoteResponse) or not sent.message.granted:
         return ""
     configuration = current_configuration(trace, sent.receiver, row.last)
     if configuration is not None and configuration.membership.joint:  # a joint configuration needs two majorities
         return ""
-    votes = _votes_received(trace, sent, row.last)
+    votes = _granting_voters(trace, sent, row.last)
     voters = {
         message.receiver
         for turn in trace.turns_of(sent.receiver, row.last)
         for message in turn.sent
-        if _requests(message, sent)
+        if _is_request_for(message, sent)
     }
     have = len(votes) + 1
     needed = majority(len(voters) + 1)
@@ -111,35 +111,35 @@ def _votes_still_needed(trace: RunTrace, row: DiagramRow, sent: SentMessage) -> 
     return f" {sent.receiver} {'would have' if sent.kind == PRE_VOTE_RESPONSE else 'has'} {counted}."
 
 
-def _votes_received(trace: RunTrace, response: SentMessage, until: int) -> set[NodeId]:
-    """Return the voters whose granted votes the receiver of `response` has received up to step `until`."""
+def _granting_voters(trace: RunTrace, response: SentMessage, until_step: int) -> set[NodeId]:
+    """Return the voters whose granted votes the receiver of `response` has received up to step `until_step`."""
     received = [
         trace.message(turn.trigger)
-        for turn in trace.turns_of(response.receiver, until)
+        for turn in trace.turns_of(response.receiver, until_step)
         if turn.input_kind == response.kind
     ]
     return {
         record.sent.sender
         for record in received
-        if record is not None and record.sent.term == response.term and _grants(record.sent)
+        if record is not None and record.sent.term == response.term and _is_granted_vote(record.sent)
     }
 
 
-def _requests(message: SentMessage, response: SentMessage) -> bool:
+def _is_request_for(message: SentMessage, response: SentMessage) -> bool:
     """Return whether `message` is a request for the same kind of vote, and the same term, as `response`."""
     request_kind = PRE_VOTE if response.kind == PRE_VOTE_RESPONSE else REQUEST_VOTE
     return message.term == response.term and message.kind == request_kind
 
 
-def _grants(sent: SentMessage) -> bool:
+def _is_granted_vote(sent: SentMessage) -> bool:
     return isinstance(sent.message, RequestVoteResponse) and sent.message.granted
 
 
-def _joined_names(nodes: Iterable[NodeId]) -> str:
+def _format_node_names(nodes: Iterable[NodeId]) -> str:
     return join_names(sorted_by_number({*nodes}))
 
 
-def _explain_note(row: DiagramRow) -> str:
+def _explain_local_event(row: DiagramRow) -> str:
     """Explain a state change that no message triggered, such as an election timeout."""
     turn = row.turns[0]
     role = turn.change("role")
@@ -150,7 +150,7 @@ def _explain_note(row: DiagramRow) -> str:
         suspicion = labels.gossip_event_labels(turn)[0]
         return f"{turn.node} {suspicion}: no new heartbeat arrived in time. Press w for φ and the causes."
     if role is not None and role.after == "precandidate":
-        began = f"{turn.node}'s election timer expires ({labels.role_change_reason(turn)})."
+        began = f"{turn.node}'s election timer expires ({labels.describe_role_change_reason(turn)})."
         return f"{began} A pre-vote comes first, so that a node that cannot win does not disrupt the cluster."
     if role is not None and role.before == "leader":
         return f"{turn.node} {describe_effects(PROTOCOLS, turn)}. A leader cannot commit without a majority."
@@ -160,7 +160,7 @@ def _explain_note(row: DiagramRow) -> str:
 def _explain_vote_request(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
     candidate = sent[0].sender
     term = sent[0].term
-    voters = _joined_names(message.receiver for message in sent)
+    voters = _format_node_names(message.receiver for message in sent)
     if sent[0].kind == PRE_VOTE:
         return (
             f"{candidate} asks {voters} whether it could win term {term}. "
@@ -174,23 +174,23 @@ def _explain_vote_request(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
 
 
 @lru_cache(maxsize=64)
-def _voted_before(trace: RunTrace, row: DiagramRow, decisive: int, response: SentMessage) -> str:
-    """List the nodes that voted for the same candidate in other rows, up to step `decisive`, or return ""."""
+def _describe_earlier_votes(trace: RunTrace, row: DiagramRow, decisive_step: int, response: SentMessage) -> str:
+    """List the nodes that voted for the same candidate in other rows, up to step `decisive_step`, or return ""."""
     row_voters = {record.sent.sender for number in row.messages if (record := trace.message(number)) is not None}
-    others = _votes_received(trace, response, decisive) - row_voters
-    return _joined_names(others) if others else ""
+    others = _granting_voters(trace, response, decisive_step) - row_voters
+    return _format_node_names(others) if others else ""
 
 
-def _explain_vote_answers(trace: RunTrace, row: DiagramRow, sent: Sequence[SentMessage]) -> str:
+def _explain_vote_responses(trace: RunTrace, row: DiagramRow, sent: Sequence[SentMessage]) -> str:
     """Describe a row of vote responses and whether they decide the election."""
-    if not _grants(sent[0]):
+    if not _is_granted_vote(sent[0]):
         return _explain_rejections(trace, sent)
-    late = late_votes(row)
+    late = find_late_votes(row)
     candidate = sent[0].receiver
     term = sent[0].term
     is_pre_vote = sent[0].kind == PRE_VOTE_RESPONSE
     in_time = [message for message in sent if message.number not in late]
-    voters = _joined_names(message.sender for message in in_time)
+    voters = _format_node_names(message.sender for message in in_time)
     several = len({message.sender for message in in_time}) > 1
     verb = f"would vote for {candidate}" if is_pre_vote else f"{'vote' if several else 'votes'} for {candidate}"
     decisive = next((turn for turn in row.turns if turn.change("role") is not None), None)
@@ -200,18 +200,18 @@ def _explain_vote_answers(trace: RunTrace, row: DiagramRow, sent: Sequence[SentM
     others = {message.sender for message in sent if message.number in late} - {message.sender for message in in_time}
     noun = "responses" if len(others) > 1 else "response"
     rest = (
-        f" The later {noun} from {_joined_names(others)} {'are' if len(others) > 1 else 'is'} not needed."
+        f" The later {noun} from {_format_node_names(others)} {'are' if len(others) > 1 else 'is'} not needed."
         if others
         else ""
     )
-    before = _voted_before(trace, row, decisive.step, sent[0])
+    before = _describe_earlier_votes(trace, row, decisive.step, sent[0])
     counted = f"its own vote and earlier support from {before}" if before else "its own vote"
     return f"{voters} {verb}. Including {counted}, {candidate} has a majority and {after}.{rest}"
 
 
 def _explain_rejections(trace: RunTrace, sent: Sequence[SentMessage]) -> str:
     """Describe rejected vote requests, grouped by reason. Each voter is listed once, with its first reason."""
-    reason_of = {message.sender: labels.vote_reason(trace, message) for message in reversed(sent)}
+    reason_of = {message.sender: labels.describe_vote_reason(trace, message) for message in reversed(sent)}
     voters_by_reason: dict[str, list[NodeId]] = {}
     for voter in sorted_by_number({*reason_of}):
         voters_by_reason.setdefault(reason_of[voter], []).append(voter)
@@ -220,13 +220,13 @@ def _explain_rejections(trace: RunTrace, sent: Sequence[SentMessage]) -> str:
         f"“{reason}”{f' ({join_names(voters)})' * (len(voters_by_reason) > 1)}"
         for reason, voters in voters_by_reason.items()
     ]
-    return f"{_joined_names(reason_of)} {would} not vote for {sent[0].receiver}: {', '.join(text)}."
+    return f"{_format_node_names(reason_of)} {would} not vote for {sent[0].receiver}: {', '.join(text)}."
 
 
 def _explain_append(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
     """Explain an append or heartbeat by its main effect: log truncation, a new leader, or replication."""
     leader = sent[0].sender
-    receivers = _joined_names(message.receiver for message in sent)
+    receivers = _format_node_names(message.receiver for message in sent)
     truncation = next((turn for turn in row.turns if turn.truncated is not None), None)
     if truncation is not None and truncation.truncated is not None:
         first, last = truncation.truncated
@@ -239,7 +239,7 @@ def _explain_append(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
         turn.node for turn in row.turns if (change := turn.change("leader")) is not None and change.after == leader
     ]
     if follows:
-        who = "they" if len(follows) == len(sent) > 1 else _joined_names(follows)
+        who = "they" if len(follows) == len(sent) > 1 else _format_node_names(follows)
         followers = f"{who} follow{'s' * (len(follows) == 1)} it"
         return f"{leader} sends {sent[0].kind} to {receivers} as leader of term {sent[0].term}: {followers}."
     if sent[0].kind == HEARTBEAT:
@@ -255,8 +255,8 @@ def _explain_append(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
 
 
 def _explain_other_message(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
-    senders = _joined_names(message.sender for message in sent)
-    receivers = _joined_names(message.receiver for message in sent)
+    senders = _format_node_names(message.sender for message in sent)
+    receivers = _format_node_names(message.receiver for message in sent)
     several = len({message.sender for message in sent}) > 1
     match sent[0].message:
         case AppendEntriesResponse(accepted=False):

@@ -8,27 +8,27 @@ from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, window_around, wrap_to_rows
 
-PANE = 3  # pane number
-_STEP = 8  # width of the step number column, in cells
+WHY_PANE = 3  # its number, as in `UiState.pane`
+_STEP_COLUMN_WIDTH = 8  # in cells
 # Line limits for one entry.
-_LINES_MAX = 2  # a cause
-_ANSWER_LINES_MAX = 4  # a line of command output
-_CHOSEN_LINES_MAX = 12  # the selected entry
+_CAUSE_LINES_MAX = 2  # for a cause
+_OUTPUT_LINES_MAX = 4  # for a line of command output
+_SELECTED_LINES_MAX = 12  # for the selected entry
 _OVERFLOW_COUNT_HEIGHT_MIN = 4  # in a shorter pane, the overflow count could cover the selected line
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the causes, newest first, giving the selected entry the most room."""
-    entries = _causes(view, ui) if view.reasons or not view.command else _answer(view)
+    entries = _cause_entries(view, ui) if view.reasons or not view.command else _output_entries(view)
     if not entries:
         return fit(wrap_to_rows(explain_missing_causes(view, ui), width, "dim"), width, height, ascii=ui.ascii)
     selected = min(selection.debugger_state(ui).reason, len(entries) - 1)
     lines: list[Row] = [((view.command, "accent"),)] if view.command else []
     focus = 0
     for index, (lead, text) in enumerate(entries):
-        marked = index == selected and ui.pane == PANE
-        unmarked_max = _ANSWER_LINES_MAX if view.command else _LINES_MAX
-        lines_max = _CHOSEN_LINES_MAX if marked else unmarked_max
+        marked = index == selected and ui.pane == WHY_PANE
+        unmarked_max = _OUTPUT_LINES_MAX if view.command else _CAUSE_LINES_MAX
+        lines_max = _SELECTED_LINES_MAX if marked else unmarked_max
         first = len(lines)
         lines += wrap_to_rows(
             text, width, "title" if marked else "text", f"{'▸' if marked else ' '}{lead}", lines_max=lines_max
@@ -36,7 +36,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         if index == selected > 0:
             focus = min(len(lines) - 1, first + height // 2 - 1)  # show the whole entry, or at least its start
     shown = window_around(len(lines), focus, height)
-    return fit(_rows_from(lines, shown.start, height, ui), width, height, ascii=ui.ascii)
+    return fit(_visible_lines(lines, shown.start, height, ui), width, height, ascii=ui.ascii)
 
 
 def explain_missing_causes(view: DebugView, ui: UiState) -> str:
@@ -55,23 +55,23 @@ def explain_missing_causes(view: DebugView, ui: UiState) -> str:
     return f"{explanation} Press ↓ for the next event, then w to explain it."
 
 
-def _causes(view: DebugView, ui: UiState) -> list[tuple[str, str]]:
+def _cause_entries(view: DebugView, ui: UiState) -> list[tuple[str, str]]:
     """Return the step label and the text of each cause."""
-    return [(f"{reason.step:>{_STEP - 2}} ", reason.text) for reason in related.why_entries(view, ui)]
+    return [(f"{reason.step:>{_STEP_COLUMN_WIDTH - 2}} ", reason.text) for reason in related.why_entries(view, ui)]
 
 
-def _answer(view: DebugView) -> list[tuple[str, str]]:
+def _output_entries(view: DebugView) -> list[tuple[str, str]]:
     """Return the indentation and the text of each output line."""
     return [(" " * (len(text) - len(text.lstrip())), text.strip()) for text in view.answer]
 
 
-def _rows_from(lines: list[Row], first: int, height: int, ui: UiState) -> list[Row]:
-    """Return the lines that fit, starting at `first`. On overflow, the last line counts the rest."""
-    shown = lines[first : first + height]
-    more = len(lines) - first - height
+def _visible_lines(lines: list[Row], first_line: int, height: int, ui: UiState) -> list[Row]:
+    """Return the lines that fit, starting at `first_line`. On overflow, the last line counts the rest."""
+    shown = lines[first_line : first_line + height]
+    more = len(lines) - first_line - height
     if more > 0 and height >= _OVERFLOW_COUNT_HEIGHT_MIN:
         shown[-1] = (
-            (f"{'':{_STEP}}… {count(more + 1, 'more line')}: ", "dim"),
-            ("↓" if ui.pane == PANE else "w ↓", "key"),
+            (f"{'':{_STEP_COLUMN_WIDTH}}… {count(more + 1, 'more line')}: ", "dim"),
+            ("↓" if ui.pane == WHY_PANE else "w ↓", "key"),
         )
     return shown

@@ -23,79 +23,84 @@ from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import Branch, DebugView
 from tui.state import UiState
 
-_ROWS_MAX = 40  # rows after a fold or a fault to search for effects
-_STEPS_MAX = 400  # steps of one node to search for the completion of a disk write
+_EFFECT_SEARCH_ROWS_MAX = 40  # rows after a fold or a fault to search for effects
+_WRITE_SEARCH_STEPS_MAX = 400  # steps of one node to search for the completion of a disk write
 
 
-def reasons(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
+def causal_chain(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
     """Return the causal chain of the selected message or event, starting with the event itself."""
     row = selection.row(view, ui)
-    return () if row is None else _causes_of_row(view.branch, row, selection.message(view, ui))
+    return () if row is None else _chain_of_row(view.branch, row, selection.selected_message(view, ui))
 
 
 def why_entries(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
     """Return the entries of the WHY pane: the steps in the last command's output, else the selected row's causes."""
-    return view.reasons or (reasons(view, ui) if not view.command else ())
+    return view.reasons or (causal_chain(view, ui) if not view.command else ())
 
 
 @lru_cache(maxsize=8)
-def _causes_of_message(trace: RunTrace, message: int, step: int, node: str) -> tuple[Reason, ...]:
+def _chain_of_message(trace: RunTrace, message: int, step: int, node: str) -> tuple[Reason, ...]:
     """Return the chain of the turn of `node` at `step` or, if there is no such turn, the chain of `message`."""
     turn = next((turn for turn in trace.turns_at(step) if turn.node == node and message in (0, turn.trigger)), None)
     return render_reasons(why_turn(trace, turn) if turn is not None else why_message(trace, message))
 
 
-def _causes_of_row(branch: Branch, row: DiagramRow, message: int) -> tuple[Reason, ...]:
+def _chain_of_row(branch: Branch, row: DiagramRow, message: int) -> tuple[Reason, ...]:
     if row.kind in (FAULT, FOLD):
         return ()  # a fault has no cause inside the cluster
     turn = selection.turn(row, message)
     if row.kind == LOSS or turn is None:
-        return _causes_of_message(branch.trace, message, row.step, "")  # the step is part of the cache key
-    return _causes_of_message(branch.trace, message, turn.step, turn.node)
+        return _chain_of_message(branch.trace, message, row.step, "")  # the step is part of the cache key
+    return _chain_of_message(branch.trace, message, turn.step, turn.node)
 
 
-def effect_beyond_fold(view: DebugView, ui: UiState) -> Reason | None:
+def find_cause_inside_fold(view: DebugView, ui: UiState) -> Reason | None:
     """Return the message inside the selected fold that caused a later row, as an entry of that row's causal chain.
 
-    Use the first of the next `_ROWS_MAX` rows that has a cause in the fold, and its latest such cause. Return None if
-    there is no such row.
+    Use the first of the next `_EFFECT_SEARCH_ROWS_MAX` rows that has a cause in the fold, and its latest such cause.
+    Return None if there is no such row.
     """
     fold = selection.row(view, ui)
     fold_index = selection.selected_index(view, ui)
     assert fold is not None, "a fold is selected"
     folded_messages = {number for one in fold.inside for number in one.messages}
-    for row in selection.visible_rows(view, ui)[fold_index + 1 : fold_index + 1 + _ROWS_MAX]:
+    for row in selection.visible_rows(view, ui)[fold_index + 1 : fold_index + 1 + _EFFECT_SEARCH_ROWS_MAX]:
         turn = selection.turn(row, 0)
         if turn is not None:
             message = turn.trigger
         else:
             message = row.messages[0] if row.messages else 0
-        chain = _causes_of_row(view.branch, row, message)
+        chain = _chain_of_row(view.branch, row, message)
         found = [one for one in chain[1:] if one.message in folded_messages]
         if found:
             return max(found, key=lambda one: one.step)
     return None
 
 
-def cause(view: DebugView, ui: UiState) -> Reason | None:
+def find_direct_cause(view: DebugView, ui: UiState) -> Reason | None:
     """Return the direct cause of the selection. For a vote this is its request, even if WHY lists other votes first."""
     row = selection.row(view, ui)
-    turn = None if row is None or row.kind in (FAULT, FOLD, LOSS) else selection.turn(row, selection.message(view, ui))
+    turn = (
+        None
+        if row is None or row.kind in (FAULT, FOLD, LOSS)
+        else selection.turn(row, selection.selected_message(view, ui))
+    )
     if turn is not None:
         claim = one_step_back(view.branch.trace, turn)
         return None if claim is None else render_reasons([claim])[0]
-    selected_step = selection.step(view, ui)
-    message = selection.message(view, ui)
+    selected_step = selection.selected_step(view, ui)
+    message = selection.selected_message(view, ui)
     return next(
-        (reason for reason in reasons(view, ui)[1:] if reason.step < selected_step and reason.message != message), None
+        (reason for reason in causal_chain(view, ui)[1:] if reason.step < selected_step and reason.message != message),
+        None,
     )
 
 
-def causes(view: DebugView, ui: UiState) -> frozenset[int]:
+def cause_row_indexes(view: DebugView, ui: UiState) -> frozenset[int]:
     """Return the indexes of the rows that contain the causes of the selection."""
     branch = view.branch
     opened = selection.debugger_state(ui).expanded_folds
-    chain = reasons(view, ui)
+    chain = causal_chain(view, ui)
     indexes = [
         selection.row_index_of_message(branch, opened, _request_for_vote(branch.trace, reason.message))
         for reason in chain
@@ -115,7 +120,7 @@ def _request_for_vote(trace: RunTrace, message: int) -> int:
     return 0 if voter is None else voter.trigger
 
 
-def effects(view: DebugView, ui: UiState) -> frozenset[int]:
+def effect_row_indexes(view: DebugView, ui: UiState) -> frozenset[int]:
     """Return the indexes of the rows that contain the direct effects of the selection.
 
     These are the deliveries and losses of the messages sent in response. For a fault, they are the elections and
@@ -126,7 +131,7 @@ def effects(view: DebugView, ui: UiState) -> frozenset[int]:
         return _effects_of_fault(
             view.branch, selection.debugger_state(ui).expanded_folds, selection.selected_index(view, ui)
         )
-    turn = None if row is None or row.kind == FOLD else selection.turn(row, selection.message(view, ui))
+    turn = None if row is None or row.kind == FOLD else selection.turn(row, selection.selected_message(view, ui))
     if turn is None:
         return frozenset()
     indexes = [
@@ -137,16 +142,16 @@ def effects(view: DebugView, ui: UiState) -> frozenset[int]:
 
 
 @lru_cache(maxsize=8)
-def _effects_of_fault(branch: Branch, opened: selection.Opened, index: int) -> frozenset[int]:
-    """Return the indexes of the rows whose state change was caused by the fault in row `index`."""
-    rows = selection.expand_folds(branch, opened)
-    later = enumerate(rows[index + 1 : index + 1 + _ROWS_MAX], index + 1)
-    steps = range(rows[index].step, rows[index].last + 1)
+def _effects_of_fault(branch: Branch, expanded_folds: selection.ExpandedFolds, row_index: int) -> frozenset[int]:
+    """Return the indexes of the rows whose state change was caused by the fault in row `row_index`."""
+    rows = selection.expand_folds(branch, expanded_folds)
+    later = enumerate(rows[row_index + 1 : row_index + 1 + _EFFECT_SEARCH_ROWS_MAX], row_index + 1)
+    steps = range(rows[row_index].step, rows[row_index].last + 1)
     return frozenset(
         [
             at
             for at, row in later
-            if row.kind == NOTE and any(why.step in steps for why in _causes_of_row(branch, row, 0)[1:])
+            if row.kind == NOTE and any(why.step in steps for why in _chain_of_row(branch, row, 0)[1:])
         ]
     )
 
@@ -158,7 +163,8 @@ def messages_sent_by(trace: RunTrace, turn: Turn) -> Iterator[int]:
         yield from explainer.find_later_messages(trace, turn)
     if turn.writes:
         later = islice(
-            (later_turn for later_turn in trace.turns_after(turn.step) if later_turn.node == turn.node), _STEPS_MAX
+            (later_turn for later_turn in trace.turns_after(turn.step) if later_turn.node == turn.node),
+            _WRITE_SEARCH_STEPS_MAX,
         )
         for later_turn in later:
             if isinstance(later_turn.input, Persisted) and later_turn.input.token >= turn.writes[-1]:

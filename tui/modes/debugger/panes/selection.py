@@ -1,6 +1,8 @@
 """Resolves the debugger's UI state to the visible rows and the selected row, message and step.
 
 A fold is a row that collapses routine messages; it is identified by its first step. Jumping into a fold expands it.
+
+A *step* is one numbered event of the run. A `Branch` is the run, or an alternative continuation of it.
 """
 
 from __future__ import annotations
@@ -22,11 +24,11 @@ from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import Branch, DebugView
 from tui.state import UiState
 
-Opened = tuple[int, ...]  # the first step of each expanded fold
+ExpandedFolds = tuple[int, ...]  # the first step of each expanded fold
 
 
 class RowIndex(msgspec.Struct, frozen=True, eq=False):
-    """Indexes of the visible rows by message number and by step, and the collapsed folds by row index."""
+    """Lookup tables for the visible rows, which are identified by their index."""
 
     of_message: dict[int, int]
     of_step: dict[int, int]
@@ -34,18 +36,22 @@ class RowIndex(msgspec.Struct, frozen=True, eq=False):
 
 
 @lru_cache(maxsize=8)
-def expand_folds(branch: Branch, opened: Opened) -> tuple[DiagramRow, ...]:
+def expand_folds(branch: Branch, expanded_folds: ExpandedFolds) -> tuple[DiagramRow, ...]:
     """Return the visible rows, with each expanded fold replaced by its contents."""
     return tuple(
-        [inner for row in branch.rows for inner in (row.inside if row.kind == FOLD and row.step in opened else (row,))]
+        [
+            inner
+            for row in branch.rows
+            for inner in (row.inside if row.kind == FOLD and row.step in expanded_folds else (row,))
+        ]
     )
 
 
 @lru_cache(maxsize=8)
-def index_rows(branch: Branch, opened: Opened) -> RowIndex:
+def index_rows(branch: Branch, expanded_folds: ExpandedFolds) -> RowIndex:
     """Index the visible rows. Skip the contents of folds, because a live cluster keeps extending the last one."""
     row_index = RowIndex({}, {}, {})
-    for index, row in enumerate(expand_folds(branch, opened)):
+    for index, row in enumerate(expand_folds(branch, expanded_folds)):
         if row.kind == FOLD:
             row_index.folds[index] = row
             continue
@@ -57,9 +63,9 @@ def index_rows(branch: Branch, opened: Opened) -> RowIndex:
     return row_index
 
 
-def row_index_of_message(branch: Branch, opened: Opened, message: int) -> int | None:
+def row_index_of_message(branch: Branch, expanded_folds: ExpandedFolds, message: int) -> int | None:
     """Return the index of the row in which a message was delivered or lost, or None if it is in flight or unknown."""
-    row_index = index_rows(branch, opened)
+    row_index = index_rows(branch, expanded_folds)
     record = branch.trace.message(message)
     if record is None or message in row_index.of_message:
         return row_index.of_message.get(message)
@@ -67,23 +73,23 @@ def row_index_of_message(branch: Branch, opened: Opened, message: int) -> int | 
     return None if end is None else _index_of_fold(row_index, end.step, lambda row: message in row.messages)
 
 
-def row_index_of_step(branch: Branch, opened: Opened, step: int) -> int | None:
+def row_index_of_step(branch: Branch, expanded_folds: ExpandedFolds, step: int) -> int | None:
     """Return the index of the row that shows a step, or None."""
-    row_index = index_rows(branch, opened)
+    row_index = index_rows(branch, expanded_folds)
     if step in row_index.of_step:
         return row_index.of_step[step]
     return _index_of_fold(row_index, step, lambda row: step in (row.step, *[turn.step for turn in row.turns]))
 
 
-def _index_of_fold(row_index: RowIndex, step: int, shows: Callable[[DiagramRow], bool]) -> int | None:
-    """Return the index of the fold that contains a row for which `shows` is true, or None.
+def _index_of_fold(row_index: RowIndex, step: int, is_wanted: Callable[[DiagramRow], bool]) -> int | None:
+    """Return the index of the fold that contains a row for which `is_wanted` is true, or None.
 
-    A row starts shortly before the steps that it shows, so only the rows just before `step` are tested.
+    A row starts shortly before the steps that it shows, so only the rows just before `selected_step` are tested.
     """
     for index, fold in row_index.folds.items():
         begun = fold.inside[: bisect_right(fold.inside, step, key=attrgetter("step"))]
         near = takewhile(lambda row: begun[-1].at_us - row.at_us <= ROW_SPAN_MAX_US, reversed(begun))  # noqa: B023 - consumed below
-        if any(map(shows, near)):
+        if any(map(is_wanted, near)):
             return index
     return None
 
@@ -108,21 +114,23 @@ def row(view: DebugView, ui: UiState) -> DiagramRow | None:
 
 
 def turn(diagram_row: DiagramRow, message: int) -> Turn | None:
-    """Return the turn (one node's handling of one input) that received `message`, else the row's most important one."""
+    """Return the turn (one node's handling of one input) that received `selected_message`, else the row's most
+    important one.
+    """
     if message in diagram_row.messages and diagram_row.turns:
         return diagram_row.turns[diagram_row.messages.index(message)]
     return max(diagram_row.turns, key=_importance_of_turn, default=None)
 
 
-def _importance_of_turn(candidate: Turn) -> int:
+def _importance_of_turn(turn: Turn) -> int:
     return (
-        3 * (candidate.change("role") is not None)
-        + 2 * (candidate.truncated is not None)
-        + (not candidate.is_observed and bool(describe_effects(PROTOCOLS, candidate)))
+        3 * (turn.change("role") is not None)
+        + 2 * (turn.truncated is not None)
+        + (not turn.is_observed and bool(describe_effects(PROTOCOLS, turn)))
     )
 
 
-def message(view: DebugView, ui: UiState) -> int:
+def selected_message(view: DebugView, ui: UiState) -> int:
     """Return the number of the selected message, or 0 if the row has no visible messages."""
     selected_row = row(view, ui)
     if selected_row is None or not selected_row.messages:
@@ -133,18 +141,18 @@ def message(view: DebugView, ui: UiState) -> int:
     return selected_row.messages[0] if main_turn is None else main_turn.trigger
 
 
-def step(view: DebugView, ui: UiState) -> int:
+def selected_step(view: DebugView, ui: UiState) -> int:
     """Return the number of the selected step. The screen shows the state after that step."""
     selected_row = row(view, ui)
     if selected_row is None or debugger_state(ui).step:
         return debugger_state(ui).step
-    main_turn = turn(selected_row, message(view, ui))
+    main_turn = turn(selected_row, selected_message(view, ui))
     return selected_row.last if main_turn is None or selected_row.kind == FOLD else main_turn.step
 
 
-def at_us(view: DebugView, ui: UiState) -> Micros:
+def selected_time_us(view: DebugView, ui: UiState) -> Micros:
     """Return the time of the selected step."""
-    return view.branch.at_us(min(step(view, ui), view.branch.steps))
+    return view.branch.at_us(min(selected_step(view, ui), view.branch.steps))
 
 
 def select_step(branch: Branch, state: DebuggerState, to_step: int, to_message: int = 0) -> DebuggerState:
@@ -152,7 +160,7 @@ def select_step(branch: Branch, state: DebuggerState, to_step: int, to_message: 
     opened = state.expanded_folds
     exact = to_step
     if not to_message:
-        to_step = _last_shown(branch, to_step)
+        to_step = _last_step_with_row(branch, to_step)
     for row in branch.rows:
         if row.kind == FOLD and row.step not in opened and _fold_contains(row, to_step, to_message):
             opened = (*opened, row.step)
@@ -171,8 +179,8 @@ def select_step(branch: Branch, state: DebuggerState, to_step: int, to_message: 
     )
 
 
-def _last_shown(branch: Branch, step: int) -> int:
-    """Return the last step up to `step` that has a row. Client, timer and disk steps may have none."""
+def _last_step_with_row(branch: Branch, step: int) -> int:
+    """Return the last step up to `selected_step` that has a row. Client, timer and disk steps may have none."""
     last = 0
     for row in branch.rows:
         for inner in row.inside or (row,):

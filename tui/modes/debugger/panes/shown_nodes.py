@@ -21,15 +21,15 @@ from cluster.core.raft.ready import MembershipChanged
 from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded
 from tui.modes.debugger.panes import lifelines, selection
-from tui.modes.debugger.panes.lifelines import Columns, PartitionSides
+from tui.modes.debugger.panes.lifelines import ColumnLayout, PartitionSides
 from tui.modes.debugger.view import Branch, DebugView
 from tui.state import UiState
 
 SHOW_ALL_NODES_MAX: Final = 9  # with more nodes than this, only voters are shown by default
-_NEVER: Final = 1 << 62
+_NEVER_ENDED_STEP: Final = 1 << 62
 
 
-def only_voters(view: DebugView, ui: UiState) -> bool:
+def shows_only_voters(view: DebugView, ui: UiState) -> bool:
     """Return whether non-voters are hidden."""
     wanted = selection.debugger_state(ui).voters
     return len(view.branch.nodes) > SHOW_ALL_NODES_MAX if wanted is None else wanted
@@ -37,27 +37,27 @@ def only_voters(view: DebugView, ui: UiState) -> bool:
 
 def default_nodes(branch: Branch) -> tuple[NodeId, ...]:
     """Return the nodes that are shown by default."""
-    voting = voters(branch) if len(branch.nodes) > SHOW_ALL_NODES_MAX else frozenset()
+    voting = find_voters(branch) if len(branch.nodes) > SHOW_ALL_NODES_MAX else frozenset()
     return tuple([node for node in branch.nodes if node in voting]) or branch.nodes
 
 
-def columns(
-    view: DebugView, ui: UiState, branch: Branch, first: int, width: int, involved: frozenset[NodeId]
-) -> Columns:
-    """Lay out the visible nodes between cell `first` and `width`. `involved` holds the nodes of the selected row."""
+def lay_out_visible_nodes(
+    view: DebugView, ui: UiState, branch: Branch, left_x: int, width: int, involved: frozenset[NodeId]
+) -> ColumnLayout:
+    """Lay out the visible nodes between `left_x` and `width`. `involved` holds the nodes of the selected row."""
     shown = branch.nodes
-    partition = sides(view, ui, branch)
-    if only_voters(view, ui) and (voting := voters(branch)):
+    partition = sorting_partition(view, ui, branch)
+    if shows_only_voters(view, ui) and (voting := find_voters(branch)):
         shown = tuple([node for node in shown if node in voting or node in involved])
     if partition is not None:
         shown = tuple(sorted(shown, key=partition.of))
-    return lifelines.columns(shown, first, width, involved, len(branch.nodes) - len(shown), partition)
+    return lifelines.lay_out_columns(shown, left_x, width, involved, len(branch.nodes) - len(shown), partition)
 
 
-def sides(view: DebugView, ui: UiState, branch: Branch) -> PartitionSides | None:
+def sorting_partition(view: DebugView, ui: UiState, branch: Branch) -> PartitionSides | None:
     """Return the partition by which columns are sorted, or None if they are sorted by number."""
-    candidates = partitions(branch) if selection.debugger_state(ui).sort_by_side else ()
-    step = selection.step(view, ui)
+    candidates = find_partitions(branch) if selection.debugger_state(ui).sort_by_side else ()
+    step = selection.selected_step(view, ui)
     return next(
         (partition for partition in reversed(candidates) if partition.began <= step),
         candidates[0] if candidates else None,
@@ -65,7 +65,7 @@ def sides(view: DebugView, ui: UiState, branch: Branch) -> PartitionSides | None
 
 
 @lru_cache(maxsize=4)
-def voters(branch: Branch) -> frozenset[NodeId]:
+def find_voters(branch: Branch) -> frozenset[NodeId]:
     """Return every node that was a voter in any reported membership."""
     memberships = [
         report.membership
@@ -77,23 +77,23 @@ def voters(branch: Branch) -> frozenset[NodeId]:
 
 
 @lru_cache(maxsize=4)
-def partitions(branch: Branch) -> tuple[PartitionSides, ...]:
+def find_partitions(branch: Branch) -> tuple[PartitionSides, ...]:
     """Return the partitions that have distinct sides, oldest first."""
     external_events = branch.trace.events
     ends = {external.event.id: external.step for external in external_events if isinstance(external.event, FaultEnded)}
     return tuple(
         [
-            PartitionSides(external.step, ends.get(external.event.id, _NEVER), parts)
+            PartitionSides(external.step, ends.get(external.event.id, _NEVER_ENDED_STEP), parts)
             for external in external_events
-            if isinstance(external.event, FaultBegan) and (parts := _sides(external.event.text, branch.nodes))
+            if isinstance(external.event, FaultBegan) and (parts := _parse_sides(external.event.text, branch.nodes))
         ]
     )
 
 
-def _sides(text: str, members: tuple[NodeId, ...]) -> tuple[tuple[NodeId, ...], ...]:
+def _parse_sides(command: str, members: tuple[NodeId, ...]) -> tuple[tuple[NodeId, ...], ...]:
     """Parse a recorded fault command and return its partition sides, or () if it is not a partition."""
     try:
-        fault = parse(text, OWN_LAB)  # accepts n0, and every partition of a built-in lab
+        fault = parse(command, OWN_LAB)  # accepts n0, and every partition of a built-in lab
     except UsageError:
         return ()
     if isinstance(fault, Isolate):

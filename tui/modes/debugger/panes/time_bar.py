@@ -19,47 +19,47 @@ from tui.widgets.log_cells import term_style
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render ` ▒1━━━┼▒2━●━━ 1.188 of 16.2 s`: digits are terms, `▒` no leader, `┼` a fault, `●` the selection."""
     branch = view.branch
-    at_us = selection.at_us(view, ui)
+    at_us = selection.selected_time_us(view, ui)
     times = f" {at_us / 1e6:.3f} of {branch.length_us / 1e6:.1f} s "
     cells = max(1, width - len(times) - 1)
-    line = list(_leader_bar(branch, cells, ui.filter))
-    line[_cell(at_us, branch.length_us, cells)] = ("●", "marked")
+    line = list(_draw_bar(branch, cells, ui.filter))
+    line[_column_at(at_us, branch.length_us, cells)] = ("●", "marked")
     return fit([((" ", ""), *line, (times, "text"))], width, height, ascii=ui.ascii)
 
 
-def _cell(at_us: int, length_us: int, cells: int) -> int:
-    return min(cells - 1, at_us * cells // length_us) if length_us else 0
+def _column_at(at_us: int, length_us: int, width: int) -> int:
+    return min(width - 1, at_us * width // length_us) if length_us else 0
 
 
 @lru_cache(maxsize=8)
-def _leader_bar(branch: Branch, cells: int, search: str) -> tuple[Span, ...]:
+def _draw_bar(branch: Branch, width: int, pattern_text: str) -> tuple[Span, ...]:
     """Draw the bar without the selection. Leaderless periods are drawn last, so that short ones stay visible."""
     trace = branch.trace
     steps = {turn.step: turn.at_us for turn in trace.changes_on_all_nodes("role")}
     steps |= {
         external.step: external.event.at_us for external in trace.events if isinstance(external.event, ProcessChanged)
     }
-    leads = [(steps[step], _highest_term_led(branch, step)) for step in sorted(steps)]
+    leads = [(steps[step], _highest_term_with_leader(branch, step)) for step in sorted(steps)]
     # Many user-supplied protocols have no leader, or no terms.
     has_terms = not trace.protocols.is_observed or any(term for _, term in leads)
     leaderless = ("▒", "warn") if has_terms else ("─", "line")
-    line: list[Span] = [leaderless] * cells
+    line: list[Span] = [leaderless] * width
     spans = [(began, until, term) for (began, term), (until, _) in pairwise([*leads, (branch.length_us, 0)])]
     for began_us, until_us, term in sorted(spans, key=lambda span: not span[2]):
-        first = _cell(began_us, branch.length_us, cells)
-        last = _cell(until_us, branch.length_us, cells)
+        first = _column_at(began_us, branch.length_us, width)
+        last = _column_at(until_us, branch.length_us, width)
         for cell in range(first, last + 1):
             line[cell] = ("━", term_style(term)) if term else leaderless
     for (_, before), (at_us, term) in pairwise([(0, 0), *leads]):
         if term and term != before:
-            line[min(cells - 1, _cell(at_us, branch.length_us, cells) + 1)] = (str(term % 10), term_style(term))
+            line[min(width - 1, _column_at(at_us, branch.length_us, width) + 1)] = (str(term % 10), term_style(term))
     fault_times = [external.event.at_us for external in trace.events if isinstance(external.event, FaultBegan)]
-    for at_us in matches.times(branch, search) if search else fault_times:
-        line[_cell(at_us, branch.length_us, cells)] = ("┼", "title")
+    for at_us in matches.match_times(branch, pattern_text) if pattern_text else fault_times:
+        line[_column_at(at_us, branch.length_us, width)] = ("┼", "title")
     return tuple(line)
 
 
-def _highest_term_led(branch: Branch, step: int) -> int:
+def _highest_term_with_leader(branch: Branch, step: int) -> int:
     """Return the highest term that has a leader at `step`, or 0."""
     nodes = (lifelines.node_at_step(branch.trace, node, step) for node in branch.nodes)
     return max((node.term for node in nodes if node.state == "leader"), default=0)

@@ -12,29 +12,32 @@ from tui.widgets.drawing.spans import count, fit, width_of
 from tui.widgets.tabs import tab_spans
 
 # In the timeline tab, the minimum width at which the program name and the node count are shown.
-_NAME_FROM = 140
+_PROGRAM_NAME_WIDTH_MIN = 140
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the title bar, omitting the parts that do not fit."""
     state = ui.of(DebuggerState)
     branch = view.branch
-    at = format_seconds(selection.at_us(view, ui)) if branch.rows else ""
+    at = format_seconds(selection.selected_time_us(view, ui)) if branch.rows else ""
     node_count = sum(map(is_node, branch.nodes))  # clients and services also have columns
     parts: list[list[Span]] = [
         [("TIMELINE" if state.is_timeline_tab else "DEBUG", "badge"), (f" {view.source}", "title")],
-        [(f"step {selection.step(view, ui):,}", "title"), (f" of {branch.steps:,}" if branch.over else "", "dim")],
+        [
+            (f"step {selection.selected_step(view, ui):,}", "title"),
+            (f" of {branch.steps:,}" if branch.over else "", "dim"),
+        ],
         [(at, "text")],
         *(
             []
             if view.is_live or state.is_timeline_tab
             else [[("branch ", "dim"), (branch.name, "title" if branch.parent else "text")]]
         ),
-        *([] if state.is_timeline_tab and width < _NAME_FROM else [[(count(node_count, "node"), "dim")]]),
+        *([] if state.is_timeline_tab and width < _PROGRAM_NAME_WIDTH_MIN else [[(count(node_count, "node"), "dim")]]),
     ]
     tabs = tab_spans(ui, width) if state.is_timeline_tab else []
     room = width - width_of(tabs) - bool(tabs)
-    if not tabs or width >= _NAME_FROM:
+    if not tabs or width >= _PROGRAM_NAME_WIDTH_MIN:
         parts.insert(0, [("faultline", "title")])
     spans: list[Span] = [(" ╱╱ ", "accent"), *parts[0]]
     for part in parts[1:]:

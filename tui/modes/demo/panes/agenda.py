@@ -12,7 +12,7 @@ from tui.widgets.drawing.spans import count, fit
 INDENT = "   "
 
 
-def agenda_rows(demo: DemoState, width: int, height: int) -> list[Row]:
+def render_agenda(demo: DemoState, width: int, height: int) -> list[Row]:
     """Render as many agenda entries as fit around the selected one."""
     minutes = len(demo.slugs) * demo.incident_duration_s // 60
     head = (
@@ -20,7 +20,7 @@ def agenda_rows(demo: DemoState, width: int, height: int) -> list[Row]:
     )
     list_height = max(1, height - 3)
     first = max(0, min(demo.agenda_cursor - list_height // 2, len(demo.slugs) - list_height))
-    lines = [_line(demo, index) for index in range(first, min(len(demo.slugs), first + list_height))]
+    lines = [_render_entry(demo, index) for index in range(first, min(len(demo.slugs), first + list_height))]
     return fit([(), ((INDENT, ""), (head, "dim")), (), *lines], width, height)
 
 
@@ -29,7 +29,7 @@ def format_minutes(seconds: int) -> str:
     return f"{seconds // 60}:{seconds % 60:02}"
 
 
-def _line(demo: DemoState, index: int) -> Row:
+def _render_entry(demo: DemoState, index: int) -> Row:
     """Render one entry: its start time and the first sentence of its headline."""
     headline = demo.headlines[index] if index < len(demo.headlines) else demo.slugs[index]
     first, dot, _ = headline.partition(". ")

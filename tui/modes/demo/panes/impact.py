@@ -22,15 +22,22 @@ from scenarios.watch.demo import headline_number
 from scenarios.watch.differences import format_cell, rank_of, rank_of_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.demo.panes.numerals import render_digits
-from tui.modes.incidents.panes.run_status import NAMES, VERDICT_STYLES, run_state_text
+from tui.modes.incidents.panes.run_status import SIDE_LABELS, VERDICT_STYLES, describe_run_state
 from tui.modes.incidents.view import IncidentView
 from tui.state import Span
 
 _WHOLE_NUMBER = re.compile(r"(?P<number>\d+)(?: (?=%))?(?P<unit>%?)\Z")
 _RUN_TIMESTAMP = re.compile(r"\d{4}(\d\d)(\d\d)-(\d\d)(\d\d)\d\d\.")
 _MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
-_OPPOSITE_OF_TEST = {">": "at most", ">=": "below", "<": "at least", "<=": "above", "!=": "expected", "==": "not"}
-IMPACT_LINES = 7  # heading, five lines of digits, caption
+_ALLOWED_PHRASE_BY_OPERATOR = {
+    ">": "at most",
+    ">=": "below",
+    "<": "at least",
+    "<=": "above",
+    "!=": "expected",
+    "==": "not",
+}
+IMPACT_HEIGHT = 7  # heading, five lines of digits, caption
 
 
 class Impact(msgspec.Struct, frozen=True):
@@ -41,7 +48,7 @@ class Impact(msgspec.Struct, frozen=True):
     style: str
 
 
-def impact_of(run: RunView, demo_counter: HeadlineNumber | None = None) -> Impact | None:
+def measure_impact(run: RunView, demo_counter: HeadlineNumber | None = None) -> Impact | None:
     """Return the run's impact, or None if there is nothing to count yet. `demo_counter` is [demo.counter], if any."""
     if demo_counter is not None:
         number = headline_number(run, demo_counter) if run.workload_start_ns else None
@@ -69,10 +76,10 @@ def _impact_from_counters(run: RunView) -> Impact | None:
     return None
 
 
-def describe_allowed_values(bad: str) -> str:
-    """Describe the values that a `bad` condition allows: "> 10" becomes "at most 10"."""
-    operator = bad[: len(bad) - len(bad.lstrip("<>=!"))]
-    return f"{_OPPOSITE_OF_TEST[operator]} {bad[len(operator) :].strip()}"
+def describe_allowed_values(bad_condition: str) -> str:
+    """Describe the values that a `bad_condition` condition allows: "> 10" becomes "at most 10"."""
+    operator = bad_condition[: len(bad_condition) - len(bad_condition.lstrip("<>=!"))]
+    return f"{_ALLOWED_PHRASE_BY_OPERATOR[operator]} {bad_condition[len(operator) :].strip()}"
 
 
 def _impact_from_rows(run: RunView) -> Impact | None:
@@ -92,20 +99,20 @@ def recording_label(run_dir: str) -> str:
     return f"recorded {int(match[2])} {_MONTHS[int(match[1]) - 1]} {match[3]}:{match[4]}"
 
 
-def side_lines(view: IncidentView, side: str) -> list[list[Span]]:
-    """Render the state and large impact number of one run, in exactly `IMPACT_LINES` lines.
+def render_impact(view: IncidentView, side: str) -> list[list[Span]]:
+    """Render the state and large impact number of one run, in exactly `IMPACT_HEIGHT` lines.
 
     `side` selects the run: "broken", or "canonical" for the fixed variant.
     """
     run = view.runs.get(side)
-    status, style = run_state_text(view, side)
+    status, style = describe_run_state(view, side)
     if run is not None and run.outcome is not None:
         status = run.outcome.verdict  # the violation count is shown below
     elif run is not None and run.phase == "running" and not run.lost_reason:
         status, style = ("FROZEN", "warn") if run.frozen_ns else ("running", style)  # omit the elapsed time
     demo_counter = view.incident.demo.counter if view.incident is not None and view.incident.demo is not None else None
-    impact = impact_of(run, demo_counter) if run is not None else None
-    heading: list[Span] = [(f"{NAMES[side]}  ", "heading"), (status, style)]
+    impact = measure_impact(run, demo_counter) if run is not None else None
+    heading: list[Span] = [(f"{SIDE_LABELS[side]}  ", "heading"), (status, style)]
     if impact is None:
-        return [heading, *([] for _ in range(IMPACT_LINES - 1))]
+        return [heading, *([] for _ in range(IMPACT_HEIGHT - 1))]
     return [heading, *([(line, impact.style)] for line in render_digits(impact.number)), [(impact.caption, "text")]]

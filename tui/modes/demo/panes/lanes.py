@@ -2,8 +2,8 @@
 
 It is a simplified form of the incident timeline. A lane is one horizontal line, with time running from left to right.
 Runs that are shown together share one time axis. Each run has:
-- Up to `FAULTS_MAX` lanes for faults. Repetitions of a fault share a lane.
-- Up to `LANES_MAX` lanes for processes, chosen by `_rank`.
+- Up to `FAULT_LANES_MAX` lanes for faults. Repetitions of a fault share a lane.
+- Up to `PROCESS_LANES_MAX` lanes for processes, chosen by `_lane_priority`.
 - A last line that counts the omitted processes. If only one would be omitted, that line shows its lane instead.
 """
 
@@ -12,33 +12,33 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from scenarios.watch.run_view import ObservedFault, ObservedProcess, RunView
-from tui.modes.incidents.panes.fault_text import fault_as_command, short_fault_name
-from tui.modes.incidents.panes.timeline import TimeAxis, lane_cells, merge_typed_words, time_span_ns
+from tui.modes.incidents.panes.fault_text import format_as_command, short_fault_name
+from tui.modes.incidents.panes.timeline import TimeAxis, axis_duration_ns, merge_typed_words, render_process_activity
 from tui.modes.incidents.process_order import ordered_processes
 from tui.state import Span
 from tui.widgets.drawing.spans import count, duration, width_of
 
-LABEL_CELLS = 14
-FAULTS_MAX = 2
-LANES_MAX = 8  # five nodes and their three clients
+LABEL_WIDTH = 14
+FAULT_LANES_MAX = 2
+PROCESS_LANES_MAX = 8  # five nodes and their three clients
 Lines = list[list[Span]]
 
 
-def lanes(runs: Sequence[RunView], widths: Sequence[int], height: int) -> list[Lines]:
+def render_timelines(runs: Sequence[RunView], widths: Sequence[int], height: int) -> list[Lines]:
     """Return the lines of each run, at its width in `widths`. They are double-spaced if `height` allows it."""
-    span_ns = time_span_ns(runs)
-    lines_by_run = [_lines_of_run(run, width, height, span_ns) for run, width in zip(runs, widths, strict=True)]
+    span_ns = axis_duration_ns(runs)
+    lines_by_run = [_render_run(run, width, height, span_ns) for run, width in zip(runs, widths, strict=True)]
     if all(2 * len(lines) <= height + 1 for lines in lines_by_run):
         return [[part for line in lines for part in (line, [])] for lines in lines_by_run]
     return lines_by_run
 
 
-def _lines_of_run(run: RunView, width: int, height: int, span_ns: int) -> Lines:
-    axis = TimeAxis(run, width - LABEL_CELLS, span_ns)
+def _render_run(run: RunView, width: int, height: int, axis_duration_ns: int) -> Lines:
+    axis = TimeAxis(run, width - LABEL_WIDTH, axis_duration_ns)
     faults_by_label: dict[str, list[ObservedFault]] = {}
     for fault in merge_typed_words(run.faults):
-        faults_by_label.setdefault(fault_as_command(run, fault), []).append(fault)
-    lines = [_fault_lane(label, faults, axis) for label, faults in [*faults_by_label.items()][-FAULTS_MAX:]]
+        faults_by_label.setdefault(format_as_command(run, fault), []).append(fault)
+    lines = [_render_fault_lane(label, faults, axis) for label, faults in [*faults_by_label.items()][-FAULT_LANES_MAX:]]
     dumpers = (
         {member.name for member in run.description.processes if member.app.endswith("dump")}
         if run.description is not None
@@ -46,18 +46,20 @@ def _lines_of_run(run: RunView, width: int, height: int, span_ns: int) -> Lines:
     )
     # Omit proxies, which only carry faults, and processes that only dump the final state.
     ordered = [process for process in ordered_processes(run) if not process.link_ends and process.name not in dumpers]
-    max_lanes = min(LANES_MAX + 1, height - len(lines))
+    max_lanes = min(PROCESS_LANES_MAX + 1, height - len(lines))
     shown = max_lanes if len(ordered) <= max_lanes else max(0, max_lanes - 1)
-    kept = sorted(ordered, key=lambda process: _rank(run, process))[:shown]
+    kept = sorted(ordered, key=lambda process: _lane_priority(run, process))[:shown]
     lines += [
-        [*_label(process.name, "title"), *lane_cells(run, process, axis)] for process in ordered if process in kept
+        [*_render_label(process.name, "title"), *render_process_activity(run, process, axis)]
+        for process in ordered
+        if process in kept
     ]
     if len(kept) < len(ordered):
         lines.append([(f"and {count(len(ordered) - len(kept), 'more process', 'more processes')}", "dim")])
     return lines[: max(0, height)]
 
 
-def _rank(run: RunView, process: ObservedProcess) -> int:
+def _lane_priority(run: RunView, process: ObservedProcess) -> int:
     """Return a process's priority for a lane, where 0 is the highest.
 
     - 0: It paused, exited or restarted during the workload.
@@ -72,27 +74,27 @@ def _rank(run: RunView, process: ObservedProcess) -> int:
     return 1 if any(key.startswith(f"ledger/{process.name}.jsonl:") for key in run.record_counts) else 2
 
 
-def _label(text: str, style: str) -> list[Span]:
-    max_width = LABEL_CELLS - 1
-    return [((text if len(text) <= max_width else f"{text[: max_width - 1]}…").ljust(LABEL_CELLS), style)]
+def _render_label(text: str, style: str) -> list[Span]:
+    max_width = LABEL_WIDTH - 1
+    return [((text if len(text) <= max_width else f"{text[: max_width - 1]}…").ljust(LABEL_WIDTH), style)]
 
 
-def _fault_lane(label: str, group: Sequence[ObservedFault], axis: TimeAxis) -> list[Span]:
+def _render_fault_lane(label: str, faults: Sequence[ObservedFault], axis: TimeAxis) -> list[Span]:
     """Render faults with the same label on one line, followed by the longest duration if it fits."""
-    kind = group[0].fault_type
-    spans = _label(label if len(label) < LABEL_CELLS else short_fault_name(kind), "warn")
+    kind = faults[0].fault_type
+    spans = _render_label(label if len(label) < LABEL_WIDTH else short_fault_name(kind), "warn")
     cells = [" "] * axis.cells
-    for fault in group:
+    for fault in faults:
         begin = axis.cell_at(fault.started_ns)
         end = axis.cell_at(fault.ended_ns or axis.now_ns)
         cells[begin : end + 1] = "▒" * (end - begin + 1)
     spans.append(("".join(cells).rstrip(), "warn"))
     longest_ns = (
-        max(fault.ended_ns - fault.started_ns for fault in group) if all(fault.ended_ns for fault in group) else 0
+        max(fault.ended_ns - fault.started_ns for fault in faults) if all(fault.ended_ns for fault in faults) else 0
     )
     duration_text = f" {duration(longest_ns // 1_000)}" if longest_ns > 0 else ""
     return (
         [*spans, (duration_text, "dim")]
-        if duration_text and width_of(spans) + len(duration_text) <= LABEL_CELLS + axis.cells
+        if duration_text and width_of(spans) + len(duration_text) <= LABEL_WIDTH + axis.cells
         else spans
     )

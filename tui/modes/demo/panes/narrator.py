@@ -10,10 +10,10 @@ import re
 
 from scenarios.records.outcome import variant_name
 from scenarios.watch.demo import current_caption
-from tui.modes.demo.panes.steps import describe_queued_start, visible_view
+from tui.modes.demo.panes.steps import describe_queued_start, without_discarded_runs
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.panes.narrator import Sentence, describe_progress
-from tui.modes.incidents.view import EXPECTED, SIDES, IncidentView
+from tui.modes.incidents.view import EXPECTED_VERDICTS, SIDES, IncidentView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, wrap_to_rows
 
@@ -24,19 +24,19 @@ _SENTENCE_END = re.compile(r"(?<=\.) ")
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the narration in at most two rows. Omit the last sentences rather than truncate one."""
-    text, style = _sentence(visible_view(view, ui), ui)
+    text, style = _choose_sentence(without_discarded_runs(view, ui), ui)
     lines_max = max(1, min(_LINES_MAX, height))
     sentences = _SENTENCE_END.split(text)
-    while len(sentences) > 1 and len(_wrap(sentences, style, width, lines_max + 1)) > lines_max:
+    while len(sentences) > 1 and len(_wrap_sentences(sentences, style, width, lines_max + 1)) > lines_max:
         sentences.pop()
-    return fit(_wrap(sentences, style, width, lines_max), width, height, ascii=ui.ascii)
+    return fit(_wrap_sentences(sentences, style, width, lines_max), width, height, ascii=ui.ascii)
 
 
-def _wrap(sentences: list[str], style: str, width: int, lines_max: int) -> list[Row]:
+def _wrap_sentences(sentences: list[str], style: str, width: int, lines_max: int) -> list[Row]:
     return wrap_to_rows(" ".join(sentences), width - 4, style, "   ", lines_max=lines_max)
 
 
-def _sentence(view: IncidentView, ui: UiState) -> Sentence:
+def _choose_sentence(view: IncidentView, ui: UiState) -> Sentence:
     demo = ui.of(DemoState)
     if not demo.slugs or demo.agenda_cursor >= 0 or view.incident is None or view.incident.slug != demo.slug:
         return "", ""
@@ -72,7 +72,7 @@ def _describe_run(view: IncidentView, side: str) -> Sentence:
         if view.incident is not None and view.incident.demo is not None
         else ""
     )
-    if caption and (run.outcome is None or run.outcome.verdict == EXPECTED[side]) and not run.lost_reason:
+    if caption and (run.outcome is None or run.outcome.verdict == EXPECTED_VERDICTS[side]) and not run.lost_reason:
         return caption, "title"
     if not run.is_over:
         no_active_fault = side == "canonical" and run.phase == "running" and all(fault.ended_ns for fault in run.faults)

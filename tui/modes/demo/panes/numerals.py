@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-HEIGHT = 5
+DIGIT_HEIGHT = 5
 # Three pixels wide. A pixel is two terminal cells, which makes it roughly square.
-_DIGITS = {
+_DIGIT_PIXELS = {
     "0": ("###", "# #", "# #", "# #", "###"),
     "1": (" # ", "## ", " # ", " # ", "###"),
     "2": ("###", "  #", "###", "#  ", "###"),
@@ -19,9 +19,9 @@ _DIGITS = {
 
 
 def render_digits(number: int) -> list[str]:
-    """Render a number as `HEIGHT` lines of equal length."""
-    shapes = [_DIGITS[digit] for digit in str(number)]
+    """Render a number as `DIGIT_HEIGHT` lines of equal length."""
+    shapes = [_DIGIT_PIXELS[digit] for digit in str(number)]
     return [
         "  ".join("".join("██" if pixel == "#" else "  " for pixel in shape[line]) for shape in shapes)
-        for line in range(HEIGHT)
+        for line in range(DIGIT_HEIGHT)
     ]

@@ -21,7 +21,7 @@ STEP_LABELS = {
     "canonical": "fixed run",
     "lesson": "lesson",
 }
-MARGIN = 3
+MARGIN_WIDTH = 3
 _NEXT_STEP_TEXTS = {
     "question": "the broken run",
     "broken": "possible fixes",
@@ -34,24 +34,26 @@ _NEXT_STEP_TEXTS = {
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the steps with the current one highlighted, and the recording date if there is one."""
     state = ui.of(DemoState)
-    view = visible_view(view, ui)
+    view = without_discarded_runs(view, ui)
     current_step = state.step if state.slugs else ""
     steps: list[Span] = [
         (f"{STEP_LABELS[step]}   ", "title" if step == current_step else "faint") for step in DemoState.STEPS
     ]
-    recording = "" if current_step == DemoState.STEPS[0] else _date_if_recorded(view)
-    if MARGIN + width_of(steps) + len(recording) >= width:  # the recording label takes priority
+    recording = "" if current_step == DemoState.STEPS[0] else _recording_label_if_stored(view)
+    if MARGIN_WIDTH + width_of(steps) + len(recording) >= width:  # the recording label takes priority
         steps = [step for step in steps if step[1] == "title"]
-    gap = max(0, width - MARGIN - width_of(steps) - len(recording) - 1)
-    return fit([[(" " * MARGIN, ""), *steps, (" " * gap, ""), (recording, "warn")]], width, height, ascii=ui.ascii)
+    gap = max(0, width - MARGIN_WIDTH - width_of(steps) - len(recording) - 1)
+    return fit(
+        [[(" " * MARGIN_WIDTH, ""), *steps, (" " * gap, ""), (recording, "warn")]], width, height, ascii=ui.ascii
+    )
 
 
-def visible_view(view: IncidentView, ui: UiState) -> IncidentView:
+def without_discarded_runs(view: IncidentView, ui: UiState) -> IncidentView:
     """Return the view without its runs while they are being stopped, so that their aborted results stay hidden."""
     return replace(view, runs={}) if ui.of(DemoState).discarding_runs else view
 
 
-def _date_if_recorded(view: IncidentView) -> str:
+def _recording_label_if_stored(view: IncidentView) -> str:
     """Return the recording label if a displayed run was stored before this dashboard started, else ""."""
     return next(
         (
@@ -63,9 +65,9 @@ def _date_if_recorded(view: IncidentView) -> str:
     )
 
 
-def presenter_status_row(view: IncidentView, ui: UiState) -> Row:
+def render_presenter_status(view: IncidentView, ui: UiState) -> Row:
     """Render the status row: the step that the `n` key shows next, and whether that step is ready."""
-    view = visible_view(view, ui)
+    view = without_discarded_runs(view, ui)
     demo = ui.of(DemoState)
     if not demo.slugs:
         return ()
@@ -77,13 +79,13 @@ def presenter_status_row(view: IncidentView, ui: UiState) -> Row:
         return ((" the runs and their clocks are frozen: press space to resume", "warn"),)
     if demo.step == DemoState.STEPS[-1] and demo.index + 1 == len(demo.slugs):
         return ((" this is the last incident: press q to quit", "dim"),)
-    return ((f" next: {_NEXT_STEP_TEXTS[demo.step]}", "dim"), _readiness(view, demo))
+    return ((f" next: {_NEXT_STEP_TEXTS[demo.step]}", "dim"), _describe_readiness(view, demo))
 
 
-def _readiness(view: IncidentView, demo: DemoState) -> Span:
+def _describe_readiness(view: IncidentView, demo: DemoState) -> Span:
     """Describe the current run's progress, or whether the next step's run is ready to start."""
     if demo.step in SIDES:
-        return _current_run_progress(view, demo.step)
+        return _describe_run_progress(view, demo.step)
     next_side = next(
         (side for side in SIDES if DemoState.STEPS.index(side) == DemoState.STEPS.index(demo.step) + 1), ""
     )
@@ -97,7 +99,7 @@ def _readiness(view: IncidentView, demo: DemoState) -> Span:
     return f" · {describe_queued_start(view, brief=True)}", "warn"
 
 
-def _current_run_progress(view: IncidentView, side: str) -> Span:
+def _describe_run_progress(view: IncidentView, side: str) -> Span:
     """Describe whether the displayed run has finished."""
     run = view.runs.get(side)
     if run is None or not run.workload_start_ns:

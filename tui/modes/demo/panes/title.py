@@ -10,7 +10,7 @@ from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
 
-WARN_BELOW_S = 30
+TIME_LEFT_WARNING_S = 30
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -28,7 +28,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     right: list[Span] = [
         (
             f"{minutes}:{seconds:02} {'over' if is_overrun else 'left'} ",
-            "warn" if demo.remaining_s <= WARN_BELOW_S else "dim",
+            "warn" if demo.remaining_s <= TIME_LEFT_WARNING_S else "dim",
         )
     ]
     is_revealed = DemoState.STEPS.index(demo.step) >= DemoState.STEPS.index("remedies")

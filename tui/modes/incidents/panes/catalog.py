@@ -6,36 +6,37 @@ A run that ended without a verdict is shown next to the previous verdict and doe
 from __future__ import annotations
 
 from scenarios.records.outcome import format_incident_number
-from tui.modes.incidents.panes.run_status import NAMES, VERDICT_STYLES
+from tui.modes.incidents.panes.run_status import SIDE_LABELS, VERDICT_STYLES
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, CatalogEntry, IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, pad, window_around
 
-NAME_CELLS = 30
-VERDICT_CELLS = 15  # "VACUOUS, ERROR"
+NAME_WIDTH = 30
+VERDICT_WIDTH = 15  # "VACUOUS, ERROR"
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the heading and the part of the list around the selected incident."""
     if not view.catalog:
         return fit([[(" loading incidents", "dim")]], width, height)
-    lines, selected_line = _lines(view, ui, width)
+    lines, selected_line = _render_list(view, ui, width)
     list_height = max(0, height - 1)
     shown = window_around(len(lines), selected_line, list_height)
-    return fit([_heading(width), *(lines[i] for i in shown)], width, height, ascii=ui.ascii)
+    return fit([_render_heading(width), *(lines[i] for i in shown)], width, height, ascii=ui.ascii)
 
 
-def _heading(width: int) -> list[Span]:
+def _render_heading(width: int) -> list[Span]:
     spans: list[Span] = [("    incident", "axis")]
-    if width >= NAME_CELLS + 2 * VERDICT_CELLS:
+    if width >= NAME_WIDTH + 2 * VERDICT_WIDTH:
         for i, side in enumerate(SIDES):
-            pad(spans, NAME_CELLS + i * VERDICT_CELLS)
-            spans.append((NAMES[side].lower(), "axis"))
+            pad(spans, NAME_WIDTH + i * VERDICT_WIDTH)
+            spans.append((SIDE_LABELS[side].lower(), "axis"))
     return spans
 
 
-def _lines(view: IncidentView, ui: UiState, width: int) -> tuple[list[list[Span]], int]:
+def _render_list(view: IncidentView, ui: UiState, width: int) -> tuple[list[list[Span]], int]:
+    """Render all incidents below their family headings. Return the lines and the index of the selected one."""
     lines: list[list[Span]] = []
     family = ""
     selected_line = 0
@@ -47,12 +48,14 @@ def _lines(view: IncidentView, ui: UiState, width: int) -> tuple[list[list[Span]
         is_selected = entry.slug == ui.of(IncidentState).slug
         if is_selected:
             selected_line = len(lines)
-        running = _state_by_side(running_view) if running_view is not None and running_view.slug == entry.slug else {}
-        lines.append(_line(entry, width, running, is_selected=is_selected))
+        running = (
+            _running_state_by_side(running_view) if running_view is not None and running_view.slug == entry.slug else {}
+        )
+        lines.append(_render_entry(entry, width, running, is_selected=is_selected))
     return lines, selected_line
 
 
-def _state_by_side(running_view: IncidentView) -> dict[str, str]:
+def _running_state_by_side(running_view: IncidentView) -> dict[str, str]:
     awaiting_input = {side for side, run in running_view.runs.items() if run.pending_faults}
     return {
         side: "needs input" if side in awaiting_input else "running" if side in running_view.running_sides else "queued"
@@ -60,21 +63,23 @@ def _state_by_side(running_view: IncidentView) -> dict[str, str]:
     }
 
 
-def _line(entry: CatalogEntry, width: int, running: dict[str, str], *, is_selected: bool) -> list[Span]:
+def _render_entry(
+    entry: CatalogEntry, width: int, running_state_by_side: dict[str, str], *, is_selected: bool
+) -> list[Span]:
     highlight = "+cursor" if is_selected else ""
-    mark = ("▸", "cursor") if is_selected else ("▶", "accent") if running else (" ", "")
+    mark = ("▸", "cursor") if is_selected else ("▶", "accent") if running_state_by_side else (" ", "")
     spans: list[Span] = [mark, (f"{format_incident_number(entry.number)} ", f"axis{highlight}")]
     spans.append((entry.slug, f"{'title' if entry.implemented else 'dim'}{highlight}"))
-    if width < NAME_CELLS + 2 * VERDICT_CELLS:
+    if width < NAME_WIDTH + 2 * VERDICT_WIDTH:
         return spans
-    spans = list(clip(spans, NAME_CELLS - 1))
+    spans = list(clip(spans, NAME_WIDTH - 1))
     if not entry.implemented:
-        pad(spans, NAME_CELLS)
+        pad(spans, NAME_WIDTH)
         return [*spans, ("invalid spec", "bad") if entry.spec_error else ("not implemented", "faint")]
     for i, side in enumerate(SIDES):
-        pad(spans, NAME_CELLS + i * VERDICT_CELLS)
-        if side in running:
-            spans.append((running[side], "accent"))
+        pad(spans, NAME_WIDTH + i * VERDICT_WIDTH)
+        if side in running_state_by_side:
+            spans.append((running_state_by_side[side], "accent"))
             continue
         verdict = entry.last_verdicts.get(side, "")
         spans.append((verdict or "–", VERDICT_STYLES.get(verdict, "faint")))

@@ -19,17 +19,17 @@ import msgspec
 from scenarios.watch.differences import format_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes.run_status import display_state, process_glyph
-from tui.modes.incidents.panes.values import glyph_and_style
+from tui.modes.incidents.panes.values import value_mark
 from tui.state import Span, UiState
 
-FILLED = "+caret"  # style modifier: use the color as the background
+FILLED_STYLE_SUFFIX = "+caret"  # style modifier: use the color as the background
 CELL_WIDTH_MAX = 12
 PADDED_WIDTH_MIN = 7  # a cell at least this wide starts with a space
 # Pairs of cell height and minimum width. In a three-line cell, the last line is the gap.
 CELL_SIZES = ((3, 9), (2, 7), (1, 0))
 
 
-class Layout(msgspec.Struct, frozen=True):
+class GridLayout(msgspec.Struct, frozen=True):
     """The number of cells per line, and the size of a cell including its gaps."""
 
     cells_per_line: int
@@ -37,33 +37,36 @@ class Layout(msgspec.Struct, frozen=True):
     cell_height: int
 
 
-def layout(names: Sequence[str], width: int, height: int) -> Layout | None:
+def find_grid_layout(names: Sequence[str], width: int, height: int) -> GridLayout | None:
     """Return the largest layout that fits below a title line, or None if a name and glyph per cell do not fit."""
     min_width = max(map(len, names), default=0) + 2
     for cell_height, size_min_width in CELL_SIZES:
         for cell_width in range(CELL_WIDTH_MAX, max(min_width, size_min_width) - 1, -1):
             cells_per_line = (width - 1) // cell_width
             if cells_per_line and (line_count := -(-len(names) // cells_per_line)) * cell_height <= height - 1:
-                return Layout(-(-len(names) // line_count), cell_width, cell_height) if line_count else None
+                return GridLayout(-(-len(names) // line_count), cell_width, cell_height) if line_count else None
     return None
 
 
-def row_names_of(all_runs: Sequence[RunView]) -> list[str]:
+def sorted_row_names(all_runs: Sequence[RunView]) -> list[str]:
     """Return the row names of all runs, with shorter names first so that n2 precedes n10."""
     return sorted({name for side_run in all_runs for name in side_run.rows}, key=lambda name: (len(name), name))
 
 
-def rows(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: int, height: int) -> list[list[Span]]:
-    """Render the title and the grid, aligned across `all_runs`. The caller must check that `layout` finds a fit."""
-    names = row_names_of(all_runs)
-    grid = layout(names, width, height)
+def render_grid(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: int, height: int) -> list[list[Span]]:
+    """Render the title and the grid, aligned across `all_runs`.
+
+    The caller must check that `find_grid_layout` finds a fit.
+    """
+    names = sorted_row_names(all_runs)
+    grid = find_grid_layout(names, width, height)
     assert grid is not None
-    correct = sum(glyph_and_style(run, name, 0)[1] == "good" for name in names)
-    lines: list[list[Span]] = [[(f" {run.view.column[0].title} ", "axis"), _correct_count(correct, len(names))]]
+    correct = sum(value_mark(run, name, 0)[1] == "good" for name in names)
+    lines: list[list[Span]] = [[(f" {run.view.column[0].title} ", "axis"), _render_correct_count(correct, len(names))]]
     for start in range(0, len(names), grid.cells_per_line):
         block: list[list[Span]] = [[(" ", "")] for _ in range(grid.cell_height)]
         for name in names[start : start + grid.cells_per_line]:
-            text, style = _cell(run, name, ui, grid.cell_width - 1)
+            text, style = _render_cell(run, name, ui, grid.cell_width - 1)
             for line_index, line in enumerate(block):
                 is_gap = line_index == 2
                 line += [
@@ -74,26 +77,32 @@ def rows(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: int, hei
     return lines
 
 
-def _correct_count(correct: int, total: int) -> Span:
+def _render_correct_count(correct_count: int, node_count: int) -> Span:
     """Render the number of nodes with a correct value, in green with a check mark only if that is all of them."""
-    return (f"{total} of {total} ✓", "good") if correct == total else (f"{correct} of {total}", "title")
+    return (
+        (f"{node_count} of {node_count} ✓", "good")
+        if correct_count == node_count
+        else (f"{correct_count} of {node_count}", "title")
+    )
 
 
-def _cell(run: RunView, name: str, ui: UiState, width: int) -> Span:
+def _render_cell(run: RunView, name: str, ui: UiState, width: int) -> Span:
     """Return the text and style of one node's cell."""
     process = run.processes.get(name)
     if process is not None and display_state(process, run) in ("down", "paused"):
         shape, process_style = process_glyph(process, run, ascii=ui.ascii)
-        return _cell_text(name, shape, width), process_style
-    glyph, style = glyph_and_style(run, name, 0)
+        return _format_cell_label(name, shape, width), process_style
+    glyph, style = value_mark(run, name, 0)
     cell = run.rows.get(name, {}).get(0)
     value = format_cell(cell.value) if cell is not None else ""
     if not value:
-        return _cell_text(name, "·", width), "faint"
-    return _cell_text(name, "✓" if style == "good" else value, width, glyph or "…"), style + FILLED if style else "text"
+        return _format_cell_label(name, "·", width), "faint"
+    return _format_cell_label(
+        name, "✓" if style == "good" else value, width, glyph or "…"
+    ), style + FILLED_STYLE_SUFFIX if style else "text"
 
 
-def _cell_text(name: str, value: str, width: int, glyph: str = "") -> str:
+def _format_cell_label(name: str, value: str, width: int, glyph: str = "") -> str:
     """Return a cell's label: the name followed by the value if it fits, or else by the glyph.
 
     If there is no room for a space, the glyph is used, because a digit would look like part of the name.

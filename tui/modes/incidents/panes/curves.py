@@ -3,7 +3,7 @@
 The charts appear at the bottom of the run panel. A `Curve` (see `scenarios.spec.view`) defines one chart. Its vertical
 axis runs from `-curve.depth` to `curve.full`, so a `depth` of 0 means that no negative values are drawn.
 
-A `Cell` is one sample, a value with its time, and not a terminal cell.
+A sample is a value with its time. Its type is `Cell`, which the run's table also uses.
 
 Invariants:
 - The broken and fixed runs share the time and value scales.
@@ -22,20 +22,22 @@ from tui.state import Span
 from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
 from tui.widgets.drawing.spans import duration
 
-ROWS_MAX = 8
-ROWS_MIN = 2  # a title, and one row of the curve
+CHART_HEIGHT_MAX = 8
+CHART_HEIGHT_MIN = 2  # a title, and one row of the curve
 # Glyphs for negative values: the zero line only, half a cell, a full cell.
 NEGATIVE_BARS = "▔▀█"
 NEGATIVE_BARS_ASCII = "-*#"
 
 
-def render_rows(run: RunView, all_runs: Sequence[RunView], width: int, height: int, *, ascii: bool) -> list[list[Span]]:
+def render_charts(
+    run: RunView, all_runs: Sequence[RunView], width: int, height: int, *, ascii: bool
+) -> list[list[Span]]:
     """Render as many of a run's charts as fit, stacked vertically. The runs in `all_runs` share the time scale."""
     curves = run.view.curve
-    shown = curves[: height // (ROWS_MIN + any(curve.depth for curve in curves))]
+    shown = curves[: height // (CHART_HEIGHT_MIN + any(curve.depth for curve in curves))]
     if not shown or not run.workload_start_ns:
         return []
-    chart_height = min(ROWS_MAX, height // len(shown) - 1)
+    chart_height = min(CHART_HEIGHT_MAX, height // len(shown) - 1)
     length_ns = max(
         (side_run.ended_ns or side_run.now_ns) - side_run.workload_start_ns
         for side_run in all_runs
@@ -46,23 +48,24 @@ def render_rows(run: RunView, all_runs: Sequence[RunView], width: int, height: i
     for curve, samples in zip(shown, run.curves, strict=False):
         cells = _running_totals(samples) if curve.show == "count" else samples
         lines.append([(f" {curve.title} ", "axis"), _peak_label(curve, cells), (f" in {duration(elapsed_us)}", "dim")])
-        lines += _curve_rows(curve, _resample(run, cells, width - 2, length_ns), chart_height, ascii=ascii)
+        lines += _render_bars(curve, _resample(run, cells, width - 2, length_ns), chart_height, ascii=ascii)
     return lines
 
 
-def _peak_label(curve: Curve, cells: Sequence[Cell]) -> Span:
+def _peak_label(curve: Curve, samples: Sequence[Cell]) -> Span:
     """Describe the peak, and also the latest value if the curve can be negative."""
-    values = [cell.value for cell in cells] or [0]
+    values = [cell.value for cell in samples] or [0]
     if curve.depth:
-        return f"peak {max(values):g}, last {values[-1]:g}{_bad_value_mark(curve, values[-1])}", _style(
+        return f"peak {max(values):g}, last {values[-1]:g}{_bad_value_mark(curve, values[-1])}", _style_of_value(
             curve, values[-1]
         )
-    return f"peak {max(values):g}{_bad_value_mark(curve, max(values))}", _style(curve, max(values))
+    return f"peak {max(values):g}{_bad_value_mark(curve, max(values))}", _style_of_value(curve, max(values))
 
 
-def _running_totals(cells: Sequence[Cell]) -> tuple[Cell, ...]:
+def _running_totals(samples: Sequence[Cell]) -> tuple[Cell, ...]:
+    """Replace each sample's value with the sum of the values up to it."""
     return tuple(
-        Cell(total, cell.at_ns) for total, cell in zip(accumulate(cell.value for cell in cells), cells, strict=True)
+        Cell(total, cell.at_ns) for total, cell in zip(accumulate(cell.value for cell in samples), samples, strict=True)
     )
 
 
@@ -71,17 +74,17 @@ def _bad_value_mark(curve: Curve, value: float) -> str:
     return " ✖" if evaluate_test(curve.bad, value) else ""
 
 
-def _style(curve: Curve, value: float) -> str:
+def _style_of_value(curve: Curve, value: float) -> str:
     return "bad" if evaluate_test(curve.bad, value) else "accent"
 
 
-def _resample(run: RunView, cells: Sequence[Cell], width: int, length_ns: int) -> list[float]:
-    """Convert samples to one value per terminal column, where `width` columns cover the duration `length_ns`.
+def _resample(run: RunView, cells: Sequence[Cell], width: int, duration_ns: int) -> list[float]:
+    """Convert samples to one value per terminal column, where `width` columns cover the duration `duration_ns`.
 
     A column takes the maximum of its samples. The result stops at the run's end, or at its current time.
     """
     now_ns = run.ended_ns or run.now_ns
-    cell_ns = max(1, length_ns // max(1, width))
+    cell_ns = max(1, duration_ns // max(1, width))
     values = list[float]()
     last = 0.0
     index = 0
@@ -95,7 +98,7 @@ def _resample(run: RunView, cells: Sequence[Cell], width: int, length_ns: int) -
     return values[:width]
 
 
-def _curve_rows(curve: Curve, values: Sequence[float], chart_height: int, *, ascii: bool) -> list[list[Span]]:
+def _render_bars(curve: Curve, values: Sequence[float], chart_height: int, *, ascii: bool) -> list[list[Span]]:
     """Render the bars of one chart, top row first."""
     bars, negative_bars = (BARS_ASCII, NEGATIVE_BARS_ASCII) if ascii else (BARS, NEGATIVE_BARS)
     negative_rows = (
@@ -109,9 +112,9 @@ def _curve_rows(curve: Curve, values: Sequence[float], chart_height: int, *, asc
         for value in values
     ]
     lines = [
-        _row(
+        _build_row(
             [
-                (bars[min(8, max(0, bar_eighths - 8 * row))], _style(curve, value))
+                (bars[min(8, max(0, bar_eighths - 8 * row))], _style_of_value(curve, value))
                 for bar_eighths, value in zip(eighths, values, strict=True)
             ]
         )
@@ -131,24 +134,25 @@ def _curve_rows(curve: Curve, values: Sequence[float], chart_height: int, *, asc
             for bar_halves in halves
         ]
         cells = [
-            (glyph, _style(curve, value) if value < 0 else "dim") for glyph, value in zip(glyphs, values, strict=True)
+            (glyph, _style_of_value(curve, value) if value < 0 else "dim")
+            for glyph, value in zip(glyphs, values, strict=True)
         ]
-        lines.append(_row(_with_error_glyphs(cells)))
+        lines.append(_build_row(_with_error_glyphs(cells)))
     return lines
 
 
-def _with_error_glyphs(cells: Sequence[Span]) -> list[Span]:
+def _with_error_glyphs(glyphs: Sequence[Span]) -> list[Span]:
     """Mark the start of each bad stretch with a glyph, so that color is not the only signal."""
-    before = ["", *(style for _, style in cells)]
+    before = ["", *(style for _, style in glyphs)]
     return [
         ("✖" if style == "bad" != last and glyph != " " else glyph, style)
-        for (glyph, style), last in zip(cells, before, strict=False)
+        for (glyph, style), last in zip(glyphs, before, strict=False)
     ]
 
 
-def _row(cells: Sequence[Span]) -> list[Span]:
+def _build_row(glyphs: Sequence[Span]) -> list[Span]:
     """Build a row, merging adjacent cells that have the same style."""
     return [
         (" ", ""),
-        *(("".join(glyph for glyph, _ in group), style) for style, group in groupby(cells, key=lambda cell: cell[1])),
+        *(("".join(glyph for glyph, _ in group), style) for style, group in groupby(glyphs, key=lambda cell: cell[1])),
     ]

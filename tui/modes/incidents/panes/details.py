@@ -6,14 +6,14 @@ from tui.modes.incidents.view import IncidentView, SettingInfo
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
 
-LINES_MAX = 40  # per paragraph; the pane scrolls
+PARAGRAPH_LINES_MAX = 40  # per paragraph; the pane scrolls
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the details from offset `ui.scroll`, with a count of the remaining lines."""
     if view.incident is None:
         return fit([[(" select an incident with ↑ ↓, then press enter", "dim")]], width, height, ascii=ui.ascii)
-    lines = _lines(view, width)
+    lines = _render_all_lines(view, width)
     start = min(ui.scroll, max(0, len(lines) - height))
     shown = lines[start : start + height]
     if start + height < len(lines) and shown:
@@ -21,7 +21,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit(shown, width, height, ascii=ui.ascii)
 
 
-def _lines(view: IncidentView, width: int) -> list[Row]:
+def _render_all_lines(view: IncidentView, width: int) -> list[Row]:
     incident = view.incident
     assert incident is not None
     lines: list[Row] = wrap_to_rows(
@@ -37,22 +37,22 @@ def _lines(view: IncidentView, width: int) -> list[Row]:
     for key, heading, texts in incident.sections:
         lines += [(), ((f" {heading}", "heading"),)]
         for text in texts:
-            lines += wrap_to_rows(text, width - 2, "", "  ", lines_max=LINES_MAX)
+            lines += wrap_to_rows(text, width - 2, "", "  ", lines_max=PARAGRAPH_LINES_MAX)
         if key == "canonical" and incident.settings:  # the settings follow the section that describes the fix
             lines += [(), ((" SETTINGS  broken → fixed", "heading"),)]
-            lines += [row for setting in incident.settings for row in _setting_rows(setting, width)]
+            lines += [row for setting in incident.settings for row in _render_setting(setting, width)]
     return lines
 
 
-def _setting_rows(setting: SettingInfo, width: int) -> list[Row]:
+def _render_setting(setting: SettingInfo, width: int) -> list[Row]:
     differs = setting.broken != setting.fixed
     values = (
         f"{setting.broken} → {setting.fixed}" if differs else f"{setting.broken} (values: {', '.join(setting.values)})"
     )
     live_note = "  live" if setting.live else ""
     head: Row = ((f"  {setting.name}", "title"), (f"  {values}", "accent" if differs else "dim"), (live_note, "warn"))
-    description = wrap_to_rows(setting.help, width - 2, "dim", "    ", lines_max=LINES_MAX)
+    description = wrap_to_rows(setting.help, width - 2, "dim", "    ", lines_max=PARAGRAPH_LINES_MAX)
     if width_of(head) <= width:
         return [head, *description]
     name, (_, style), live = head
-    return [(name, live), *wrap_to_rows(values, width - 2, style, "    ", lines_max=LINES_MAX), *description]
+    return [(name, live), *wrap_to_rows(values, width - 2, style, "    ", lines_max=PARAGRAPH_LINES_MAX), *description]

@@ -22,10 +22,11 @@ from tui.modes.incidents.view import IncidentDetails, IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, group_digits, join_names, pad, width_of, wrap_to_rows
 
+# The mark and style of a value by its rank: -1 is bad, 0 neutral and 1 good.
 _MARK_BY_RANK = {-1: (" ✖", "bad"), 0: ("", ""), 1: (" ✓", "good")}
-_NAMES_MAX = 30  # characters for the row names at the start of a table line
+_ROW_NAMES_WIDTH_MAX = 30  # at the start of a table line
 _NAMES_LISTED_MAX = 3  # with more row names than this, show the first and count the others
-_GAP = 2
+_COLUMN_GAP = 2
 _ZOOMED_TABLE_LINES_MIN = 3  # the heading, one row to scroll, and the count of the other rows
 _LABEL_WIDTH = 14  # width of the label column
 _PROSE_WIDTH_MAX = 118  # preferred maximum width of prose, including its label
@@ -36,60 +37,67 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     comparison = view.differences
     if comparison is None:
         return []
-    parts = _parts(view, comparison, width, prose_width=min(width, _PROSE_WIDTH_MAX))
+    parts = _render_sections(view, comparison, width, prose_width=min(width, _PROSE_WIDTH_MAX))
     if sum(map(len, parts)) > height:
-        parts = _parts(view, comparison, width)
-    above, table, below = _drop_blank_lines(parts, height, blank_min=1)
+        parts = _render_sections(view, comparison, width)
+    above, table, below = _drop_blank_lines(parts, height, blank_lines_min=1)
     if len(above) + len(table) + len(below) > height:
-        above, table, below = _drop_blank_lines(_parts(view, comparison, width, explained=False), height)
+        above, table, below = _drop_blank_lines(
+            _render_sections(view, comparison, width, describe_settings=False), height
+        )
     table_height = max(_ZOOMED_TABLE_LINES_MIN if ui.zoom else 2, height - len(above) - len(below))
     if len(table) > table_height:
         hidden = len(table) - table_height + 1
-        visible = table[1 + scrolling.first_row(ui, hidden) :][: table_height - 2]
+        visible = table[1 + scrolling.first_visible_row(ui, hidden) :][: table_height - 2]
         table = [table[0], *visible, [(f"  {scrolling.describe_hidden_rows(ui, hidden)}", "dim")]]
     return fit([*above, *table, *below], width, height, ascii=ui.ascii)
 
 
 def preferred_height(view: IncidentView, width: int) -> int:
     """Return the height that the full comparison needs."""
-    return sum(map(len, _parts(view, view.differences, width))) if view.differences is not None else 0
+    return sum(map(len, _render_sections(view, view.differences, width))) if view.differences is not None else 0
 
 
 def _drop_blank_lines(
-    parts: tuple[list[list[Span]], ...], height: int, blank_min: int = 0
+    sections: tuple[list[list[Span]], ...], height: int, blank_lines_min: int = 0
 ) -> tuple[list[list[Span]], ...]:
-    """Remove blank lines until the parts fit, but keep `blank_min` of them in the part below the table."""
-    above, table, below = (list(part) for part in parts)
+    """Remove blank lines until the sections fit, but keep `blank_lines_min` of them below the table."""
+    above, table, below = (list(part) for part in sections)
     for part in (above, below):
-        while part.count([]) > (blank_min if part is below else 0) and len(above) + len(table) + len(below) > height:
+        while (
+            part.count([]) > (blank_lines_min if part is below else 0) and len(above) + len(table) + len(below) > height
+        ):
             part.remove([])
     return above, table, below
 
 
-def _parts(
-    view: IncidentView, comparison: Differences, width: int, *, explained: bool = True, prose_width: int = 0
+def _render_sections(
+    view: IncidentView, comparison: Differences, width: int, *, describe_settings: bool = True, prose_width: int = 0
 ) -> tuple[list[list[Span]], ...]:
     """Return the lines above the table (root cause), the table, and the lines below it (totals, fix and lesson).
 
-    `explained` adds the description of each setting of the fix. Prose wraps at `prose_width`, or else at `width`.
+    `describe_settings` adds the description of each setting of the fix. Prose wraps at `prose_width`, or else at
+    `width`.
     """
     prose_width = prose_width or width
     incident = view.incident if view.incident is not None else IncidentDetails("", 0, "", implemented=True, sections=())
-    root_cause = _labelled("root cause", incident.root_cause if _reproduced_incident(view) else "", prose_width)
+    root_cause = _render_labelled_text(
+        "root cause", incident.root_cause if _has_reproduced_incident(view) else "", prose_width
+    )
     table = render_table(comparison, width)
-    help_by_setting = {setting.name: setting.help for setting in incident.settings} if explained else {}
-    lesson = _labelled("lesson", incident.lesson, prose_width)
+    help_by_setting = {setting.name: setting.help for setting in incident.settings} if describe_settings else {}
+    lesson = _render_labelled_text("lesson", incident.lesson, prose_width)
     above = [*root_cause, *([[]] if root_cause and table else [])]
     below = [
         *([[]] if table or root_cause else []),
-        *_totals(comparison, width, help_by_setting, prose_width),
+        *_render_totals(comparison, width, help_by_setting, prose_width),
         *([[]] if lesson else []),
         *lesson,
     ]
     return above, table, below
 
 
-def _reproduced_incident(view: IncidentView) -> bool:
+def _has_reproduced_incident(view: IncidentView) -> bool:
     """Return whether the broken run failed and the fixed run passed, without any action by the user.
 
     The spec's root cause applies only in that case. A fault that the user injected may have caused a different failure.
@@ -105,7 +113,7 @@ def render_plain_text(comparison: Differences, width: int) -> list[str]:
     """Render the table and the totals as plain text, for the command line."""
     return [
         "".join(text for text, _ in line).rstrip()
-        for line in [*render_table(comparison, width), *_totals(comparison, width)]
+        for line in [*render_table(comparison, width), *_render_totals(comparison, width)]
     ]
 
 
@@ -115,15 +123,19 @@ def render_table(comparison: Differences, width: int) -> list[list[Span]]:
     Return no lines if only the totals differ.
     """
     if not comparison.rows:
-        return final_texts.render_rows(comparison.texts, width, _LABEL_WIDTH) if comparison.texts is not None else []
-    names = [_joined_names(row.names) for row in comparison.rows]
-    offsets = [2 + max(len(comparison.title), *map(len, names)) + _GAP]
+        return (
+            final_texts.render_final_texts(comparison.texts, width, _LABEL_WIDTH)
+            if comparison.texts is not None
+            else []
+        )
+    names = [_format_row_names(row.names) for row in comparison.rows]
+    offsets = [2 + max(len(comparison.title), *map(len, names)) + _COLUMN_GAP]
     fitting = 0
     for i, title in enumerate(comparison.columns):
-        widest = max(len(title), *(width_of(_value_before_after(row.changes[i])) for row in comparison.rows))
+        widest = max(len(title), *(width_of(_render_change(row.changes[i])) for row in comparison.rows))
         if offsets[-1] + widest > width and fitting:
             break
-        offsets.append(offsets[-1] + widest + _GAP)
+        offsets.append(offsets[-1] + widest + _COLUMN_GAP)
         fitting += 1
     heading: list[Span] = [(f"  {comparison.title}", "axis")]
     for i, title in enumerate(comparison.columns[:fitting]):
@@ -136,20 +148,20 @@ def render_table(comparison: Differences, width: int) -> list[list[Span]]:
         line: list[Span] = [(f"  {name}", "")]
         for i, change in enumerate(row.changes[:fitting]):
             pad(line, offsets[i])
-            line += _value_before_after(change)
+            line += _render_change(change)
         lines.append(line)
     return lines
 
 
-def _joined_names(names: tuple[str, ...]) -> str:
+def _format_row_names(names: tuple[str, ...]) -> str:
     """List a few short names in full, or else name the first and count the others."""
-    if len(names) <= _NAMES_LISTED_MAX and len(all_names := join_names(names)) <= _NAMES_MAX:
+    if len(names) <= _NAMES_LISTED_MAX and len(all_names := join_names(names)) <= _ROW_NAMES_WIDTH_MAX:
         return all_names
-    first = names[0] if len(names[0]) <= _NAMES_MAX else "…" + names[0][1 - _NAMES_MAX :]
+    first = names[0] if len(names[0]) <= _ROW_NAMES_WIDTH_MAX else "…" + names[0][1 - _ROW_NAMES_WIDTH_MAX :]
     return f"{first} and {len(names) - 1} more" if len(names) > 1 else first
 
 
-def _totals(
+def _render_totals(
     comparison: Differences, width: int, help_by_setting: Mapping[str, str] | None = None, prose_width: int = 0
 ) -> list[list[Span]]:
     """Render the totals and the changed settings. With `help_by_setting`, also describe each setting of the fix."""
@@ -157,20 +169,20 @@ def _totals(
         name: change for name, change in comparison.totals.items() if name != "violations" or not comparison.rules
     }
     counted = {comparison.rule_names.get(name, name): change for name, change in comparison.rules.items()} | counters
-    totals = [[(f"{name} ", "dim"), *_value_before_after(_format_numbers(change))] for name, change in counted.items()]
+    totals = [[(f"{name} ", "dim"), *_render_change(_format_numbers(change))] for name, change in counted.items()]
     settings: dict[str, list[Span]] = {
         name: [(f"{name} ", "dim"), (f"{a} → {b}", "")] for name, (a, b) in comparison.settings.items()
     }
     runs_differ = comparison.rows or any(change.broken != change.fixed for change in comparison.totals.values())
     minimal_fix = tuple(name for name in settings if runs_differ and name in comparison.sufficient_settings)
     return [
-        *_wrapped_list("totals", totals, width),
+        *_render_labelled_list("totals", totals, width),
         *(
             _describe_fix(minimal_fix, comparison.settings, help_by_setting, prose_width or width)
             if help_by_setting
-            else _wrapped_list("fixed by", [settings[name] for name in minimal_fix], width)
+            else _render_labelled_list("fixed by", [settings[name] for name in minimal_fix], width)
         ),
-        *_wrapped_list(
+        *_render_labelled_list(
             "also set" if minimal_fix else "settings",
             [settings[name] for name in settings if name not in minimal_fix],
             width,
@@ -194,11 +206,11 @@ def _describe_fix(
     return [
         line
         for number, text in enumerate(descriptions)
-        for line in _labelled("" if number else "fixed by", text, width)
+        for line in _render_labelled_text("" if number else "fixed by", text, width)
     ]
 
 
-def _labelled(label: str, text: str, width: int, style: str = "text") -> list[list[Span]]:
+def _render_labelled_text(label: str, text: str, width: int, style: str = "text") -> list[list[Span]]:
     """Wrap `text` beside a label. Return no lines if the text is empty."""
     lines = (
         [
@@ -214,10 +226,10 @@ def _labelled(label: str, text: str, width: int, style: str = "text") -> list[li
     ]
 
 
-def _wrapped_list(title: str, parts: list[list[Span]], width: int) -> list[list[Span]]:
+def _render_labelled_list(label: str, parts: list[list[Span]], width: int) -> list[list[Span]]:
     """Join `parts` with dots beside a label, breaking lines only between parts."""
     lines: list[list[Span]] = []
-    line: list[Span] = [(f"  {title:<{_LABEL_WIDTH - 2}}", "heading")]
+    line: list[Span] = [(f"  {label:<{_LABEL_WIDTH - 2}}", "heading")]
     for part in parts:
         if width_of(line) > _LABEL_WIDTH and width_of(line) + 3 + width_of(part) >= width:
             lines.append(line)
@@ -230,16 +242,16 @@ def _format_numbers(change: Change) -> Change:
     return Change(*(replace(value, text=group_digits(value.text)) for value in (change.broken, change.fixed)))
 
 
-def _value_before_after(change: Change) -> list[Span]:
+def _render_change(change: Change) -> list[Span]:
     """Render a value's change from the broken run to the fixed run: "2 ✖ → 1"."""
     caused_by_fault = change.broken.rank == change.fixed.rank == -1  # bad in both runs, so caused by the fault
     return [
-        *_value_with_mark(change.broken, caused_by_fault=caused_by_fault),
+        *_render_value(change.broken, caused_by_fault=caused_by_fault),
         (" → ", "faint"),
-        *_value_with_mark(change.fixed, caused_by_fault=caused_by_fault),
+        *_render_value(change.fixed, caused_by_fault=caused_by_fault),
     ]
 
 
-def _value_with_mark(value: Value, *, caused_by_fault: bool) -> list[Span]:
+def _render_value(value: Value, *, caused_by_fault: bool) -> list[Span]:
     glyph, style = (" ▒", "warn") if caused_by_fault else _MARK_BY_RANK[value.rank]
     return [(f"{value.text or '·'}{glyph}", style or ("" if value.text else "faint"))]

@@ -49,14 +49,14 @@ PRESENT_TENSE = {
 }
 TERMINATING_FAULTS = ("kill", "term")  # faults that end the process
 SHORT_FAULT_NAMES = {"drop_response": "drop", "hold_response": "hold"}
-NAMES_MAX = 3
+TARGET_NAMES_MAX = 3
 LEADER_SUFFIX = ".leader"
 SIMULTANEOUS_NS = 100_000_000  # faults that start within this interval count as simultaneous
-RACK = re.compile(r"\w+\.r(\d+)")
+RACK_NAME = re.compile(r"\w+\.r(\d+)")
 _NUMBERED_NAME = re.compile(r"(\D+)(\d+)")
 
 
-class Target(NamedTuple):
+class FaultTarget(NamedTuple):
     """The target of a fault.
 
     `names` depends on `kind`:
@@ -78,7 +78,7 @@ def describe_faults(run: RunView, *, with_position: bool = True, with_duration: 
     `with_position` adds whether the fault started inside the vulnerable window. `with_duration` adds how long it lasts.
     """
     groups: dict[tuple[str, bool, str], list[ObservedFault]] = {}
-    for fault in _in_injection_order(run.faults):
+    for fault in _sort_by_injection(run.faults):
         if any(_is_within(fault, other) for other in run.faults):
             continue
         placement = window_position(run, fault)
@@ -91,12 +91,12 @@ def describe_faults(run: RunView, *, with_position: bool = True, with_duration: 
         when = f", {describe_window_position(run, faults[0])}" if inside and with_position else ""
         if duration and with_duration:
             when = f"{when}, restarted after {duration}" if kind in TERMINATING_FAULTS else f" for {duration}{when}"
-        targets = _counted_names([describe_target(run, fault) for fault in faults])
+        targets = _format_with_repeat_counts([describe_target(run, fault) for fault in faults])
         texts.append(f"{PAST_TENSE.get(kind, kind)} {targets}{when}")
     return texts
 
 
-def _in_injection_order(faults: Sequence[ObservedFault]) -> list[ObservedFault]:
+def _sort_by_injection(faults: Sequence[ObservedFault]) -> list[ObservedFault]:
     """Order faults by injection time. Near-simultaneous faults follow spec order, which lists the main one first."""
     simultaneous: list[list[ObservedFault]] = []
     for fault in faults:
@@ -115,16 +115,16 @@ def _is_within(fault: ObservedFault, other: ObservedFault) -> bool:
 
 def describe_active_fault(run: RunView, fault: ObservedFault) -> str:
     """Describe an active fault: "w1 is paused", "all links have added latency"."""
-    target = target_of(run, fault)
+    target = classify_target(run, fault)
     singular, plural = PRESENT_TENSE.get(fault.fault_type, (f"has {fault.fault_type}", f"have {fault.fault_type}"))
     if target.kind == "isolated":
-        return f"{join_names(target.names, NAMES_MAX)} {plural if len(target.names) > 1 else singular}"
+        return f"{join_names(target.names, TARGET_NAMES_MAX)} {plural if len(target.names) > 1 else singular}"
     return f"{describe_target(run, fault)} {plural if target.kind in ('all_links', 'between') else singular}"
 
 
-def fault_as_command(run: RunView, fault: ObservedFault, *, compact: bool = False) -> str:
+def format_as_command(run: RunView, fault: ObservedFault, *, compact: bool = False) -> str:
     """Describe a fault as a command: "pause w1", "latency all links". `compact` shortens a list of nodes."""
-    target = target_of(run, fault)
+    target = classify_target(run, fault)
     if target.kind == "between":
         affected = " | ".join(target.names)
     elif target.kind == "isolated" and compact:
@@ -142,12 +142,12 @@ def short_fault_name(kind: str) -> str:
 
 
 def _compact_names(names: Sequence[str]) -> str:
-    if len(names) <= NAMES_MAX:
+    if len(names) <= TARGET_NAMES_MAX:
         return ",".join(names)
-    return f"{','.join(names[: NAMES_MAX - 1])} +{len(names) - NAMES_MAX + 1}"
+    return f"{','.join(names[: TARGET_NAMES_MAX - 1])} +{len(names) - TARGET_NAMES_MAX + 1}"
 
 
-def texts_that_fit(texts: Sequence[str], max_width: int) -> str:
+def join_texts_that_fit(texts: Sequence[str], max_width: int) -> str:
     """Join as many texts as fit in `max_width` cells, and count the rest."""
     for kept in range(len(texts), 0, -1):
         more = f"; and {len(texts) - kept} more" if kept < len(texts) else ""
@@ -156,31 +156,31 @@ def texts_that_fit(texts: Sequence[str], max_width: int) -> str:
     return texts[0] if texts else ""
 
 
-def target_of(run: RunView, fault: ObservedFault) -> Target:
+def classify_target(run: RunView, fault: ObservedFault) -> FaultTarget:
     """Classify the target of a fault. Of a partition into two sides, the smaller side counts as isolated."""
     target = effective_target(run, fault)
     sides = [side.split() for side in target.split(" | ")]
     if len(sides) == 2 and fault.fault_type == "cut":
         smaller = min(sides, key=len)
-        return Target("isolated", tuple(smaller))
+        return FaultTarget("isolated", tuple(smaller))
     if len(sides) > 2:
-        return Target("all_links")
+        return FaultTarget("all_links")
     caller, _, callee = target.partition(" > ")
     if fault.fault_type in RESPONSE_FAULTS:
-        return Target("responses", (caller, callee))
+        return FaultTarget("responses", (caller, callee))
     if len(sides) > 1:
-        return Target("between", tuple(map(_abbreviate_side, sides)))
+        return FaultTarget("between", tuple(map(_abbreviate_side, sides)))
     if fault.fault_type in LINK_FAULTS and callee:
-        return Target("one_way", (caller, callee))
-    return Target("process", (target,))
+        return FaultTarget("one_way", (caller, callee))
+    return FaultTarget("process", (target,))
 
 
 def describe_target(run: RunView, fault: ObservedFault) -> str:
     """Describe the target: "w1", "the leader of kv", the smaller side of a partition, "all links"."""
-    kind, names = target_of(run, fault)
+    kind, names = classify_target(run, fault)
     match kind:
         case "isolated":
-            return join_names(names, NAMES_MAX)
+            return join_names(names, TARGET_NAMES_MAX)
         case "all_links":
             return "all links"
         case "responses":
@@ -200,16 +200,18 @@ def _abbreviate_side(names: Sequence[str]) -> str:
     is_consecutive = len(numbers) == len(names) > 1 and numbers == list(range(numbers[0], numbers[0] + len(names)))
     if is_consecutive and len({match[1] for match in matches if match is not None}) == 1:
         return f"{names[0]}–{numbers[-1]}"
-    return ",".join(names) if len(names) <= NAMES_MAX else f"{names[0]} +{len(names) - 1}"
+    return ",".join(names) if len(names) <= TARGET_NAMES_MAX else f"{names[0]} +{len(names) - 1}"
 
 
 def describe_role(name: str) -> str:
     """Describe a role: `kv.leader` is "the leader of kv", `db.r3` is "rack 3". Process names are unchanged."""
-    if rack := RACK.fullmatch(name):
+    if rack := RACK_NAME.fullmatch(name):
         return f"rack {rack[1]}"
     return f"the leader of {name.removesuffix(LEADER_SUFFIX)}" if name.endswith(LEADER_SUFFIX) else name
 
 
-def _counted_names(names: list[str]) -> str:
+def _format_with_repeat_counts(names: list[str]) -> str:
     """List names, counting repeated ones: "w1 ×2 and w2"."""
-    return join_names([f"{name} ×{times}" if times > 1 else name for name, times in Counter(names).items()], NAMES_MAX)
+    return join_names(
+        [f"{name} ×{times}" if times > 1 else name for name, times in Counter(names).items()], TARGET_NAMES_MAX
+    )

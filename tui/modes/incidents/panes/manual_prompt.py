@@ -48,7 +48,7 @@ SUMMARY_FAULTS_MAX = 2  # faults that a summary describes; the rest are counted
 FAULTS_WITH_SHORTCUTS = ("pause", "kill", "term")  # for these offers, the prompt also lists g (pause) and x (kill)
 
 
-def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
+def render_prompt(view: IncidentView, run: RunView, width: int) -> list[Row]:
     """Render the question and the keys that answer it. `run` must have at least one pending fault."""
     first = run.pending_faults[0]
     on_links = first.fault_type in LINK_FAULTS
@@ -73,8 +73,8 @@ def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
             *questions,
         )
     questions = (*questions, f"{where}. Inject a fault?", f"The run is frozen. {question}")
-    first_offer = _first_offered_fault(run)
-    all_offers = _all_offered_faults(run)
+    first_offer = _describe_first_offer(run)
+    all_offers = _describe_all_offers(run)
     short_keys = " · g: pause 1–9 s · x: kill" if first.fault_type in FAULTS_WITH_SHORTCUTS else ""
     long_keys = ", g to pause 1–9 s, x to kill" if short_keys else ""
     answers = (
@@ -89,13 +89,13 @@ def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
     return [_longest_that_fits(questions, width, "warn"), _longest_that_fits(answers, width, "text")]
 
 
-def _first_offered_fault(run: RunView) -> str:
+def _describe_first_offer(run: RunView) -> str:
     """Describe the first offered fault, such as "pause w1 for 2.5 s", and count the others."""
     more = len(run.pending_faults) - 1
     return _describe_offer(run, run.pending_faults[0]) + (f" (and {more} more)" if more else "")
 
 
-def _all_offered_faults(run: RunView) -> str:
+def _describe_all_offers(run: RunView) -> str:
     """Describe all offered faults: "partition kv5 for 10 s, and kill kv1"."""
     return ", and ".join(dict.fromkeys(_describe_offer(run, offer) for offer in run.pending_faults))
 

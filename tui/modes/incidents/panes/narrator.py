@@ -23,7 +23,7 @@ from scenarios.watch.messages import NO_FAULT
 from scenarios.watch.run_view import ObservedFault, RunView, describe_window_position, is_window_open
 from tui.modes.incidents.panes import manual_prompt
 from tui.modes.incidents.panes.fault_text import SIMULTANEOUS_NS, TERMINATING_FAULTS, describe_active_fault
-from tui.modes.incidents.panes.run_status import PHASES, notable_settings
+from tui.modes.incidents.panes.run_status import PHASE_LABELS, notable_settings
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentDetails, IncidentView
 from tui.state import Row, UiState
@@ -32,7 +32,7 @@ from tui.widgets.narration import wrap_narration
 
 Sentence = tuple[str, str]  # text and style
 UNMET_CONDITIONS_MAX = 2  # coverage conditions to name; the rest are counted
-TWO_ROWS_CHARS = 150  # what fits in two 80-column rows; longer text omits the rule names, which the verdict pane lists
+TWO_ROWS_LENGTH = 150  # what fits in two 80-column rows; longer text omits the rule names, which the verdict pane lists
 NARRATED_FAULT_MIN_MS = 300.0  # shorter faults are not narrated, because the text would only flicker
 
 
@@ -47,11 +47,11 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         None,
     )
     if frozen_run is not None and ui.screen == "run":
-        return fit(manual_prompt.rows(view, frozen_run, width), width, height, ascii=ui.ascii)
-    return fit(wrap_narration(*sentence(view, ui), ui, width, height), width, height, ascii=ui.ascii)
+        return fit(manual_prompt.render_prompt(view, frozen_run, width), width, height, ascii=ui.ascii)
+    return fit(wrap_narration(*current_sentence(view, ui), ui, width, height), width, height, ascii=ui.ascii)
 
 
-def sentence(view: IncidentView, ui: UiState) -> Sentence:
+def current_sentence(view: IncidentView, ui: UiState) -> Sentence:
     """Return the text and style for the catalog, a run in progress, or the finished runs."""
     state = ui.of(IncidentState)
     incident = view.incident
@@ -127,14 +127,14 @@ def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: 
     """Describe what is happening in a run. `at_onset` omits the elapsed time of a fault that has only just begun."""
     name = variant_name(side)
     if not run.workload_start_ns:
-        return f"The {name} run is {PHASES.get(run.phase, 'in progress')}.", "dim"
+        return f"The {name} run is {PHASE_LABELS.get(run.phase, 'in progress')}.", "dim"
     if run.phase == "ending":
         return "The workload has finished. After the processes exit, the oracle checks the records.", "dim"
     active = [
         fault for fault in run.faults if not fault.ended_ns and not 0 < (fault.duration_ms or 0) < NARRATED_FAULT_MIN_MS
     ]
     if active:
-        return _describe_fault(side, run, _main_fault(active), at_onset=at_onset)
+        return _describe_fault(side, run, _choose_fault_to_narrate(active), at_onset=at_onset)
     if is_window_open(run) and view.incident is not None:
         return f"The vulnerable window is open: {view.incident.window}.", "warn"
     if run.faults and run.faults[-1].step < 0:
@@ -150,19 +150,19 @@ def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: 
         return f"The {name} run will freeze before the incident's fault so that you can choose what to inject.", "text"
     if run.answers and set(run.answers) == {NO_FAULT}:
         return f"You skipped the fault in the {name} run. Check whether the run still fails.", "text"
-    return _what_to_watch(view, side) or f"The {name} run is in progress; its records are shown live.", "text"
+    return _describe_symptoms(view, side) or f"The {name} run is in progress; its records are shown live.", "text"
 
 
-def _main_fault(active: Sequence[ObservedFault]) -> ObservedFault:
+def _choose_fault_to_narrate(active_faults: Sequence[ObservedFault]) -> ObservedFault:
     """Pick the fault to narrate: the newest, or among near-simultaneous ones the first in the spec."""
-    newest = active[-1]
+    newest = active_faults[-1]
     simultaneous = [
-        fault for fault in active if fault.step >= 0 and newest.started_ns - fault.started_ns <= SIMULTANEOUS_NS
+        fault for fault in active_faults if fault.step >= 0 and newest.started_ns - fault.started_ns <= SIMULTANEOUS_NS
     ]
     return min(simultaneous, key=lambda fault: fault.step) if newest.step >= 0 else newest
 
 
-def _what_to_watch(view: IncidentView, side: str) -> str:
+def _describe_symptoms(view: IncidentView, side: str) -> str:
     """Return the spec's symptoms to watch for, if this is the broken run with default settings."""
     if side != "broken" or view.incident is None or any(label.is_changed for label in notable_settings(view, side)):
         return ""
@@ -265,7 +265,7 @@ def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: U
         return f"The run ended without a verdict: {shown.error}", "bad"
     if shown.manual_action_log:
         return _describe_manual_run(incident, view.runs[shown.variant], shown), "warn"
-    if modified := _changed_settings(incident, shown):
+    if modified := _describe_changed_settings(incident, shown):
         is_part_of_fix = shown.variant == "broken" and state.setting in {
             assignment.partition("=")[0] for assignment in incident.missing_fix(shown)
         }
@@ -294,9 +294,9 @@ def _explain_fixed_run(view: IncidentView, broken: Outcome, fixed: Outcome) -> S
 def _describe_manual_run(incident: IncidentDetails, run: RunView, outcome: Outcome) -> str:
     """Describe the user's actions in a manual run, their result, and what the `v` key (run both) would repeat."""
     repeated = run.answers and {*run.answers} != {NO_FAULT}  # otherwise v uses the spec's faults
-    result = f"{outcome.verdict} with {_violations(outcome.violations.count)}"
+    result = f"{outcome.verdict} with {_format_violation_count(outcome.violations.count)}"
     final_outcome = replace(outcome, settings=outcome.settings | run.settings)  # includes changes made during the run
-    modified = _changed_settings(incident, final_outcome)
+    modified = _describe_changed_settings(incident, final_outcome)
     fault_summary = manual_prompt.summarize_manual_faults(run)
     if outcome.variant != "broken":
         rerun_hint = ""
@@ -311,14 +311,14 @@ def _describe_manual_run(incident: IncidentDetails, run: RunView, outcome: Outco
     if not modified:
         return f"{fault_summary}: {result}.{rerun_hint}"
     is_partial_fix = outcome.variant == "broken" and outcome.verdict == "FAIL" and incident.missing_fix(final_outcome)
-    needed = _still_needed(incident, final_outcome) if is_partial_fix else ""
+    needed = _describe_missing_settings(incident, final_outcome) if is_partial_fix else ""
     return f"With {modified}: {result}.{needed} {fault_summary}.{rerun_hint}"
 
 
-def _describe_changed_run(view: IncidentView, incident: IncidentDetails, outcome: Outcome, modified: str) -> str:
+def _describe_changed_run(view: IncidentView, incident: IncidentDetails, outcome: Outcome, changes_text: str) -> str:
     """Describe the result of a run with changed settings: remaining violations and what the fix still needs."""
     broken = outcome.variant == "broken"
-    message = f"With only {modified}, the run" if broken else f"With {modified}, the fixed run"
+    message = f"With only {changes_text}, the run" if broken else f"With {changes_text}, the fixed run"
     before = view.baseline_violations if broken else 0
     if outcome.verdict != "FAIL":
         lacking = incident.missing_fix(outcome) if broken else []
@@ -327,13 +327,13 @@ def _describe_changed_run(view: IncidentView, incident: IncidentDetails, outcome
             if 0 < len(lacking) < len(incident.minimal_fix)
             else ""
         )
-        return f"{message} passed{f' (before: {_violations(before)})' if before else ''}.{fix_note}"
+        return f"{message} passed{f' (before: {_format_violation_count(before)})' if before else ''}.{fix_note}"
     rules = join_names(_violated_rules(view.runs[outcome.variant], outcome), 3)
     failed = f"{'still ' if 0 < before <= outcome.violations.count else ''}{_describe_result(outcome)}"
     failed += f" instead of {format_number(before)}" if before > outcome.violations.count else ""
-    needed = _still_needed(incident, outcome) if broken else ""
+    needed = _describe_missing_settings(incident, outcome) if broken else ""
     full_text = f"{message} {failed}{f': {rules}' if rules else ''}.{needed}"
-    return full_text if len(full_text) <= TWO_ROWS_CHARS or not needed else f"{message} {failed}.{needed}"
+    return full_text if len(full_text) <= TWO_ROWS_LENGTH or not needed else f"{message} {failed}.{needed}"
 
 
 def _violated_rules(run: RunView, outcome: Outcome) -> list[str]:
@@ -342,7 +342,7 @@ def _violated_rules(run: RunView, outcome: Outcome) -> list[str]:
     return [rule_display_name(run.view, rule) for rule in by_count]
 
 
-def _still_needed(incident: IncidentDetails, outcome: Outcome) -> str:
+def _describe_missing_settings(incident: IncidentDetails, outcome: Outcome) -> str:
     """Name the settings of the minimal fix that the run lacked, or else the fixed variant's other missing settings."""
     if lacking := incident.missing_fix(outcome):
         return (
@@ -362,7 +362,8 @@ def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
     """Explain why a run is inconclusive."""
     if run.answers and set(run.answers) == {NO_FAULT} and outcome.violations.count:
         impact = (
-            f"the run still had {_violations(outcome.violations.count)}: {join_names(_violated_rules(run, outcome), 3)}"
+            f"the run still had {_format_violation_count(outcome.violations.count)}: "
+            f"{join_names(_violated_rules(run, outcome), 3)}"
         )
         explanation = "For a verdict, press v to run both variants with the fault."
         return f"You skipped the fault, and {impact}. {explanation}", "warn"
@@ -392,15 +393,15 @@ def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
 
 def _describe_result(outcome: Outcome) -> str:
     if outcome.verdict == "FAIL" or outcome.violations.count:
-        return f"had {_violations(outcome.violations.count)}"
+        return f"had {_format_violation_count(outcome.violations.count)}"
     return "passed" if outcome.verdict == "PASS" else "had no violations"
 
 
-def _violations(number: int) -> str:
-    return f"{format_number(number)} violation{'' if number == 1 else 's'}"
+def _format_violation_count(violation_count: int) -> str:
+    return f"{format_number(violation_count)} violation{'' if violation_count == 1 else 's'}"
 
 
-def _changed_settings(incident: IncidentDetails, outcome: Outcome) -> str:
+def _describe_changed_settings(incident: IncidentDetails, outcome: Outcome) -> str:
     """List the settings that differ from the variant's defaults: "fencing=on"."""
     settings = {setting.name: setting.default(outcome.variant) for setting in incident.settings}
     return join_names(

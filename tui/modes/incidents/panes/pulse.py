@@ -1,4 +1,4 @@
-"""The one-line summary ("pulse") below the title of the incident screens.
+"""The one-line summary below the title of the incident screens.
 
 In the catalog, it lists the main keys. On the run screen, it shows the first of these that applies:
 1. The faults that the broken and fixed runs share, if both have finished and are comparable.
@@ -18,8 +18,8 @@ from collections import Counter
 
 from scenarios.records.outcome import Outcome
 from scenarios.watch.run_view import RunView
-from tui.modes.incidents.panes.fault_text import describe_faults, texts_that_fit
-from tui.modes.incidents.panes.run_status import NAMES, process_glyph
+from tui.modes.incidents.panes.fault_text import describe_faults, join_texts_that_fit
+from tui.modes.incidents.panes.run_status import SIDE_LABELS, process_glyph
 from tui.modes.incidents.process_order import ordered_processes
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, IncidentView
@@ -27,9 +27,9 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, format_number, width_of
 
 BACKLOG_WARNING_BYTES = 64 * 1024  # fewer unread bytes are normal between two polls of the record files
-LABEL_CELLS = 28  # width reserved for a run's name and record count beside its glyphs
+LABEL_WIDTH = 28  # width reserved for a run's name and record count beside its glyphs
 BOTH_RUNS_LABEL = "▒ in both runs: "
-GLYPHS_ALWAYS_MAX = 20  # up to this many processes always get a glyph each
+INDIVIDUAL_GLYPHS_MAX = 20  # up to this many processes always get a glyph each
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -44,15 +44,15 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     if view.pair is not None:
         broken = view.runs["broken"]
         shared_faults = (
-            _faults_that_fit(broken, width - len(BOTH_RUNS_LABEL) - 1)
+            _describe_faults(broken, width - len(BOTH_RUNS_LABEL) - 1)
             if broken.faults
             else "no faults (only the settings differ)"
         )
         return fit([[(f" {BOTH_RUNS_LABEL}", "warn"), (shared_faults, "text")]], width, height, ascii=ui.ascii)
     if not view.busy and (
-        summary := _changed_run_summary(view, ui, width)
-        or _late_fix_summary(view, ui)
-        or _unmet_conditions(view, ui, width)
+        summary := _render_changed_run_summary(view, ui, width)
+        or _render_late_fix_summary(view, ui)
+        or _render_unmet_conditions(view, ui, width)
     ):
         return fit([summary], width, height, ascii=ui.ascii)
     spans: list[Span] = []
@@ -61,10 +61,10 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         is_selected = side == ui.of(IncidentState).side
         spans += [
             ("▸" if is_selected else " ", "cursor" if is_selected else ""),
-            (f"{NAMES[side]} ", "title" if is_selected else "dim"),
+            (f"{SIDE_LABELS[side]} ", "title" if is_selected else "dim"),
             ("[", "faint"),
         ]
-        spans += _process_glyphs(run, ui, width // len(shown) - LABEL_CELLS)
+        spans += _render_process_glyphs(run, ui, width // len(shown) - LABEL_WIDTH)
         spans += [("]", "faint"), (f" {count(sum(run.record_counts.values()), 'record')} ", "dim")]
         if run.unsent_bytes >= BACKLOG_WARNING_BYTES:
             spans.append((f"{run.unsent_bytes // 1024} kB behind ", "warn"))
@@ -77,17 +77,19 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit([spans or [(placeholder, "dim")]], width, height, ascii=ui.ascii)
 
 
-def _faults_that_fit(run: RunView, max_width: int) -> str:
+def _describe_faults(run: RunView, max_width: int) -> str:
     """List the faults in `max_width` cells. To save space, omit their timing details first, and then whole faults."""
     forms = [
         describe_faults(run),
         describe_faults(run, with_position=False),
         describe_faults(run, with_position=False, with_duration=False),
     ]
-    return texts_that_fit(next((form for form in forms if len("; ".join(form)) <= max_width), forms[-1]), max_width)
+    return join_texts_that_fit(
+        next((form for form in forms if len("; ".join(form)) <= max_width), forms[-1]), max_width
+    )
 
 
-def _changed_run_summary(view: IncidentView, ui: UiState, width: int) -> list[Span]:
+def _render_changed_run_summary(view: IncidentView, ui: UiState, width: int) -> list[Span]:
     """Summarize a run with changed settings: "BROKEN fencing off → on: FAIL 28 → PASS, fixed".
 
     The example shows the variant, the setting with its old and new values, and the results before and after the change.
@@ -106,7 +108,7 @@ def _changed_run_summary(view: IncidentView, ui: UiState, width: int) -> list[Sp
             passed = outcome.verdict == "PASS"
             before = view.baseline_violations if side == "broken" else 0
             result_text = outcome.verdict if passed else f"FAIL {format_number(outcome.violations.count)}"
-            prefix: Span = (f" {NAMES[side]} ", "title")
+            prefix: Span = (f" {SIDE_LABELS[side]} ", "title")
             result: list[Span] = [
                 (f"FAIL {format_number(before)} → " if before else "", "bad"),
                 (result_text, "good" if passed else "bad"),
@@ -114,23 +116,27 @@ def _changed_run_summary(view: IncidentView, ui: UiState, width: int) -> list[Sp
             ]
             return [
                 prefix,
-                (f"{_settings_that_fit(modified, width - width_of([prefix, *result]) - 2)}: ", "warn"),
+                (f"{_describe_setting_changes(modified, width - width_of([prefix, *result]) - 2)}: ", "warn"),
                 *result,
             ]
     return []
 
 
-def _late_fix_summary(view: IncidentView, ui: UiState) -> list[Span]:
+def _render_late_fix_summary(view: IncidentView, ui: UiState) -> list[Span]:
     """Explain that the selected run failed because the fix was applied mid-run. Return no spans in other cases."""
     state = ui.of(IncidentState)
     run = view.runs.get(state.side)
     assignment, limitation = view.late_fix(run) if run is not None else ("", "")
     if not limitation or run is None or run.outcome is None or run.outcome.verdict != "FAIL":
         return []
-    return [(f" {NAMES[state.side]} ", "title"), (f"{assignment} ", "warn"), (f"was set mid-run: {limitation}", "text")]
+    return [
+        (f" {SIDE_LABELS[state.side]} ", "title"),
+        (f"{assignment} ", "warn"),
+        (f"was set mid-run: {limitation}", "text"),
+    ]
 
 
-def _unmet_conditions(view: IncidentView, ui: UiState, width: int) -> list[Span]:
+def _render_unmet_conditions(view: IncidentView, ui: UiState, width: int) -> list[Span]:
     """List the selected run's unmet coverage conditions.
 
     Return no spans unless the run is inconclusive (VACUOUS), had user actions, and has at least one violation.
@@ -139,22 +145,22 @@ def _unmet_conditions(view: IncidentView, ui: UiState, width: int) -> list[Span]
     outcome = view.runs[state.side].outcome if state.side in view.runs else None
     if outcome is None or not outcome.manual_action_log or outcome.verdict != "VACUOUS" or not outcome.violations.count:
         return []
-    prefix: list[Span] = [(f" {NAMES[state.side]} ", "title"), ("inconclusive. Not met: ", "warn")]
+    prefix: list[Span] = [(f" {SIDE_LABELS[state.side]} ", "title"), ("inconclusive. Not met: ", "warn")]
     max_width = width - width_of(prefix) - 1
     unmet = sorted((name for name, met in outcome.conditions().items() if not met), key=len)
-    summary = texts_that_fit(unmet, max_width)
+    summary = join_texts_that_fit(unmet, max_width)
     if len(summary) > max_width:
         summary = f"{count(len(unmet), 'condition')}, see VERDICT (tab)"
     return [*prefix, (summary, "text")] if unmet else []
 
 
-def _settings_that_fit(modified: dict[str, tuple[str, str]], max_width: int) -> str:
-    """Describe changed settings in the longest form that fits. `modified` maps names to (old, new) values."""
-    with_old_values = ", ".join(f"{name} {before} → {after}" for name, (before, after) in modified.items())
-    new_values_only = ", ".join(f"{name}={after}" for name, (_, after) in modified.items())
+def _describe_setting_changes(changes: dict[str, tuple[str, str]], max_width: int) -> str:
+    """Describe changed settings in the longest form that fits. `changes` maps names to (old, new) values."""
+    with_old_values = ", ".join(f"{name} {before} → {after}" for name, (before, after) in changes.items())
+    new_values_only = ", ".join(f"{name}={after}" for name, (_, after) in changes.items())
     return next(
         (text for text in (with_old_values, new_values_only) if len(text) <= max_width),
-        f"{len(modified)} settings changed",
+        f"{len(changes)} settings changed",
     )
 
 
@@ -166,10 +172,10 @@ def _classify_result(view: IncidentView, outcome: Outcome) -> str:
     return "partial fix" if view.incident is not None and 0 < len(lacking) < len(view.incident.minimal_fix) else "fixed"
 
 
-def _process_glyphs(run: RunView, ui: UiState, max_width: int) -> list[Span]:
+def _render_process_glyphs(run: RunView, ui: UiState, max_width: int) -> list[Span]:
     """Return one glyph per process, or each distinct glyph with a count if they do not fit."""
     glyphs = [process_glyph(process, run, ascii=ui.ascii) for process in ordered_processes(run)]
-    if len(glyphs) <= max(max_width, GLYPHS_ALWAYS_MAX):
+    if len(glyphs) <= max(max_width, INDIVIDUAL_GLYPHS_MAX):
         return glyphs
     counted = Counter(glyphs).items()
     return [(f"{' ' if i else ''}{glyph}{count}", style) for i, ((glyph, style), count) in enumerate(counted)]

@@ -17,7 +17,7 @@ import math
 
 from scenarios.watch.run_view import ObservedProcess, RunView
 from tui.modes.incidents.panes.run_status import process_glyph
-from tui.modes.incidents.panes.servers import current_activity, server_label, values_of_server
+from tui.modes.incidents.panes.servers import describe_activity, render_server_label, render_server_values
 from tui.modes.incidents.state import IncidentState
 from tui.state import Span, UiState
 from tui.widgets.drawing.canvas import Canvas, Point
@@ -25,18 +25,18 @@ from tui.widgets.drawing.spans import width_of
 
 MIN_WIDTH = 44
 MIN_HEIGHT = 6
-LABEL_CELLS = 10  # "●db3 +1200"
+LABEL_WIDTH = 10  # "●db3 +1200"
 SEPARATOR = " · "
 ANGLE_STEPS = 720  # points sampled around the circle; more than any ring has terminal cells
 
 
-def rows(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]:
+def render_ring(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]:
     """Render the ring. The area must be at least `MIN_WIDTH` × `MIN_HEIGHT`."""
     canvas = Canvas(width, height)
     servers = run.view.ring
     middle_x = (width - 1) / 2
     middle_y = (height - 1) / 2
-    radius_x = width / 2 - LABEL_CELLS - 1
+    radius_x = width / 2 - LABEL_WIDTH - 1
     radius_y = middle_y
 
     def position_at(fraction: float) -> Point:
@@ -44,23 +44,23 @@ def rows(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]
         angle = 2 * math.pi * fraction - math.pi / 2
         return round(middle_x + radius_x * math.cos(angle)), round(middle_y + radius_y * math.sin(angle))
 
-    for (x, y), step in _thin_line([(position_at(step / ANGLE_STEPS), step) for step in range(ANGLE_STEPS)]):
+    for (x, y), step in _thin_outline([(position_at(step / ANGLE_STEPS), step) for step in range(ANGLE_STEPS)]):
         primary = math.ceil(step * len(servers) / ANGLE_STEPS) % len(servers)
-        owner = _owner(run, primary)
+        owner = _arc_owner(run, primary)
         canvas.put(x, y, servers[owner][-1], "dim" if owner == primary else "warn")
     for number, name in enumerate(servers):
         _draw_server(run, ui, canvas, name, position_at(number / len(servers)))
-    _draw_texts_inside(run, ui, canvas, round(2 * radius_x * 0.8) - 1)
+    _draw_statuses(run, ui, canvas, round(2 * radius_x * 0.8) - 1)
     return [list(row) for row in canvas.rows()]
 
 
-def _thin_line(steps: list[tuple[Point, int]]) -> list[tuple[Point, int]]:
+def _thin_outline(points: list[tuple[Point, int]]) -> list[tuple[Point, int]]:
     """Drop repeated cells and corner cells, leaving a line one cell thick.
 
-    Each item of `steps` is a cell on the circle and its angle, counted in `ANGLE_STEPS` per full turn.
+    Each item of `points` is a cell on the circle and its angle, counted in `ANGLE_STEPS` per full turn.
     """
     line: list[tuple[Point, int]] = []
-    for place, step in steps:
+    for place, step in points:
         if line and line[-1][0] == place:
             continue
         if len(line) > 1 and max(abs(place[0] - line[-2][0][0]), abs(place[1] - line[-2][0][1])) == 1:
@@ -69,14 +69,15 @@ def _thin_line(steps: list[tuple[Point, int]]) -> list[tuple[Point, int]]:
     return line
 
 
-def _owner(run: RunView, primary: int) -> int:
-    """Return the index of the server that currently owns the arc of the server with index `primary`.
+def _arc_owner(run: RunView, primary_index: int) -> int:
+    """Return the index of the server that currently owns the arc of the server with index `primary_index`.
 
-    The owner is the primary or, if that was removed, the next remaining server. If all are removed, return `primary`.
+    The owner is the primary or, if that was removed, the next remaining server. If all are removed, return
+    `primary_index`.
     """
     servers = run.view.ring
-    after = [(primary + offset) % len(servers) for offset in range(len(servers))]
-    return next((number for number in after if not _is_removed(run, servers[number])), primary)
+    after = [(primary_index + offset) % len(servers) for offset in range(len(servers))]
+    return next((number for number in after if not _is_removed(run, servers[number])), primary_index)
 
 
 def _is_removed(run: RunView, name: str) -> bool:
@@ -84,9 +85,9 @@ def _is_removed(run: RunView, name: str) -> bool:
     return cell is not None and bool(cell.value)
 
 
-def _draw_server(run: RunView, ui: UiState, canvas: Canvas, name: str, place: tuple[int, int]) -> None:
+def _draw_server(run: RunView, ui: UiState, canvas: Canvas, name: str, position: tuple[int, int]) -> None:
     """Draw a server's glyph on the ring, and its name and received row count outside."""
-    x, y = place
+    x, y = position
     glyph, style = process_glyph(run.processes.get(name, ObservedProcess(name)), run, ascii=ui.ascii)
     received = run.rows.get(name, {}).get(1)
     gained = f" +{received.value} " if received is not None else ""
@@ -103,9 +104,9 @@ def _draw_server(run: RunView, ui: UiState, canvas: Canvas, name: str, place: tu
     canvas.put(x - len(name) - len(gained) if is_left_half else x + len(name) + 1, y, gained, "warn")
 
 
-def _draw_texts_inside(run: RunView, ui: UiState, canvas: Canvas, width: int) -> None:
+def _draw_statuses(run: RunView, ui: UiState, canvas: Canvas, width: int) -> None:
     """Draw the servers' status texts in ring order. If they do not fit, shorten the first ones."""
-    statuses = [status for name in run.view.ring if (status := _text_of_server(run, ui, name, width))]
+    statuses = [status for name in run.view.ring if (status := _render_server_status(run, ui, name, width))]
     max_lines = canvas.height - 4 if canvas.height > 7 else canvas.height - 2
     while sum(map(len, statuses)) > max_lines and (
         long := next((status for status in statuses if len(status) > 1), None)
@@ -120,12 +121,12 @@ def _draw_texts_inside(run: RunView, ui: UiState, canvas: Canvas, width: int) ->
             x += len(text)
 
 
-def _text_of_server(run: RunView, ui: UiState, name: str, width: int) -> list[list[Span]]:
+def _render_server_status(run: RunView, ui: UiState, name: str, width: int) -> list[list[Span]]:
     """Render the status lines of one server, wrapped to `width`. Return no lines if it has nothing to report."""
-    parts = values_of_server(run, name, first=2)
-    if not parts and not current_activity(run, name)[0]:
+    parts = render_server_values(run, name, first_column=2)
+    if not parts and not describe_activity(run, name)[0]:
         return []
-    lines = [server_label(run, name, ui)]
+    lines = [render_server_label(run, name, ui)]
     for part in parts:
         if width_of(lines[-1]) + len(SEPARATOR) + width_of(part) > width:
             lines.append([(" " * (2 + len(name)), ""), *part])

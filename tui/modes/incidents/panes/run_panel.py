@@ -20,29 +20,29 @@ from scenarios.spec.view import Column
 from scenarios.watch.differences import format_cell, rank_of_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes import cells, curves, ring, scrolling, strips, texts, tiles
-from tui.modes.incidents.panes.run_status import has_manual_actions, process_glyph, run_state_text
-from tui.modes.incidents.panes.servers import current_activity, racks
+from tui.modes.incidents.panes.run_status import describe_run_state, has_manual_actions, process_glyph
+from tui.modes.incidents.panes.servers import describe_activity, render_racks
 from tui.modes.incidents.panes.values import (
-    counter_glyph_and_style,
-    glyph_and_style,
+    counter_mark,
+    format_with_gauge,
     is_fault_handled,
-    value_with_gauge,
+    value_mark,
 )
 from tui.modes.incidents.view import SIDES, IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import duration, fit, group_digits, pad, width_of, wrap_to_rows
 
-GAP = 2
-CURVE_ROWS = 3  # rows that the grid diagram (the `cells` module) leaves for each chart, if possible
+COLUMN_GAP = 2
+CHART_HEIGHT_RESERVED = 3  # rows that the grid diagram (the `cells` module) leaves for each chart, if possible
 OMITTED_COUNT_WIDTH = 4  # "  +2"
-NAME_CELLS_MAX = 24
-RACK_CELLS_MIN = 15  # minimum width of one rack in the server rack diagram; less would truncate the server states
+NAME_WIDTH_MAX = 24
+RACK_WIDTH_MIN = 15  # minimum width of one rack in the server rack diagram; less would truncate the server states
 
 
-def render_rows(view: IncidentView, side: str, ui: UiState, width: int, height: int) -> list[Row]:
+def render_panel(view: IncidentView, side: str, ui: UiState, width: int, height: int) -> list[Row]:
     """Render one side's panel, or a preview of the incident if that side has not run yet."""
     run = view.runs.get(side)
-    lines: list[list[Span]] = [_state_line(view, side)]
+    lines: list[list[Span]] = [_render_state_line(view, side)]
     if run is None or run.description is None:
         key = {"broken": "b", "canonical": "c"}[side]
         if (
@@ -51,22 +51,24 @@ def render_rows(view: IncidentView, side: str, ui: UiState, width: int, height: 
             and side not in (*view.running_sides, *view.queued_sides)
         ):
             lines.append([(" ", ""), (key, "key"), (" run this variant  ", "dim"), ("v", "key"), (" run both", "dim")])
-        return fit([*lines, *_preview(view, side, width, height - len(lines) - 1)], width, height, ascii=ui.ascii)
+        return fit(
+            [*lines, *_render_preview(view, side, width, height - len(lines) - 1)], width, height, ascii=ui.ascii
+        )
     all_runs = [view.runs[other] for other in SIDES if other in view.runs and _has_same_rows(view.runs[other], run)]
     if run.view.counter:
-        counters = _counters(run)
-        if _do_counters_fit(view, width):
+        counters = _render_counters(run)
+        if _counters_fit_on_state_line(view, width):
             lines[0] += counters
         else:
             # Drop the trailing space, which could truncate the last counter's glyph.
-            lines.append([(" ", ""), *_counters(run, width - 1)[1:-1]])
-    lines += _diagram_or_table(run, all_runs, ui, width, height - len(lines))
+            lines.append([(" ", ""), *_render_counters(run, width - 1)[1:-1]])
+    lines += _render_diagram_or_table(run, all_runs, ui, width, height - len(lines))
     lines += [[(f" {run.view.note}", "dim")]] if run.view.note else []
-    lines += curves.render_rows(run, all_runs, width, height - len(lines), ascii=ui.ascii)
+    lines += curves.render_charts(run, all_runs, width, height - len(lines), ascii=ui.ascii)
     return fit(lines, width, height, ascii=ui.ascii)
 
 
-def _preview(view: IncidentView, side: str, width: int, height: int) -> list[Row]:
+def _render_preview(view: IncidentView, side: str, width: int, height: int) -> list[Row]:
     """Render the placeholder before a run: the incident summary (broken) or the fix's settings (fixed)."""
     if view.incident is None or height < 1:
         return []
@@ -92,11 +94,13 @@ def _preview(view: IncidentView, side: str, width: int, height: int) -> list[Row
     return []
 
 
-def _diagram_or_table(run: RunView, all_runs: list[RunView], ui: UiState, width: int, height: int) -> list[list[Span]]:
+def _render_diagram_or_table(
+    run: RunView, all_runs: list[RunView], ui: UiState, width: int, height: int
+) -> list[list[Span]]:
     """Render the incident's diagram, or else a table, or else record counts."""
     if (diagram := render_diagram(run, all_runs, ui, width, height)) is not None:
         return diagram
-    return _table(run, all_runs, ui, width, height) if run.view.column else _record_counts(run)
+    return _render_table(run, all_runs, ui, width, height) if run.view.column else _render_record_counts(run)
 
 
 def render_diagram(
@@ -105,18 +109,20 @@ def render_diagram(
     """Render the diagram that the spec defines. Return None if there is none or it does not fit."""
     view = run.view
     if view.ring and width >= ring.MIN_WIDTH and height >= ring.MIN_HEIGHT:
-        return ring.rows(run, ui, width, height)
-    if view.racks and (width - 1) // len(view.racks) >= RACK_CELLS_MIN:
-        return racks(run, ui, width, height)
+        return ring.render_ring(run, ui, width, height)
+    if view.racks and (width - 1) // len(view.racks) >= RACK_WIDTH_MIN:
+        return render_racks(run, ui, width, height)
     if view.texts and width >= texts.MIN_WIDTH and height > texts.MIN_LINES * max(1, len(run.rows)):
-        return texts.rows(run, ui, width, height - bool(view.note))
-    for reserved_lines in (bool(view.note) + CURVE_ROWS * len(view.curve), bool(view.note), 0) if view.cells else ():
-        if cells.layout(cells.row_names_of(all_runs), width, height - reserved_lines) is not None:
-            return cells.rows(run, all_runs, ui, width, height - reserved_lines)
+        return texts.render_editors(run, ui, width, height - bool(view.note))
+    for reserved_lines in (
+        (bool(view.note) + CHART_HEIGHT_RESERVED * len(view.curve), bool(view.note), 0) if view.cells else ()
+    ):
+        if cells.find_grid_layout(cells.sorted_row_names(all_runs), width, height - reserved_lines) is not None:
+            return cells.render_grid(run, all_runs, ui, width, height - reserved_lines)
     if view.tiles and width >= tiles.MIN_WIDTH * len(view.column) and height >= tiles.MIN_HEIGHT:
-        return tiles.rows(run, all_runs, ui, width, height - (bool(view.note) and height > tiles.MIN_HEIGHT))
+        return tiles.render_tiles(run, all_runs, ui, width, height - (bool(view.note) and height > tiles.MIN_HEIGHT))
     if view.column and view.column[-1].strip:
-        return strips.rows(run, width, height - bool(view.note), ui)
+        return strips.render_strips(run, width, height - bool(view.note), ui)
     return None
 
 
@@ -129,17 +135,18 @@ def _has_same_rows(other: RunView, run: RunView) -> bool:
     return set(other.description.rows) == set(run.description.rows)
 
 
-def _do_counters_fit(view: IncidentView, width: int) -> bool:
+def _counters_fit_on_state_line(view: IncidentView, width: int) -> bool:
     """Return whether the counters fit on the state line on both sides. The panes' widths may differ by one cell."""
     runs = {side: view.runs[side] for side in SIDES if side in view.runs and view.runs[side].description is not None}
     return all(
-        width_of(_state_line(view, side)) + width_of(_counters(run)) <= width - width % 2 for side, run in runs.items()
+        width_of(_render_state_line(view, side)) + width_of(_render_counters(run)) <= width - width % 2
+        for side, run in runs.items()
     )
 
 
-def _state_line(view: IncidentView, side: str) -> list[Span]:
+def _render_state_line(view: IncidentView, side: str) -> list[Span]:
     """Render the run's progress or verdict, with a note if the user chooses or has injected its faults."""
-    status, style = run_state_text(view, side)
+    status, style = describe_run_state(view, side)
     run = view.runs.get(side)
     spans: list[Span] = [(f" {status}", style)]
     if run is None or run.description is None:
@@ -151,37 +158,37 @@ def _state_line(view: IncidentView, side: str) -> list[Span]:
     return spans
 
 
-def _counters(run: RunView, max_width: int = 10_000) -> list[Span]:
+def _render_counters(run: RunView, max_width: int = 10_000) -> list[Span]:
     """Render the counters. If not all fit, prefer those that have a condition."""
     parts: list[list[Span]] = []
     for i, (counter, cell) in enumerate(zip(run.view.counter, run.counters, strict=True)):
-        glyph, style = counter_glyph_and_style(run, i)
+        glyph, style = counter_mark(run, i)
         value = group_digits(format_cell(cell.value)) or "–"
         parts.append([(f"{counter.title} ", "dim"), (f"{value} {glyph}".rstrip(), style or "title"), ("  ", "")])
-    kept = _columns_that_fit(run.view.counter, [width_of(part) - GAP for part in parts], max_width)
+    kept = _columns_that_fit(run.view.counter, [width_of(part) - COLUMN_GAP for part in parts], max_width)
     return [("   ", ""), *(span for i in kept for span in parts[i])]
 
 
-def _table(run: RunView, all_runs: list[RunView], ui: UiState, width: int, height: int) -> list[list[Span]]:
+def _render_table(run: RunView, all_runs: list[RunView], ui: UiState, width: int, height: int) -> list[list[Span]]:
     """Render the spec's table for `run`, with its rows and columns aligned across `all_runs`."""
     all_names = list(dict.fromkeys(name for side_run in all_runs for name in side_run.rows))
     rows_are_processes = run.view.rows == "process"
     all_names = sorted(all_names, key=lambda name: (len(name), name)) if rows_are_processes else all_names
     names = _select_rows(all_names, all_runs, max(0, height - 1))
     hidden = len(all_names) - len(names)
-    if first := scrolling.first_row(ui, hidden):
+    if first := scrolling.first_visible_row(ui, hidden):
         names = list(dict.fromkeys((*names, *all_names)))[first : first + len(names)]
-    texts = _cell_texts(run, names)
+    texts = _format_values_by_row(run, names)
     named = _rows_named_by_violations(run)
-    texts_by_run = [_cell_texts(side_run, names) for side_run in all_runs]
-    first_offset = 1 + GAP + min(NAME_CELLS_MAX, max([len(run.view.title), *map(len, names)], default=0))
+    texts_by_run = [_format_values_by_row(side_run, names) for side_run in all_runs]
+    first_offset = 1 + COLUMN_GAP + min(NAME_WIDTH_MAX, max([len(run.view.title), *map(len, names)], default=0))
     widths = [
         max([len(column.title), *(len(rendered[name][i][0]) for rendered in texts_by_run for name in names)])
         for i, column in enumerate(run.view.column)
     ]
     columns = _columns_that_fit(run.view.column, widths, width - first_offset)
-    offsets = {i: first_offset + sum(widths[other] + GAP for other in columns if other < i) for i in columns}
-    lines = [_heading(run, offsets)]
+    offsets = {i: first_offset + sum(widths[other] + COLUMN_GAP for other in columns if other < i) for i in columns}
+    lines = [_render_heading(run, offsets)]
     for name in names:
         styles = {style for _, style in texts[name]}
         glyph = (
@@ -205,12 +212,12 @@ def _table(run: RunView, all_runs: list[RunView], ui: UiState, width: int, heigh
     return lines
 
 
-def _cell_texts(run: RunView, names: list[str]) -> dict[str, list[Span]]:
+def _format_values_by_row(run: RunView, row_names: list[str]) -> dict[str, list[Span]]:
     """Map each row name to its formatted values, one per column."""
     now_ns = run.ended_ns or run.now_ns
-    texts = {name: [_cell_text(run, name, i, now_ns) for i in range(len(run.view.column))] for name in names}
-    for name in names if run.view.rows == "process" else ():
-        texts[name][0] = current_activity(run, name) if name in run.processes else texts[name][0]
+    texts = {name: [_format_value(run, name, i, now_ns) for i in range(len(run.view.column))] for name in row_names}
+    for name in row_names if run.view.rows == "process" else ():
+        texts[name][0] = describe_activity(run, name) if name in run.processes else texts[name][0]
     return texts
 
 
@@ -219,7 +226,7 @@ def _columns_that_fit(columns: tuple[Column, ...], widths: list[int], max_width:
     kept = list(range(len(columns)))
     while len(kept) > 1:
         reserved = OMITTED_COUNT_WIDTH if len(kept) < len(columns) else 0
-        if sum(widths[i] + GAP for i in kept) - GAP <= max_width - reserved:
+        if sum(widths[i] + COLUMN_GAP for i in kept) - COLUMN_GAP <= max_width - reserved:
             break
         kept.remove(max(kept, key=lambda i: (not _has_condition(columns[i]), i)))
     return kept
@@ -231,10 +238,10 @@ def _has_condition(column: Column) -> bool:
 
 def _truncate_name(name: str) -> str:
     """Truncate a long name at the front, because addresses and similar names share prefixes."""
-    return name if len(name) <= NAME_CELLS_MAX else "…" + name[1 - NAME_CELLS_MAX :]
+    return name if len(name) <= NAME_WIDTH_MAX else "…" + name[1 - NAME_WIDTH_MAX :]
 
 
-def _heading(run: RunView, offsets: dict[int, int]) -> list[Span]:
+def _render_heading(run: RunView, offsets: dict[int, int]) -> list[Span]:
     """Render the table's heading. `offsets` maps the index of each visible column to its position in the line."""
     spans: list[Span] = [(f" {run.view.title}", "axis")]
     for i, offset in offsets.items():
@@ -244,9 +251,9 @@ def _heading(run: RunView, offsets: dict[int, int]) -> list[Span]:
     return [*spans, (f"  +{missing}", "dim")] if missing else spans
 
 
-def _cell_text(run: RunView, name: str, column_index: int, now_ns: int) -> Span:
-    """Render the value in row `name` and column `column_index`."""
-    cell = run.rows.get(name, {}).get(column_index)
+def _format_value(run: RunView, row_name: str, column_index: int, now_ns: int) -> Span:
+    """Render the value in row `row_name` and column `column_index`."""
+    cell = run.rows.get(row_name, {}).get(column_index)
     column = run.view.column[column_index]
     if cell is None:
         return "·", "faint"
@@ -256,9 +263,9 @@ def _cell_text(run: RunView, name: str, column_index: int, now_ns: int) -> Span:
             if cell.value is None
             else (f"{format_cell(cell.value)} {duration((now_ns - cell.at_ns) // 1_000)}", "warn")
         )
-    glyph, style = glyph_and_style(run, name, column_index)
-    glyph += " handled" if is_fault_handled(run, name, column_index) else ""
-    return f"{value_with_gauge(column, cell.value)}{f' {glyph}' if glyph else ''}", style
+    glyph, style = value_mark(run, row_name, column_index)
+    glyph += " handled" if is_fault_handled(run, row_name, column_index) else ""
+    return f"{format_with_gauge(column, cell.value)}{f' {glyph}' if glyph else ''}", style
 
 
 def _select_rows(all_names: list[str], all_runs: list[RunView], height: int) -> list[str]:
@@ -308,28 +315,30 @@ def _rows_named_by_violations(run: RunView) -> frozenset[str]:
     return frozenset(filter(None, rows))
 
 
-def _has_pending_value(run: RunView, name: str) -> bool:
+def _has_pending_value(run: RunView, row_name: str) -> bool:
     """Return whether a row has a value that a later record should clear, such as a held lock (see `Column.until`)."""
-    cells = run.rows.get(name, {})
+    cells = run.rows.get(row_name, {})
     return any(
         column.until and (cell := cells.get(i)) is not None and cell.value is not None
         for i, column in enumerate(run.view.column)
     )
 
 
-def _differs_between_sides(all_runs: list[RunView], name: str) -> bool:
+def _differs_between_sides(all_runs: list[RunView], row_name: str) -> bool:
     """Return whether both runs have verdicts and rate one of the row's values differently (bad, neutral or good)."""
     if len(all_runs) < 2 or any(run.outcome is None for run in all_runs):
         return False
-    return any(len({rank_of_cell(run, name, i) for run in all_runs}) > 1 for i in range(len(all_runs[0].view.column)))
+    return any(
+        len({rank_of_cell(run, row_name, i) for run in all_runs}) > 1 for i in range(len(all_runs[0].view.column))
+    )
 
 
-def _has_style(run: RunView, name: str, style: str) -> bool:
+def _has_style(run: RunView, row_name: str, style: str) -> bool:
     """Return whether any value in a row has `style`."""
-    return any(glyph_and_style(run, name, i)[1] == style for i in run.rows.get(name, {}))
+    return any(value_mark(run, row_name, i)[1] == style for i in run.rows.get(row_name, {}))
 
 
-def _record_counts(run: RunView) -> list[list[Span]]:
+def _render_record_counts(run: RunView) -> list[list[Span]]:
     """Render the record counts by kind, for an incident that defines no table or diagram."""
     counts = sorted((key, count) for key, count in run.record_counts.items() if not key.startswith("trace/"))
     counts = counts or sorted(run.record_counts.items())  # traces are shown only if there is nothing else

@@ -17,7 +17,7 @@ from tui.widgets.drawing.spans import count, format_number
 
 VERDICT_STYLES = {"FAIL": "bad", "PASS": "good", "VACUOUS": "warn", "ERROR": "bad"}
 # The state text for each `RunView.phase` before and after the workload.
-PHASES = {
+PHASE_LABELS = {
     "": "starting",
     "servers": "starting servers",
     "processes": "starting processes",
@@ -25,13 +25,19 @@ PHASES = {
     "ending": "checking records",
 }
 CHANGED_MARK = "*"  # marks a setting that differs from the spec
-NAMES = {"broken": "BROKEN", "canonical": "FIXED"}
-_NUMBERED = re.compile(r"[a-z]+\d+")  # a process name such as "kv4"
+SIDE_LABELS = {"broken": "BROKEN", "canonical": "FIXED"}
+_NUMBERED_NAME = re.compile(r"[a-z]+\d+")  # a process name such as "kv4"
 # Processes are drawn like lab nodes. Maps each result of `display_state` to the node state with the same appearance.
-_NODE_STATE_SHOWN = {"waiting": "starting", "up": "follower", "paused": "paused", "down": "dead", "exited": "learner"}
+_NODE_STATE_BY_PROCESS_STATE = {
+    "waiting": "starting",
+    "up": "follower",
+    "paused": "paused",
+    "down": "dead",
+    "exited": "learner",
+}
 
 
-def run_state_text(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> Span:
+def describe_run_state(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> Span:
     """Return the text and style of a run's state: "FAIL  10 violations", "running 9 of about 21 s", "not run yet".
 
     For a run in progress, the text starts with `verb`, and `compact` shortens it to "running 9/~21 s".
@@ -42,17 +48,17 @@ def run_state_text(view: IncidentView, side: str, verb: str = "running", *, comp
     if run is None:
         return ("starting", "dim") if side in view.running_sides else ("not run yet", "dim")
     if run.outcome is not None:
-        return _verdict_text(run)
+        return _describe_verdict(run)
     if run.lost_reason:
         return "ended without a verdict", "bad"
     if run.pending_faults:  # a manual run that is waiting for the user to choose a fault
         return f"FROZEN {run.frozen_ns // 1_000_000_000} s", "warn"
     return (
-        _progress_text(view, side, verb, compact=compact) if run.phase == "running" else PHASES[run.phase]
+        _describe_progress(view, side, verb, compact=compact) if run.phase == "running" else PHASE_LABELS[run.phase]
     ), "accent"
 
 
-def _progress_text(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> str:
+def _describe_progress(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> str:
     """Describe progress ("running 9 of about 21 s") against the expected duration, or else the spec's limit."""
     run = view.runs[side]
     assert run.description is not None
@@ -64,9 +70,9 @@ def _progress_text(view: IncidentView, side: str, verb: str = "running", *, comp
     return f"{verb} {run.workload_elapsed_s:.0f}{total} s".lstrip()
 
 
-def short_run_state(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> Span:
+def describe_run_state_briefly(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> Span:
     """Describe a run's state briefly: "FAIL 10", "PASS". `verb` and `compact` apply to a run in progress."""
-    text, style = run_state_text(view, side, verb, compact=compact)
+    text, style = describe_run_state(view, side, verb, compact=compact)
     run = view.runs.get(side)
     if run is not None and run.outcome is not None:
         violations = run.outcome.violations.count
@@ -93,7 +99,7 @@ def notable_settings(view: IncidentView, side: str) -> list[SettingLabel]:
     return labels
 
 
-def _verdict_text(run: RunView) -> Span:
+def _describe_verdict(run: RunView) -> Span:
     assert run.outcome is not None
     verdict = run.outcome.verdict
     text = f"{verdict}  {count(run.outcome.violations.count, 'violation')}" if verdict in ("FAIL", "PASS") else verdict
@@ -119,17 +125,17 @@ def display_state(process: ObservedProcess, run: RunView) -> str:
 
 def process_glyph(process: ObservedProcess, run: RunView, *, ascii: bool) -> Span:
     """Return the glyph and style for a process's state."""
-    node_state = _NODE_STATE_SHOWN[display_state(process, run)]
+    node_state = _NODE_STATE_BY_PROCESS_STATE[display_state(process, run)]
     shape, plain, _ = NODE_GLYPHS[node_state]
     return plain if ascii else shape, node_state
 
 
-def letter_of(process: ObservedProcess, run: RunView) -> str:
+def process_state_letter(process: ObservedProcess, run: RunView) -> str:
     """Return the state letter beside a process's glyph: "Z" paused, "X" down, "." exited, "…" not started."""
     return {"waiting": "…", "up": "", "paused": "Z", "down": "X", "exited": "."}[display_state(process, run)]
 
 
-def proxied_processes(process: ObservedProcess) -> str:
+def describe_proxy_ends(process: ObservedProcess) -> str:
     """Name the two ends of a proxy ("checkout and payd"), or return "" for any other process."""
     return " and ".join(process.link_ends)
 
@@ -139,7 +145,7 @@ def effective_target(run: RunView, fault: ObservedFault) -> str:
 
     A spec can target "kv4 kv5" although a setting reduces the cluster to four members. The result is then "kv4".
     """
-    words = [word for word in fault.target.split() if word in run.processes or not _NUMBERED.fullmatch(word)]
+    words = [word for word in fault.target.split() if word in run.processes or not _NUMBERED_NAME.fullmatch(word)]
     return " ".join(words) if any(word in run.processes for word in words) else fault.target
 
 

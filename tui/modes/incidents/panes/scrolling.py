@@ -16,21 +16,24 @@ from tui.state import Row, UiState
 OFFSET_MAX = 100_000  # an offset beyond the end of any table
 
 
-def first_row(ui: UiState, hidden: int) -> int:
-    """Return the index of a table's first visible row. `hidden` is the number of rows that do not fit."""
-    return min(ui.scroll, hidden) if ui.zoom else 0
+def first_visible_row(ui: UiState, hidden_count: int) -> int:
+    """Return the index of a table's first visible row. `hidden_count` is the number of rows that do not fit."""
+    return min(ui.scroll, hidden_count) if ui.zoom else 0
 
 
-def describe_hidden_rows(ui: UiState, hidden: int) -> str:
-    """Return the "… N more" label for `hidden` rows. In a zoomed pane, add their direction and the scroll keys."""
+def describe_hidden_rows(ui: UiState, hidden_count: int) -> str:
+    """Return the "… N more" label for `hidden_count` rows.
+
+    In a zoomed pane, add their direction and the scroll keys.
+    """
     if not ui.zoom:
-        return f"… {hidden} more"
-    above = first_row(ui, hidden)
-    counts = (f"{count} more {where}" for count, where in ((above, "above"), (hidden - above, "below")) if count)
+        return f"… {hidden_count} more"
+    above = first_visible_row(ui, hidden_count)
+    counts = (f"{count} more {where}" for count, where in ((above, "above"), (hidden_count - above, "below")) if count)
     return f"… {', '.join(counts)}: ↑ ↓ to scroll"
 
 
-def last_offset(render: Callable[[UiState], list[Row]], ui: UiState) -> int:
+def find_last_offset(render: Callable[[UiState], list[Row]], ui: UiState) -> int:
     """Return the scroll offset at which a pane shows its last row, or 0 if the pane does not scroll.
 
     `render` draws the pane for a UI state. The offset is found by rendering, because only the output shows whether the

@@ -12,15 +12,15 @@ from __future__ import annotations
 from scenarios.watch.differences import format_cell
 from scenarios.watch.run_view import ObservedProcess, RunView
 from tui.modes.incidents.panes.run_status import display_state, process_glyph
-from tui.modes.incidents.panes.values import style_of
+from tui.modes.incidents.panes.values import plain_value_mark
 from tui.modes.incidents.state import IncidentState
 from tui.state import Span, UiState
 from tui.widgets.drawing.spans import clip, duration, pad
 
-GAP = 1
+RACK_GAP = 1
 
 
-def racks(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]:
+def render_racks(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]:
     """Render the rack diagram: one column of server labels per rack, with values below each label if there is room."""
     servers_by_rack = run.view.racks
     rack_width = (width - 1) // len(servers_by_rack)
@@ -33,24 +33,26 @@ def racks(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]
             *(
                 line
                 for name in names
-                for line in (server_label(run, name, ui), _values_below_name(run, name))[:lines_per_server]
+                for line in (render_server_label(run, name, ui), _render_values_below_name(run, name))[
+                    :lines_per_server
+                ]
             ),
         ]
         for line, spans in zip(lines, column, strict=False):
             pad(line, 1 + number * rack_width)
-            line += clip(spans, rack_width - GAP)
+            line += clip(spans, rack_width - RACK_GAP)
     return lines
 
 
-def _values_below_name(run: RunView, name: str) -> list[Span]:
-    return [("  ", ""), *(span for part in values_of_server(run, name) for span in (*part, (" ", "")))]
+def _render_values_below_name(run: RunView, name: str) -> list[Span]:
+    return [("  ", ""), *(span for part in render_server_values(run, name) for span in (*part, (" ", "")))]
 
 
-def server_label(run: RunView, name: str, ui: UiState) -> list[Span]:
+def render_server_label(run: RunView, name: str, ui: UiState) -> list[Span]:
     """Render a server's state glyph, name and current activity."""
     process = run.processes.get(name, ObservedProcess(name))
     is_selected = name == ui.of(IncidentState).process
-    activity = current_activity(run, name)
+    activity = describe_activity(run, name)
     return [
         process_glyph(process, run, ascii=ui.ascii),
         (name, "title+cursor" if is_selected else "title"),
@@ -58,7 +60,7 @@ def server_label(run: RunView, name: str, ui: UiState) -> list[Span]:
     ]
 
 
-def current_activity(run: RunView, name: str) -> Span:
+def describe_activity(run: RunView, name: str) -> Span:
     """Return "paused 1.1 s", "down 9.4 s", or the process's latest value in the first column."""
     process = run.processes.get(name)
     if process is None or not process.spans:
@@ -72,7 +74,7 @@ def current_activity(run: RunView, name: str) -> Span:
     cell = run.rows.get(name, {}).get(0)
     if cell is None or cell.at_ns < _last_start_ns(process):
         return "", ""
-    return _value(run, name, 0)
+    return _format_value(run, name, 0)
 
 
 def _last_start_ns(process: ObservedProcess) -> int:
@@ -88,19 +90,20 @@ def _last_start_ns(process: ObservedProcess) -> int:
     )
 
 
-def values_of_server(run: RunView, name: str, first: int = 1) -> list[list[Span]]:
-    """Render a server's non-empty table values, each after its column title. Skip the columns before index `first`.
+def render_server_values(run: RunView, name: str, first_column: int = 1) -> list[list[Span]]:
+    """Render a server's non-empty table values, each after its column title. Skip the columns before index
+    `first_column`.
 
     A column that sets `stage` in the spec shows the server's state as a phrase, so its title is omitted.
     """
     parts: list[list[Span]] = []
     for i, column in enumerate(run.view.column):
         cell = run.rows.get(name, {}).get(i)
-        if i >= first and cell is not None and cell.value not in (None, ""):
-            parts.append([*([] if column.stage else [(f"{column.title} ", "dim")]), _value(run, name, i)])
+        if i >= first_column and cell is not None and cell.value not in (None, ""):
+            parts.append([*([] if column.stage else [(f"{column.title} ", "dim")]), _format_value(run, name, i)])
     return parts
 
 
-def _value(run: RunView, name: str, i: int) -> Span:
-    glyph, style = style_of(run, name, i)
-    return f"{format_cell(run.rows[name][i].value)} {glyph}".rstrip(), style
+def _format_value(run: RunView, name: str, column_index: int) -> Span:
+    glyph, style = plain_value_mark(run, name, column_index)
+    return f"{format_cell(run.rows[name][column_index].value)} {glyph}".rstrip(), style

@@ -6,15 +6,15 @@ used instead of the spec's default.
 
 from __future__ import annotations
 
-from tui.modes.incidents.panes.run_status import CHANGED_MARK, NAMES
+from tui.modes.incidents.panes.run_status import CHANGED_MARK, SIDE_LABELS
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, IncidentView, SettingInfo
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, pad, window_around, wrap_to_rows
 
-GAP = 2
-LIVE = "live (t)"  # marks a setting that the `t` key can change in the run in progress
-NEXT_RUN = "→ next run"
+COLUMN_GAP = 2
+LIVE_NOTE = "live (t)"  # marks a setting that the `t` key can change in the run in progress
+NEXT_RUN_NOTE = "→ next run"
 DESCRIPTION_HEIGHT_MIN = 5  # minimum height for showing the selected setting's description
 
 
@@ -34,33 +34,35 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     )
     shown = window_around(len(view.settings), selected_index, height - 1 - len(description_rows))
     counter = f" {selected_index + 1} of {len(view.settings)}" if len(shown) < len(view.settings) else ""
-    offsets = _columns(view, [view.settings[i] for i in shown], counter)
+    offsets = _column_offsets(view, [view.settings[i] for i in shown], counter)
     lines: list[Row | list[Span]] = [
-        _heading(view, counter, offsets),
-        *(_line(view, view.settings[i], ui, offsets, is_selected=i == selected_index) for i in shown),
+        _render_heading(view, counter, offsets),
+        *(_render_setting(view, view.settings[i], ui, offsets, is_selected=i == selected_index) for i in shown),
     ]
     return fit([*lines, *description_rows], width, height, ascii=ui.ascii)
 
 
 def preferred_width(view: IncidentView) -> int:
     """Return the width of the widest row."""
-    last = _columns(view, [*view.settings], f" {len(view.settings)} of {len(view.settings)}")[-1]
-    return last + len(NEXT_RUN if _any_pending(view) else LIVE)
+    last = _column_offsets(view, [*view.settings], f" {len(view.settings)} of {len(view.settings)}")[-1]
+    return last + len(NEXT_RUN_NOTE if _has_pending_values(view) else LIVE_NOTE)
 
 
-def _columns(view: IncidentView, shown: list[SettingInfo], counter: str) -> list[int]:
-    """Return the offsets of each side's values and of the trailing note. `counter` is the heading's " 2 of 5"."""
-    offsets = [GAP + max([len(f"setting{counter}"), *(len(setting.name) for setting in shown)]) + GAP]
+def _column_offsets(view: IncidentView, settings: list[SettingInfo], position_text: str) -> list[int]:
+    """Return the offsets of each side's values and of the trailing note. `position_text` is the heading's " 2 of 5"."""
+    offsets = [
+        COLUMN_GAP + max([len(f"setting{position_text}"), *(len(setting.name) for setting in settings)]) + COLUMN_GAP
+    ]
     for side in SIDES:
         offsets.append(
             offsets[-1]
-            + max([len(NAMES[side]), *(len(_value(view, side, setting.name)[0]) for setting in shown)])
-            + GAP
+            + max([len(SIDE_LABELS[side]), *(len(_display_value(view, side, setting.name)[0]) for setting in settings)])
+            + COLUMN_GAP
         )
     return offsets
 
 
-def _value(view: IncidentView, side: str, name: str) -> tuple[str, bool]:
+def _display_value(view: IncidentView, side: str, name: str) -> tuple[str, bool]:
     """Return a setting's display value, and whether it applies only to the next run."""
     next_value = view.current_values(side).get(name, "")
     is_pending = (
@@ -71,23 +73,23 @@ def _value(view: IncidentView, side: str, name: str) -> tuple[str, bool]:
     return (f"→{next_value}" if is_pending else next_value), is_pending
 
 
-def _heading(view: IncidentView, counter: str, offsets: list[int]) -> list[Span]:
-    spans: list[Span] = [("  setting", "axis"), (counter, "dim")]
+def _render_heading(view: IncidentView, position_text: str, offsets: list[int]) -> list[Span]:
+    spans: list[Span] = [("  setting", "axis"), (position_text, "dim")]
     for i, side in enumerate(SIDES):
         pad(spans, offsets[i])
-        spans.append((NAMES[side].lower(), "axis"))
-    if _any_pending(view):
+        spans.append((SIDE_LABELS[side].lower(), "axis"))
+    if _has_pending_values(view):
         pad(spans, offsets[-1])
-        spans.append((NEXT_RUN, "warn"))
+        spans.append((NEXT_RUN_NOTE, "warn"))
     return spans
 
 
-def _any_pending(view: IncidentView) -> bool:
+def _has_pending_values(view: IncidentView) -> bool:
     """Return whether any value applies only to the next run."""
-    return any(_value(view, side, setting.name)[1] for side in SIDES for setting in view.settings)
+    return any(_display_value(view, side, setting.name)[1] for side in SIDES for setting in view.settings)
 
 
-def _line(
+def _render_setting(
     view: IncidentView, setting: SettingInfo, ui: UiState, offsets: list[int], *, is_selected: bool
 ) -> list[Span]:
     state = ui.of(IncidentState)
@@ -98,12 +100,12 @@ def _line(
     ]
     for i, side in enumerate(SIDES):
         pad(spans, offsets[i])
-        value, is_pending = _value(view, side, setting.name)
+        value, is_pending = _display_value(view, side, setting.name)
         changed = not is_pending and value != setting.default(side)
         value += CHANGED_MARK if changed else ""
         style = "warn" if is_pending or changed else "accent" if setting.broken != setting.fixed else "dim"
         spans.append((value, f"{style}{'+cursor' if is_selected and side == state.side else ''}"))
     pad(spans, offsets[-1])
     live = setting.live and view.accepts_commands(state.side)
-    spans.append((LIVE if live else "live" if setting.live else "", "key" if live else "warn"))
+    spans.append((LIVE_NOTE if live else "live" if setting.live else "", "key" if live else "warn"))
     return spans

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from scenarios.records.outcome import variant_name
-from tui.modes.incidents.panes.run_status import proxied_processes
+from tui.modes.incidents.panes.run_status import describe_proxy_ends
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.shell.footer import LAST_LABEL
@@ -18,7 +18,7 @@ def incident_status_rows(view: IncidentView, ui: UiState, width: int) -> list[Ro
     if ui.screen == "run":
         run = view.runs.get(state.side)
         between = (
-            proxied_processes(run.processes[state.process])
+            describe_proxy_ends(run.processes[state.process])
             if run is not None and state.process in run.processes
             else ""
         )

@@ -1,11 +1,12 @@
 """A diagram for the run panel that draws an array of counters, such as a Count-Min sketch, as a strip of shaded cells.
 
 It is the run's table with a strip as the last column (`strip = true`, see `scenarios.spec.view`). The higher a counter,
-the denser its shade. The process that records the array can also highlight entries, which are drawn as `MARK`.
+the denser its shade. The process that records the array can also highlight entries, which are drawn as
+`HIGHLIGHT_GLYPH`.
 
 Invariants:
 - All strips share one scale and wrap over the same number of lines.
-- A terminal cell that covers several entries shows their maximum, or `MARK` if any of them is highlighted.
+- A terminal cell that covers several entries shows their maximum, or `HIGHLIGHT_GLYPH` if any of them is highlighted.
 """
 
 from __future__ import annotations
@@ -19,34 +20,34 @@ from scenarios.spec.view import Column, Strip, evaluate_test
 from scenarios.watch.differences import format_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes import scrolling
-from tui.modes.incidents.panes.values import glyph_and_style
+from tui.modes.incidents.panes.values import value_mark
 from tui.state import Span, UiState
 from tui.widgets.drawing.spans import pad, width_of
 
 SHADES = "·░░░▒▒▒▓▓█"
-MARK = "◆"
-GAP = 2
-STRIP_CELLS_MIN = 8
-UNZOOMED = UiState()
+HIGHLIGHT_GLYPH = "◆"
+COLUMN_GAP = 2
+STRIP_WIDTH_MIN = 8
+_DEFAULT_UI = UiState()
 
 
-def rows(run: RunView, width: int, height: int, ui: UiState = UNZOOMED) -> list[list[Span]]:
+def render_strips(run: RunView, width: int, height: int, ui: UiState = _DEFAULT_UI) -> list[list[Span]]:
     """Render a heading, then each table row: its name, its ordinary columns and its strip."""
     all_names = sorted(run.rows, key=lambda name: (len(name), name))
     hidden = len(all_names) - height + 2 if len(all_names) > height - 1 else 0
-    names = all_names[scrolling.first_row(ui, hidden) :][: max(0, len(all_names) - hidden)]
+    names = all_names[scrolling.first_visible_row(ui, hidden) :][: max(0, len(all_names) - hidden)]
     if not names:
         return []
     column = run.view.column[-1]
     last = len(run.view.column) - 1
     strips = {name: _decode_strip(run, name, last) for name in names}
-    texts = {name: [_text(run, name, i) for i in range(last)] for name in names}
-    starts = [1 + GAP + max(len(run.view.title), *map(len, names))]
+    texts = {name: [_format_value(run, name, i) for i in range(last)] for name in names}
+    starts = [1 + COLUMN_GAP + max(len(run.view.title), *map(len, names))]
     for i in range(last):
         starts.append(
-            starts[-1] + GAP + max(len(run.view.column[i].title), *(len(texts[name][i][0]) for name in names))
+            starts[-1] + COLUMN_GAP + max(len(run.view.column[i].title), *(len(texts[name][i][0]) for name in names))
         )
-    cells_per_line = max(STRIP_CELLS_MIN, width - starts[-1] - 1)
+    cells_per_line = max(STRIP_WIDTH_MIN, width - starts[-1] - 1)
     longest = max([1, *(len(strip.levels) for strip in strips.values())])
     lines_per_strip = min((height - 1 - (hidden > 0)) // len(names), -(-longest // cells_per_line))
     entries_per_cell = -(-longest // (cells_per_line * lines_per_strip))
@@ -54,7 +55,7 @@ def rows(run: RunView, width: int, height: int, ui: UiState = UNZOOMED) -> list[
         -longest // (entries_per_cell * lines_per_strip)
     )  # spread the longest strip evenly over its lines
     lines = [
-        _in_columns(
+        _lay_out_columns(
             starts, [(run.view.title, "axis"), *((column_spec.title, "axis") for column_spec in run.view.column)]
         )
     ]
@@ -63,9 +64,9 @@ def rows(run: RunView, width: int, height: int, ui: UiState = UNZOOMED) -> list[
         short = f" 1:{entries_per_cell}"
         lines[0].append((long if width_of(lines[0]) + len(long) <= width else short, "dim"))
     for name in names:
-        cells = _strip_cells(column, strips[name], entries_per_cell)
+        cells = _render_strip(column, strips[name], entries_per_cell)
         lines.append(
-            [*_in_columns(starts, [(name, ""), *texts[name], ("", "")]), *_merge_spans(cells[:cells_per_line])]
+            [*_lay_out_columns(starts, [(name, ""), *texts[name], ("", "")]), *_merge_spans(cells[:cells_per_line])]
         )
         lines += [
             [(" " * starts[-1], ""), *_merge_spans(cells[start : start + cells_per_line])]
@@ -83,22 +84,22 @@ def _decode_strip(run: RunView, name: str, column_index: int) -> Strip:
         return Strip("")
 
 
-def _text(run: RunView, name: str, i: int) -> Span:
-    cell = run.rows.get(name, {}).get(i)
-    glyph, style = glyph_and_style(run, name, i)
+def _format_value(run: RunView, row_name: str, column_index: int) -> Span:
+    cell = run.rows.get(row_name, {}).get(column_index)
+    glyph, style = value_mark(run, row_name, column_index)
     return (f"{format_cell(cell.value)} {glyph}".rstrip(), style) if cell is not None else ("·", "faint")
 
 
-def _in_columns(starts: Sequence[int], spans: Sequence[Span]) -> list[Span]:
-    """Lay out one line: the first span at the left edge, and each further span at its offset in `starts`."""
+def _lay_out_columns(offsets: Sequence[int], spans: Sequence[Span]) -> list[Span]:
+    """Lay out one line: the first span at the left edge, and each further span at its offset in `offsets`."""
     line: list[Span] = [(" ", ""), spans[0]]
-    for start, span in zip(starts, spans[1:], strict=True):
+    for start, span in zip(offsets, spans[1:], strict=True):
         pad(line, start)
         line.append(span)
     return line
 
 
-def _strip_cells(column: Column, strip: Strip, entries_per_cell: int) -> list[Span]:
+def _render_strip(column: Column, strip: Strip, entries_per_cell: int) -> list[Span]:
     """Render a strip with `entries_per_cell` array entries in each terminal cell."""
     marked = {start // entries_per_cell for start in strip.marked}
     used = len(strip.levels) if strip.used is None else strip.used
@@ -106,7 +107,7 @@ def _strip_cells(column: Column, strip: Strip, entries_per_cell: int) -> list[Sp
     for cell_index, start in enumerate(range(0, len(strip.levels), entries_per_cell)):
         level = max(strip.levels[start : start + entries_per_cell])
         if cell_index in marked:
-            cells.append((MARK, "marked+cursor"))
+            cells.append((HIGHLIGHT_GLYPH, "marked+cursor"))
         elif start >= used:
             cells.append((SHADES[0], "faint"))
         else:

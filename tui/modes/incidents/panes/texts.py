@@ -20,56 +20,60 @@ from tui.widgets.drawing.spans import width_of
 MIN_WIDTH = 30
 MIN_LINES = 2  # per editor, including its title
 _WORD = re.compile(r"\S*\s*")
-Range = tuple[int, int]
+TextRange = tuple[int, int]  # start and end offset in a text
 
 
-def rows(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]:
+def render_editors(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]:
     """Render all editors. `height` must allow `MIN_LINES` lines for each."""
     column = [column.title for column in run.view.column].index(run.view.texts)
     cells = {name: run.rows[name].get(column) for name in run.processes if name in run.rows}
     texts = {name: str(cell.value) for name, cell in cells.items() if cell is not None}
     lines_each, spare = divmod(height, max(1, len(texts)))
-    ranges = {name: _line_ranges(text, width - 3) for name, text in texts.items()}
+    ranges = {name: _wrap_into_ranges(text, width - 3) for name, text in texts.items()}
     first = _first_visible_line(texts, ranges, lines_each - 1) if len({*texts.values()}) > 1 else 0
     lines: list[list[Span]] = []
     for number, (name, text) in enumerate(texts.items()):
         others = [other for other_name, other in texts.items() if other_name != name]
         text_height = lines_each + (number < spare) - 1
-        lines += [_title(run, ui, name, column, width, is_in_sync=all(other == text for other in others))]
-        lines += _lines_of_text(text, differing_characters(text, others), ranges[name][first:], text_height)
+        lines += [_render_title(run, ui, name, column, width, is_in_sync=all(other == text for other in others))]
+        lines += _render_text(text, flag_differing_characters(text, others), ranges[name][first:], text_height)
     return lines
 
 
-def _title(run: RunView, ui: UiState, name: str, column: int, width: int, *, is_in_sync: bool) -> list[Span]:
+def _render_title(
+    run: RunView, ui: UiState, editor: str, column_index: int, width: int, *, is_in_sync: bool
+) -> list[Span]:
     """Render an editor's name and sync state, followed by the metrics that fit completely."""
-    spans: list[Span] = [process_glyph(run.processes[name], run, ascii=ui.ascii), (name, "title"), ("  ", "")]
+    spans: list[Span] = [process_glyph(run.processes[editor], run, ascii=ui.ascii), (editor, "title"), ("  ", "")]
     spans.append(("✓ in sync", "good") if is_in_sync else ("differs", "warn"))
-    for i, cell in sorted(run.rows[name].items()):
+    for i, cell in sorted(run.rows[editor].items()):
         metric = [("  ", ""), (f"{run.view.column[i].title} ", "dim"), (format_cell(cell.value), "")]
-        is_text = i == column or parse_show(run.view.column[i])[0] == "words"
+        is_text = i == column_index or parse_show(run.view.column[i])[0] == "words"
         if not is_text and cell.value is not None and width_of(spans) + width_of(metric) <= width:
             spans += metric
     return spans
 
 
-def _first_visible_line(texts: dict[str, str], ranges: dict[str, list[Range]], text_height: int) -> int:
+def _first_visible_line(texts: dict[str, str], ranges: dict[str, list[TextRange]], text_height: int) -> int:
     """Return the index of the first line to show. The texts wrap identically until they diverge, so one is enough."""
     divergence, _ = common_affix_lengths(min(texts.values()), max(texts.values()))
     divergence_line = sum(end <= divergence for _, end in next(iter(ranges.values())))
     return max(0, min(divergence_line, max(map(len, ranges.values())) - text_height))
 
 
-def _lines_of_text(text: str, different: list[bool], ranges: list[Range], text_height: int) -> list[list[Span]]:
+def _render_text(
+    text: str, is_different: list[bool], line_ranges: list[TextRange], text_height: int
+) -> list[list[Span]]:
     """Render exactly `text_height` lines, so that the content below does not move."""
     lines: list[list[Span]] = [
-        [(" ", ""), *spans_with_differences(text, different, begin, end)] for begin, end in ranges[:text_height]
+        [(" ", ""), *highlight_differences(text, is_different, begin, end)] for begin, end in line_ranges[:text_height]
     ]
-    if lines and text_height < len(ranges):
+    if lines and text_height < len(line_ranges):
         lines[-1].append(("…", "dim"))
     return [*lines, *([] for _ in range(text_height - len(lines)))]
 
 
-def _line_ranges(text: str, width: int) -> list[Range]:
+def _wrap_into_ranges(text: str, width: int) -> list[TextRange]:
     """Wrap text into (start, end) ranges, splitting only words that are longer than a line."""
     lines = []
     begin = 0
@@ -81,28 +85,28 @@ def _line_ranges(text: str, width: int) -> list[Range]:
     return [*lines, (begin, len(text))]
 
 
-def spans_with_differences(text: str, different: list[bool], begin: int, end: int) -> list[Span]:
-    """Render `text[begin:end]`, with the characters flagged in `different` in reverse video."""
+def highlight_differences(text: str, is_different: list[bool], begin: int, end: int) -> list[Span]:
+    """Render `text[begin:end]`, with the characters flagged in `is_different` in reverse video."""
     spans: list[Span] = []
     start = begin
     while start < end:
-        until = next((i for i in range(start, end) if different[i] != different[start]), end)
-        spans.append((text[start:until], "caret" if different[start] else ""))
+        until = next((i for i in range(start, end) if is_different[i] != is_different[start]), end)
+        spans.append((text[start:until], "caret" if is_different[start] else ""))
         start = until
     return spans
 
 
-def differing_characters(text: str, others: list[str]) -> list[bool]:
+def flag_differing_characters(text: str, others: list[str]) -> list[bool]:
     """Return, for each character, whether any of the other texts lacks it."""
     found = [False] * len(text)
     for other in others:
-        for begin, end in _parts_missing_in_other(text, other):
+        for begin, end in _ranges_missing_in_other(text, other):
             found[begin:end] = [True] * (end - begin)
     return found
 
 
 @lru_cache(maxsize=64)
-def _parts_missing_in_other(text: str, other: str) -> tuple[Range, ...]:
+def _ranges_missing_in_other(text: str, other: str) -> tuple[TextRange, ...]:
     """Return the ranges of `text` that `other` lacks."""
     words = _WORD.findall(text)
     other_words = _WORD.findall(other)

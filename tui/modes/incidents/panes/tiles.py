@@ -19,24 +19,26 @@ from collections.abc import Sequence
 from scenarios.watch.differences import format_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes.run_status import process_glyph
-from tui.modes.incidents.panes.values import glyph_and_style
+from tui.modes.incidents.panes.values import value_mark
 from tui.state import Span, UiState
 from tui.widgets.drawing.spans import clip, pad, width_of
 
 # Minimum size of a tile.
 MIN_WIDTH = 10
 MIN_HEIGHT = 3
-GAP = 2
+TILE_GAP = 2
 STYLE_PRIORITY = ("bad", "warn", "good", "")
 
 
-def rows(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: int, height: int) -> list[list[Span]]:
+def render_tiles(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: int, height: int) -> list[list[Span]]:
     """Render the title line and the tiles, aligned across `all_runs`."""
     row_names = list(dict.fromkeys(name for side_run in all_runs for name in side_run.rows))
     count = len(run.view.column)
     grid_height = height - 1
     # Narrow the gap if that gives every row its own position.
-    gap = next((gap for gap in (GAP, 1) if len(row_names) <= _tile_width(width, count, gap) * grid_height), GAP)
+    gap = next(
+        (gap for gap in (TILE_GAP, 1) if len(row_names) <= _tile_width(width, count, gap) * grid_height), TILE_GAP
+    )
     tile_width = _tile_width(width, count, gap)
     glyph_width = (
         2 if -(-len(row_names) // (tile_width // 2)) <= grid_height else 1
@@ -44,12 +46,15 @@ def rows(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: int, hei
     glyphs_per_line = tile_width // glyph_width
     rows_per_glyph = -(-len(row_names) // (glyphs_per_line * grid_height)) or 1
     row_groups = [row_names[start : start + rows_per_glyph] for start in range(0, len(row_names), rows_per_glyph)]
-    titles = _titles(run, row_names, ui, rows_per_glyph, tile_width)
+    titles = _render_titles(run, row_names, ui, rows_per_glyph, tile_width)
     lines: list[list[Span]] = [[] for _ in range(1 + -(-len(row_groups) // glyphs_per_line))]
     for column_index in range(count):
         tile = [titles[column_index]]
         tile += [
-            [_glyph(run, names, column_index, glyph_width) for names in row_groups[start : start + glyphs_per_line]]
+            [
+                _choose_glyph(run, names, column_index, glyph_width)
+                for names in row_groups[start : start + glyphs_per_line]
+            ]
             for start in range(0, len(row_groups), glyphs_per_line)
         ]
         for line, spans in zip(lines, tile, strict=True):
@@ -58,16 +63,16 @@ def rows(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: int, hei
     return lines
 
 
-def _tile_width(width: int, count: int, gap: int) -> int:
-    """Return the width of each of `count` tiles."""
-    return (width - 1 - gap * (count - 1)) // count
+def _tile_width(width: int, tile_count: int, gap: int) -> int:
+    """Return the width of each of `tile_count` tiles."""
+    return (width - 1 - gap * (tile_count - 1)) // tile_count
 
 
-def _titles(
+def _render_titles(
     run: RunView, row_names: Sequence[str], ui: UiState, rows_per_glyph: int, tile_width: int
 ) -> list[list[Span]]:
     """Render the tile titles. If a glyph covers several rows, add "worst of 4", or "1:4" if that does not fit."""
-    titles = [_title(run, row_names, column_index, ui) for column_index in range(len(run.view.column))]
+    titles = [_render_title(run, row_names, column_index, ui) for column_index in range(len(run.view.column))]
     # Omit a count that would be truncated.
     titles = [title if width_of(title) <= tile_width else title[:-1] for title in titles]
     if rows_per_glyph == 1:
@@ -78,26 +83,26 @@ def _titles(
     return [[*title, (note, "dim")] if width_of(title) + len(note) <= tile_width else title for title in titles]
 
 
-def _title(run: RunView, row_names: Sequence[str], column_index: int, ui: UiState) -> list[Span]:
+def _render_title(run: RunView, row_names: Sequence[str], column_index: int, ui: UiState) -> list[Span]:
     """Render a tile's title with the number of bad rows, or else of good rows, or else of rows with a value."""
     column = run.view.column[column_index]
     process = run.processes.get(column.title)
     glyphs = [
-        glyph_and_style(run, name, column_index) for name in row_names if _value(run, name, column_index) is not None
+        value_mark(run, name, column_index) for name in row_names if _table_value(run, name, column_index) is not None
     ]
     worst = min(glyphs, key=lambda glyph: STYLE_PRIORITY.index(glyph[1]), default=("", ""))
     spans = [process_glyph(process, run, ascii=ui.ascii)] if process is not None else []
     return [*spans, (column.title, "axis"), (f" {glyphs.count(worst)} {worst[0]}".rstrip(), worst[1] or "title")]
 
 
-def _value(run: RunView, name: str, column_index: int) -> object:
-    cell = run.rows.get(name, {}).get(column_index)
+def _table_value(run: RunView, row_name: str, column_index: int) -> object:
+    cell = run.rows.get(row_name, {}).get(column_index)
     return cell.value if cell is not None and cell.value != "" else None
 
 
-def _glyph(run: RunView, names: Sequence[str], column_index: int, glyph_width: int) -> Span:
+def _choose_glyph(run: RunView, row_names: Sequence[str], column_index: int, glyph_width: int) -> Span:
     """Return the glyph for a group of rows. A bad value takes priority, then a missing one."""
-    candidates = [(*glyph_and_style(run, name, column_index), _value(run, name, column_index)) for name in names]
+    candidates = [(*value_mark(run, name, column_index), _table_value(run, name, column_index)) for name in row_names]
     glyph, style, value = next((candidate for candidate in candidates if candidate[1] == "bad"), None) or min(
         candidates, key=lambda candidate: candidate[2] is not None
     )

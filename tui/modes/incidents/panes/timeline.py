@@ -25,27 +25,27 @@ from scenarios.watch.run_view import (
     describe_window_position,
     windows_of,
 )
-from tui.modes.incidents.panes.fault_text import fault_as_command
-from tui.modes.incidents.panes.run_status import NAMES, elapsed_us, letter_of, process_glyph
+from tui.modes.incidents.panes.fault_text import format_as_command
+from tui.modes.incidents.panes.run_status import SIDE_LABELS, elapsed_us, process_glyph, process_state_letter
 from tui.modes.incidents.process_order import ordered_processes
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, TIMELINE_PANE, IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, duration, fit, pad, width_of
 
-LABEL_CELLS = 23
-NAME_CELLS = 10
-PID_CELLS = LABEL_CELLS - NAME_CELLS - 5
-BOTH_SIDES_CELLS_MIN = 104  # a narrower pane shows only the selected side
+LABEL_WIDTH = 23
+NAME_WIDTH = 10
+PID_WIDTH = LABEL_WIDTH - NAME_WIDTH - 5
+BOTH_SIDES_WIDTH_MIN = 104  # a narrower pane shows only the selected side
 TIME_SPAN_MIN_NS = 4_000_000_000  # the shortest time that the axis covers
 FAULT_LANES_MAX = 3
 TICK_INTERVALS_S = (0.5, 1, 2, 5, 10, 20, 60, 120)
-TICK_CELLS = 8  # minimum distance between two axis labels
-ABBREVIATION_MIN = 3  # letters that an abbreviated process name keeps
+TICK_WIDTH = 8  # minimum distance between two axis labels
+ABBREVIATION_LENGTH_MIN = 3  # letters that an abbreviated process name keeps
 MANUAL_SUFFIX = " (you)"
-MANUAL_LABEL_CELLS = LABEL_CELLS - 1 - len(MANUAL_SUFFIX)
+MANUAL_LABEL_WIDTH = LABEL_WIDTH - 1 - len(MANUAL_SUFFIX)
 TRACE_ROWS_MIN = 3  # free rows that are needed to list the selected process's trace events
-LANES_MIN = 3  # the lane of the vulnerable window is shown only if this many process lanes still fit
+PROCESS_LANES_MIN = 3  # the lane of the vulnerable window is shown only if this many process lanes still fit
 # Symbol, style and meaning. A narrow legend drops entries from the end; the window has its own labelled lane.
 LEGEND = (
     ("─", "follower", "up"),
@@ -68,15 +68,15 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     if not sides:
         return fit([[(" no runs yet", "dim")]], width, height)
     runs = [view.runs[side] for side in sides]
-    span_ns = time_span_ns(runs)
+    span_ns = axis_duration_ns(runs)
     priorities = _lane_priorities(runs)
-    if len(sides) == 1 or width < BOTH_SIDES_CELLS_MIN:
+    if len(sides) == 1 or width < BOTH_SIDES_WIDTH_MIN:
         side = state.side if state.side in sides else sides[0]
         return fit(
-            _lines_of_side(view.runs[side], side, ui, width, height, span_ns, priorities), width, height, ascii=ui.ascii
+            _render_side(view.runs[side], side, ui, width, height, span_ns, priorities), width, height, ascii=ui.ascii
         )
     half = (width - 1) // 2
-    left, right = (_lines_of_side(view.runs[side], side, ui, half, height, span_ns, priorities) for side in SIDES)
+    left, right = (_render_side(view.runs[side], side, ui, half, height, span_ns, priorities) for side in SIDES)
     lines: list[list[Span]] = []
     for i in range(min(height, max(len(left), len(right)))):
         spans = list(fit([left[i]], half, 1)[0]) if i < len(left) else []
@@ -85,10 +85,10 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit(lines, width, height, ascii=ui.ascii)
 
 
-def legend(width: int, entries: int = len(LEGEND), *, ascii: bool = False) -> Row:
+def render_legend(width: int, entry_count: int = len(LEGEND), *, ascii: bool = False) -> Row:
     """Explain the timeline's symbols in one row, with as many whole entries as fit."""
     spans: list[Span] = []
-    for symbol, style, meaning in LEGEND[:entries]:
+    for symbol, style, meaning in LEGEND[:entry_count]:
         entry = [(f"  {symbol}", style), (f" {meaning}", "dim")]
         if width_of([*spans, *entry]) > width:
             break
@@ -105,7 +105,7 @@ def _lane_priorities(runs: list[RunView]) -> dict[str, int]:
     return priorities | dict.fromkeys(bad, 0)
 
 
-def time_span_ns(runs: Iterable[RunView]) -> int:
+def axis_duration_ns(runs: Iterable[RunView]) -> int:
     """Return the time that the axis of these runs covers, with a margin into which a running workload can grow."""
     return max([TIME_SPAN_MIN_NS, *(elapsed_us(run) * 1_000 * (105 if run.is_over else 120) // 100 for run in runs)])
 
@@ -136,16 +136,16 @@ def has_events(run: RunView, process: ObservedProcess) -> bool:
     )
 
 
-def _lines_of_side(
+def _render_side(
     run: RunView, side: str, ui: UiState, width: int, height: int, span_ns: int, priorities: dict[str, int]
 ) -> list[list[Span]]:
     """Render one run's time axis, fault lanes, window lane, and as many process lanes as fit."""
     state = ui.of(IncidentState)
-    axis = TimeAxis(run, width - LABEL_CELLS - 1, span_ns)
+    axis = TimeAxis(run, width - LABEL_WIDTH - 1, span_ns)
     processes = ordered_processes(run)
-    lines = [_axis_labels(side, axis, span_ns), *_fault_lanes(run, axis)]
-    window = _window_lane(run, axis)
-    if height - len(lines) - len(window) >= min(LANES_MIN, len(processes)):
+    lines = [_render_axis_labels(side, axis, span_ns), *_render_fault_lanes(run, axis)]
+    window = _render_window_lane(run, axis)
+    if height - len(lines) - len(window) >= min(PROCESS_LANES_MIN, len(processes)):
         lines += window
     free_lines = height - len(lines)
     by_priority = sorted(
@@ -155,7 +155,7 @@ def _lines_of_side(
     kept = frozenset(by_priority if len(by_priority) <= free_lines else by_priority[: max(0, free_lines - 1)])
     selected = state.process if side == state.side else ""
     lines += [
-        _lane(run, process, axis, ui, is_selected=process.name == selected)
+        _render_process_lane(run, process, axis, ui, is_selected=process.name == selected)
         for process in processes
         if process.name in kept
     ]
@@ -167,63 +167,63 @@ def _lines_of_side(
         key_hint = "↑ ↓ to scroll" if ui.zoom else zoom_hint
         lines.append([(f" … {count(len(rest), f'{kind} process', f'{kind} processes')}: {key_hint}", "dim")])
     elif side == state.side and state.process in run.processes:
-        lines += _last_traces(run, state.process, axis, height - len(lines))
+        lines += _render_trace_events(run, state.process, axis, height - len(lines))
     return lines
 
 
-def _last_traces(run: RunView, name: str, axis: TimeAxis, height: int) -> list[list[Span]]:
-    """Render the latest events that process `name` reported about itself (its trace events), if there is room.
+def _render_trace_events(run: RunView, process_name: str, axis: TimeAxis, height: int) -> list[list[Span]]:
+    """Render the latest events that process `process_name` reported about itself (its trace events), if there is room.
 
     A gap between their times reveals a pause.
     """
-    marks = [mark for mark in run.trace_events if mark.process == name]
+    marks = [mark for mark in run.trace_events if mark.process == process_name]
     if height < TRACE_ROWS_MIN or not marks:
         return []
-    lines: list[list[Span]] = [[(f" {name} trace", "axis")]]
+    lines: list[list[Span]] = [[(f" {process_name} trace", "axis")]]
     for mark in marks[-(height - 1) :]:
         at_ms = (mark.at_ns - axis.start_ns) // 1_000_000
         lines.append([(f" {at_ms / 1_000:8.3f} s  ", "axis"), (f"{mark.event:<22} ", ""), (mark.text, "dim")])
     return lines
 
 
-def _label(text: str, style: str) -> list[Span]:
-    return [(f" {text}"[:LABEL_CELLS].ljust(LABEL_CELLS), style)]
+def _render_label(text: str, style: str) -> list[Span]:
+    return [(f" {text}"[:LABEL_WIDTH].ljust(LABEL_WIDTH), style)]
 
 
-def _clipped(text: str, cells: int) -> str:
-    return text if len(text) <= cells else text[: cells - 1] + "…"
+def _truncate(text: str, max_width: int) -> str:
+    return text if len(text) <= max_width else text[: max_width - 1] + "…"
 
 
-def _link_label(ends: tuple[str, ...], cells: int) -> str:
+def _link_label(ends: tuple[str, ...], max_width: int) -> str:
     """Name a proxy's link, abbreviating the caller if necessary: "amer.>warehouse"."""
     label = ">".join(ends)
-    kept = cells - len(label) + len(ends[0]) - 1
-    if len(label) > cells and kept >= ABBREVIATION_MIN:
+    kept = max_width - len(label) + len(ends[0]) - 1
+    if len(label) > max_width and kept >= ABBREVIATION_LENGTH_MIN:
         return ">".join((f"{ends[0][:kept]}.", *ends[1:]))
-    return _clipped(label, cells)
+    return _truncate(label, max_width)
 
 
-def _axis_labels(side: str, axis: TimeAxis, span_ns: int) -> list[Span]:
-    spans = _label(NAMES[side], "heading")
-    step_s = next((step for step in TICK_INTERVALS_S if step * 1e9 / axis.cell_ns >= TICK_CELLS), TICK_INTERVALS_S[-1])
+def _render_axis_labels(side: str, axis: TimeAxis, span_ns: int) -> list[Span]:
+    spans = _render_label(SIDE_LABELS[side], "heading")
+    step_s = next((step for step in TICK_INTERVALS_S if step * 1e9 / axis.cell_ns >= TICK_WIDTH), TICK_INTERVALS_S[-1])
     ticks = int(span_ns / (step_s * 1e9))
     for tick in range(ticks + 1):
-        offset = LABEL_CELLS + round(tick * step_s * 1e9 / axis.cell_ns)
+        offset = LABEL_WIDTH + round(tick * step_s * 1e9 / axis.cell_ns)
         text = f"{tick * step_s:g} s" if tick else "0"
-        if offset + len(text) <= LABEL_CELLS + axis.cells and offset >= width_of(spans):
+        if offset + len(text) <= LABEL_WIDTH + axis.cells and offset >= width_of(spans):
             if offset > width_of(spans):
                 pad(spans, offset)
             spans.append((text, "axis"))
     return spans
 
 
-def _fault_lanes(run: RunView, axis: TimeAxis) -> list[list[Span]]:
+def _render_fault_lanes(run: RunView, axis: TimeAxis) -> list[list[Span]]:
     lanes = _faults_by_lane(run)
     shown = lanes[-FAULT_LANES_MAX:]
-    lines = [_fault_lane(run, faults, axis) for faults in shown]
+    lines = [_render_fault_lane(run, faults, axis) for faults in shown]
     if len(lanes) > len(shown):
         before = sum(len(faults) for faults in lanes[: len(lanes) - len(shown) + 1])
-        lines[0] = _label(f"… {before} earlier faults", "dim")
+        lines[0] = _render_label(f"… {before} earlier faults", "dim")
     return lines
 
 
@@ -232,7 +232,7 @@ def _faults_by_lane(run: RunView) -> list[list[ObservedFault]]:
     # Use spec order, which is the same on both sides.
     faults = sorted(merge_typed_words(run.faults), key=lambda fault: (fault.step < 0, max(0, fault.step)))
     lanes: dict[tuple[bool, str], list[ObservedFault]] = {}
-    for kind in (partial(fault_as_command, run), attrgetter("do")):
+    for kind in (partial(format_as_command, run), attrgetter("do")):
         lanes = {}
         for fault in faults:
             lanes.setdefault((fault.step < 0, kind(fault)), []).append(fault)
@@ -259,24 +259,24 @@ def merge_typed_words(faults: Iterable[ObservedFault]) -> list[ObservedFault]:
     return merged
 
 
-def _lane_name(run: RunView, faults: list[ObservedFault], cells: int) -> str:
+def _fault_lane_label(run: RunView, faults: list[ObservedFault], max_width: int) -> str:
     """Name a lane's first fault and count the others. Use the compact form before truncating."""
-    more = len({fault_as_command(run, fault) for fault in faults}) - 1
-    full = fault_as_command(run, faults[0]) + (f" and {more} more" if more else "")
-    compact = fault_as_command(run, faults[0], compact=True) + (f" +{more}" if more else "")
-    return full if len(full) <= cells else _clipped(compact, cells)
+    more = len({format_as_command(run, fault) for fault in faults}) - 1
+    full = format_as_command(run, faults[0]) + (f" and {more} more" if more else "")
+    compact = format_as_command(run, faults[0], compact=True) + (f" +{more}" if more else "")
+    return full if len(full) <= max_width else _truncate(compact, max_width)
 
 
-def _fault_lane(run: RunView, faults: list[ObservedFault], axis: TimeAxis) -> list[Span]:
+def _render_fault_lane(run: RunView, faults: list[ObservedFault], axis: TimeAxis) -> list[Span]:
     """Render one lane of faults: a label, a bar for each fault, and a note if there is space for one."""
     manual = faults[0].step < 0
     # Label manual faults, so that color is not the only signal.
     label = (
-        f"{_lane_name(run, faults, MANUAL_LABEL_CELLS)}{MANUAL_SUFFIX}"
+        f"{_fault_lane_label(run, faults, MANUAL_LABEL_WIDTH)}{MANUAL_SUFFIX}"
         if manual
-        else _lane_name(run, faults, LABEL_CELLS - 1)
+        else _fault_lane_label(run, faults, LABEL_WIDTH - 1)
     )
-    spans = _label(label, "accent" if manual else "warn")
+    spans = _render_label(label, "accent" if manual else "warn")
     cells = [" "] * axis.cells
     for fault in faults:
         begin = axis.cell_at(fault.started_ns)
@@ -284,7 +284,7 @@ def _fault_lane(run: RunView, faults: list[ObservedFault], axis: TimeAxis) -> li
         cells[begin : end + 1] = "▒" * (end - begin + 1)
     bars = "".join(cells).rstrip()
     begin = len(bars) - len(bars.lstrip())
-    note = _hits_and_duration(run, faults[0]) if len(faults) == 1 else f"×{len(faults)}"
+    note = _describe_fault_timing(run, faults[0]) if len(faults) == 1 else f"×{len(faults)}"
     if note and len(note) + 1 <= axis.cells - len(bars):
         return [*spans, (bars, "warn"), (f" {note}", "dim")]
     if note and len(note) + 1 <= begin:  # before the bar
@@ -292,7 +292,7 @@ def _fault_lane(run: RunView, faults: list[ObservedFault], axis: TimeAxis) -> li
     return [*spans, (bars, "warn")]
 
 
-def _hits_and_duration(run: RunView, fault: ObservedFault) -> str:
+def _describe_fault_timing(run: RunView, fault: ObservedFault) -> str:
     """Describe how often a fault was triggered, its duration, and its position relative to the vulnerable window."""
     duration_text = (
         duration(((fault.ended_ns or run.ended_ns or run.now_ns) - fault.started_ns) // 1_000)
@@ -304,12 +304,12 @@ def _hits_and_duration(run: RunView, fault: ObservedFault) -> str:
     )
 
 
-def _window_lane(run: RunView, axis: TimeAxis) -> list[list[Span]]:
+def _render_window_lane(run: RunView, axis: TimeAxis) -> list[list[Span]]:
     """Render the lane of the vulnerable window, or no lines if the incident defines no window."""
     window = run.description.window if run.description is not None else None
     if window is None:
         return []
-    spans = _label("vulnerable window", "accent")
+    spans = _render_label("vulnerable window", "accent")
     windows = windows_of(run)
     if not windows:
         return [[*spans, ("never opened" if run.is_over else "not open yet", "faint")]]
@@ -321,25 +321,27 @@ def _window_lane(run: RunView, axis: TimeAxis) -> list[list[Span]]:
     return [[*spans, ("".join(cells).rstrip(), "accent")]]
 
 
-def _lane(run: RunView, process: ObservedProcess, axis: TimeAxis, ui: UiState, *, is_selected: bool) -> list[Span]:
+def _render_process_lane(
+    run: RunView, process: ObservedProcess, axis: TimeAxis, ui: UiState, *, is_selected: bool
+) -> list[Span]:
     """Render a process's lane with its label: name, state and PID."""
     glyph, style = process_glyph(process, run, ascii=ui.ascii)
     highlight = "+cursor" if is_selected else ""
     pid_text = str(process.pid) if process.pid and not ui.presenting else ""
-    name = f"{process.name[:NAME_CELLS]:<{NAME_CELLS}} "
-    state = (f"{glyph}{letter_of(process, run):<1} ", style)
+    name = f"{process.name[:NAME_WIDTH]:<{NAME_WIDTH}} "
+    state = (f"{glyph}{process_state_letter(process, run):<1} ", style)
     spans: list[Span] = [("▸" if is_selected else " ", "cursor" if is_selected else "")]
     if process.link_ends:  # a proxy's name is uninformative, so show its link in place of the PID
-        link_width = LABEL_CELLS - 1 - len(process.name) - 1 - len(state[0])
+        link_width = LABEL_WIDTH - 1 - len(process.name) - 1 - len(state[0])
         link = _link_label(process.link_ends, link_width - 1)
         spans += [(f"{process.name} ", f"title{highlight}"), state, (f"{link:<{link_width}}", "dim")]
     else:
-        spans += [(name, f"title{highlight}"), state, (f"{pid_text:<{PID_CELLS}}"[:PID_CELLS], "dim")]
-    assert width_of(spans) == LABEL_CELLS, "process and fault lanes must align"
-    return [*spans, *lane_cells(run, process, axis)]
+        spans += [(name, f"title{highlight}"), state, (f"{pid_text:<{PID_WIDTH}}"[:PID_WIDTH], "dim")]
+    assert width_of(spans) == LABEL_WIDTH, "process and fault lanes must align"
+    return [*spans, *render_process_activity(run, process, axis)]
 
 
-def lane_cells(run: RunView, process: ObservedProcess, axis: TimeAxis) -> list[Span]:
+def render_process_activity(run: RunView, process: ObservedProcess, axis: TimeAxis) -> list[Span]:
     """Render a process lane without its label."""
     cells = [(" ", "")] * axis.cells
     for i, span in enumerate(process.spans):

@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
-from tui.modes.incidents.panes.run_status import CHANGED_MARK, NAMES, run_state_text, short_run_state
+from tui.modes.incidents.panes.run_status import (
+    CHANGED_MARK,
+    SIDE_LABELS,
+    describe_run_state,
+    describe_run_state_briefly,
+)
 from tui.modes.incidents.view import SIDES, IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
@@ -13,13 +18,13 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the longest form of the title that fits, dropping parts from the right if necessary."""
     right = tab_spans(ui, width)
     max_width = width - width_of(right) - 1
-    full = [[("faultline", "title")], *_parts(view, ui, brief=False)]
-    brief = _parts(view, ui, brief=True)
-    shorter = _parts(view, ui, brief=True, compact=True)
-    shortest = _parts(view, ui, brief=True, compact=True, verb="")
+    full = [[("faultline", "title")], *_build_parts(view, ui, brief=False)]
+    brief = _build_parts(view, ui, brief=True)
+    shorter = _build_parts(view, ui, brief=True, compact=True)
+    shortest = _build_parts(view, ui, brief=True, compact=True, verb="")
     parts = next((form for form in (full, brief, shorter) if _width_needed(form) <= max_width), shortest)
     left: list[Span] = [(" ", ""), ("╱╱ " if not ui.ascii else "// ", "accent")]
-    for i, part in enumerate([*parts, *_seed_and_time_scale(view, ui)]):
+    for i, part in enumerate([*parts, *_render_seed_and_time_scale(view, ui)]):
         separator = [(" │ " if not ui.ascii else " | ", "line")] if i else []
         if width_of([*left, *separator, *part]) > max_width:
             break  # the remaining parts are less important
@@ -32,7 +37,7 @@ def _width_needed(parts: list[list[Span]]) -> int:
     return 1 + sum(3 + width_of(part) for part in parts)
 
 
-def _parts(
+def _build_parts(
     view: IncidentView, ui: UiState, *, brief: bool, compact: bool = False, verb: str = "running"
 ) -> list[list[Span]]:
     """Return the parts of the title, most important first.
@@ -55,7 +60,7 @@ def _parts(
     parts: list[list[Span]] = [[named] if brief else [("INCIDENT", "badge"), (" ", ""), named], *badge]
     frozen_side = next((side for side, run in view.runs.items() if run.pending_faults), "")
     if frozen_side:
-        parts.append([(run_state_text(view, frozen_side)[0], "warn")])
+        parts.append([(describe_run_state(view, frozen_side)[0], "warn")])
     elif view.manual_sides and not brief:
         parts.append([("MANUAL", "warn")])
     both_running = all(
@@ -70,11 +75,13 @@ def _parts(
             continue
         if both_running and not view.has_mismatched_runs:
             if side == max(SIDES, key=view.remaining_s):
-                parts.append([("both ", "dim"), (short_run_state(view, side, verb, compact=compact)[0], "accent")])
+                parts.append(
+                    [("both ", "dim"), (describe_run_state_briefly(view, side, verb, compact=compact)[0], "accent")]
+                )
             continue
         unlabelled = brief and view.pair is not None
-        label = [] if unlabelled else [(f"{NAMES[side].lower()}{_change_marker(view, side)} ", "dim")]
-        parts.append([*label, short_run_state(view, side, verb, compact=compact)])
+        label = [] if unlabelled else [(f"{SIDE_LABELS[side].lower()}{_change_marker(view, side)} ", "dim")]
+        parts.append([*label, describe_run_state_briefly(view, side, verb, compact=compact)])
         description = view.runs[side].description if side in view.runs else None
         if view.has_mismatched_runs and description is not None and not brief:
             seed = "" if ui.presenting else f" seed {description.seed}"
@@ -93,7 +100,7 @@ def _change_marker(view: IncidentView, side: str) -> str:
     return CHANGED_MARK if changed else ""
 
 
-def _seed_and_time_scale(view: IncidentView, ui: UiState) -> list[list[Span]]:
+def _render_seed_and_time_scale(view: IncidentView, ui: UiState) -> list[list[Span]]:
     """Render the seed and time scale, if the displayed runs share them."""
     common = next((run.description for run in view.runs.values() if run.description is not None), None)
     if ui.screen == "incidents" or view.incident is None or common is None or view.has_mismatched_runs:

@@ -8,7 +8,7 @@ The incident spec rates values with conditions such as `bad = "> 1"` (see `scena
 - Plain text otherwise.
 
 The module also marks counters, which are single values for the whole run, and draws gauges (bars beside numbers).
-For a counter, `column_index` is its index among the counters.
+A *mark* is a (glyph, style) pair.
 """
 
 from __future__ import annotations
@@ -18,24 +18,26 @@ from scenarios.watch.differences import format_cell, rank_of, rank_of_cell
 from scenarios.watch.run_view import RunView
 from tui.widgets.drawing.spans import draw_bar
 
-GAUGE_CELLS = 10
-CAUSED_BY_FAULT = ("▒", "warn")
-_STYLES = {-1: ("✖", "bad"), 0: ("", ""), 1: ("✓", "good")}  # by rank: bad, neutral, good
+GAUGE_WIDTH = 10
+CAUSED_BY_FAULT_MARK = ("▒", "warn")
+_MARK_BY_RANK = {-1: ("✖", "bad"), 0: ("", ""), 1: ("✓", "good")}  # by rank: bad, neutral, good
 
 
-def style_of(run: RunView, row_name: str, column_index: int) -> tuple[str, str]:
-    """Return the glyph and style of one table value: ✓, ✖, ▒ or none, as listed in the module docstring."""
+def plain_value_mark(run: RunView, row_name: str, column_index: int) -> tuple[str, str]:
+    """Return the mark of one table value: ✓, ✖, ▒ or none. Ignore whether the fault was handled."""
     rank = rank_of_cell(run, row_name, column_index)
-    return CAUSED_BY_FAULT if rank < 0 and _is_caused_by_fault(run, row_name, column_index) else _STYLES[rank]
+    return (
+        CAUSED_BY_FAULT_MARK if rank < 0 and _is_caused_by_fault(run, row_name, column_index) else _MARK_BY_RANK[rank]
+    )
 
 
-def counter_glyph_and_style(run: RunView, column_index: int) -> tuple[str, str]:
-    """Return the glyph and style of a counter. A total that is still too low stays neutral until the run is over."""
-    counter = run.view.counter[column_index]
-    rank = rank_of(counter, run.counters[column_index].compared)
+def counter_mark(run: RunView, counter_index: int) -> tuple[str, str]:
+    """Return the mark of a counter. A total that is still too low stays neutral until the run is over."""
+    counter = run.view.counter[counter_index]
+    rank = rank_of(counter, run.counters[counter_index].compared)
     if rank < 0 and not run.is_over and _may_still_reach_minimum(counter):
-        return _STYLES[0]
-    return CAUSED_BY_FAULT if rank < 0 and _is_caused_by_fault(run, "", column_index) else _STYLES[rank]
+        return _MARK_BY_RANK[0]
+    return CAUSED_BY_FAULT_MARK if rank < 0 and _is_caused_by_fault(run, "", counter_index) else _MARK_BY_RANK[rank]
 
 
 def _may_still_reach_minimum(counter: Column) -> bool:
@@ -43,12 +45,12 @@ def _may_still_reach_minimum(counter: Column) -> bool:
     return parse_show(counter)[0] in ("count", "sum") and not counter.stage and counter.bad.startswith("<")
 
 
-def glyph_and_style(run: RunView, row_name: str, column_index: int) -> tuple[str, str]:
-    """Return the same as `style_of`, except for a green ✓ in place of ▒ if `is_fault_handled` is true."""
+def value_mark(run: RunView, row_name: str, column_index: int) -> tuple[str, str]:
+    """Return the mark of one table value, with a green ✓ in place of ▒ if the run handled the fault."""
     rank = rank_of_cell(run, row_name, column_index)
     if rank < 0 and _is_caused_by_fault(run, row_name, column_index):
-        return ("✓", "good") if is_fault_handled(run, row_name, column_index) else CAUSED_BY_FAULT
-    return _STYLES[rank]
+        return ("✓", "good") if is_fault_handled(run, row_name, column_index) else CAUSED_BY_FAULT_MARK
+    return _MARK_BY_RANK[rank]
 
 
 def is_fault_handled(run: RunView, row_name: str, column_index: int) -> bool:
@@ -62,8 +64,8 @@ def _is_caused_by_fault(run: RunView, row_name: str, column_index: int) -> bool:
     return (row_name, column_index) in run.bad_in_both or (run.outcome is not None and run.outcome.verdict == "PASS")
 
 
-def value_with_gauge(column: Column, value: object) -> str:
+def format_with_gauge(column: Column, value: object) -> str:
     """Format a value, with an aligned bar if the column defines a gauge maximum."""
     if not column.gauge or not isinstance(value, int | float):
         return format_cell(value)
-    return f"{format_cell(value).rjust(len(f'{column.gauge:g}'))} {draw_bar(value / column.gauge, GAUGE_CELLS)}"
+    return f"{format_cell(value).rjust(len(f'{column.gauge:g}'))} {draw_bar(value / column.gauge, GAUGE_WIDTH)}"

@@ -11,22 +11,22 @@ from itertools import chain
 
 from scenarios.records.outcome import Outcome
 from scenarios.spec.view import View, rule_display_name
-from tui.modes.incidents.panes.run_status import NAMES, run_state_text
+from tui.modes.incidents.panes.run_status import SIDE_LABELS, describe_run_state
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.blocks import visible_blocks
 from tui.widgets.drawing.spans import fit, format_number, group_digits, width_of, wrap_to_rows
 
-LINES_MAX = 8  # per condition or violation
-VIOLATIONS_MIN = 3  # lines that are reserved for violations
+ITEM_LINES_MAX = 8  # per condition or violation
+VIOLATION_LINES_MIN = 3  # lines that are reserved for violations
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the verdict, its conditions, and the violations around the selected one."""
     state = ui.of(IncidentState)
-    summary, style = run_state_text(view, state.side)
-    head: list[Span] = [(f" {NAMES[state.side].lower()} ", "dim"), (summary, style)]
+    summary, style = describe_run_state(view, state.side)
+    head: list[Span] = [(f" {SIDE_LABELS[state.side].lower()} ", "dim"), (summary, style)]
     run = view.runs.get(state.side)
     if run is None or run.outcome is None:
         explanation = (
@@ -41,14 +41,14 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
             ascii=ui.ascii,
         )
     outcome = run.outcome
-    entries = [*head, *_rules(run.view, outcome, width - width_of(head))]
+    entries = [*head, *_render_violated_rules(run.view, outcome, width - width_of(head))]
     metrics: list[Span] = [
         (f"   {name} {group_digits(f'{value:g}')}", "dim") for name, value in outcome.metrics.items()
     ]
-    lines: list[Sequence[Span]] = [_drop_overflow([*entries, *metrics], width, kept=len(entries))]
-    blocks = _violations(outcome, ui, width)
-    reserved_lines = min(len(blocks), VIOLATIONS_MIN)  # violations take priority over conditions
-    for part in _conditions_that_fit(outcome, width, height - len(lines) - reserved_lines):
+    lines: list[Sequence[Span]] = [_drop_overflow([*entries, *metrics], width, spans_min=len(entries))]
+    blocks = _render_violations(outcome, ui, width)
+    reserved_lines = min(len(blocks), VIOLATION_LINES_MIN)  # violations take priority over conditions
+    for part in _render_conditions(outcome, width, height - len(lines) - reserved_lines):
         lines += part
     free_lines = height - len(lines)
     if blocks:
@@ -57,13 +57,13 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit(lines, width, height, ascii=ui.ascii)
 
 
-def _conditions_that_fit(outcome: Outcome, width: int, height: int) -> list[list[Row]]:
+def _render_conditions(outcome: Outcome, width: int, height: int) -> list[list[Row]]:
     """Render the coverage conditions. If not all fit, put unmet ones first and count the rest."""
     entries = [(problem, " ! ", "bad", "bad") for problem in outcome.problems()]
     entries += [
         (name, *((" ✓ ", "good", "dim") if met else (" ✗ ", "bad", ""))) for name, met in outcome.conditions().items()
     ]
-    lines_max = max(1, min(LINES_MAX, height))
+    lines_max = max(1, min(ITEM_LINES_MAX, height))
     parts = [
         wrap_to_rows(text, width, style, glyph, glyph_style, lines_max=lines_max)
         for text, glyph, glyph_style, style in entries
@@ -80,7 +80,7 @@ def _conditions_that_fit(outcome: Outcome, width: int, height: int) -> list[list
     return [] if outcome.violations.evidence else parts[:1]
 
 
-def _rules(view: View, outcome: Outcome, max_width: int) -> list[Span]:
+def _render_violated_rules(view: View, outcome: Outcome, max_width: int) -> list[Span]:
     """List the violated rules that fit completely, most frequent first, and count the rest."""
     rules = sorted(outcome.violations.by_rule.items(), key=lambda rule: -rule[1])
     for shown in range(len(rules), 0, -1):
@@ -93,14 +93,14 @@ def _rules(view: View, outcome: Outcome, max_width: int) -> list[Span]:
     return []
 
 
-def _drop_overflow(spans: list[Span], width: int, kept: int) -> list[Span]:
-    """Drop trailing spans until the row fits, so that no number is truncated. Always keep the first `kept`."""
-    while len(spans) > kept and width_of(spans) > width:
+def _drop_overflow(spans: list[Span], width: int, spans_min: int) -> list[Span]:
+    """Drop trailing spans until the row fits, so that no number is truncated. Always keep the first `spans_min`."""
+    while len(spans) > spans_min and width_of(spans) > width:
         spans = spans[:-1]
     return spans
 
 
-def _violations(outcome: Outcome, ui: UiState, width: int) -> list[list[Row]]:
+def _render_violations(outcome: Outcome, ui: UiState, width: int) -> list[list[Row]]:
     """Render each violation, wrapped, with its record locations if they fit on the same row."""
     blocks: list[list[Row]] = []
     for i, evidence in enumerate(outcome.violations.evidence):
@@ -110,9 +110,9 @@ def _violations(outcome: Outcome, ui: UiState, width: int) -> list[list[Row]]:
             width,
             "text+cursor" if is_selected else "text",
             "   ",
-            lines_max=LINES_MAX if is_selected else 3,
+            lines_max=ITEM_LINES_MAX if is_selected else 3,
         )
         head: list[Span] = [("▸" if is_selected else " ", "cursor" if is_selected else ""), ("✖ ", "bad"), *first[1:]]
         locations = [] if more else [(f"  {record}", "dim") for record in evidence.records]
-        blocks.append([tuple(_drop_overflow([*head, *locations], width, kept=len(head))), *more])
+        blocks.append([tuple(_drop_overflow([*head, *locations], width, spans_min=len(head))), *more])
     return blocks

@@ -16,7 +16,7 @@ from tui.modes.incidents.panes.differences import preferred_height
 from tui.modes.incidents.panes.run_status import CHANGED_MARK, notable_settings
 from tui.modes.incidents.panes.settings import preferred_width
 from tui.modes.incidents.panes.status import incident_status_rows
-from tui.modes.incidents.panes.timeline import legend
+from tui.modes.incidents.panes.timeline import render_legend
 from tui.modes.incidents.view import SIDES, IncidentView
 from tui.shell.mode import View
 from tui.shell.painter import Pane
@@ -25,7 +25,7 @@ from tui.state import Row, UiState
 from tui.widgets.drawing.spans import width_of
 
 # Sizes in terminal lines.
-FRAME_LINES = 6  # the rows above and below the panes: title, summary, narration, status and footer
+BARS_HEIGHT = 6  # the rows above and below the panes: title, summary, narration, status and footer
 TIMELINE_OVERHEAD_LINES = 4  # border, time axis and the lane of the vulnerable window
 TIMELINE_LINES_MAX = 11
 TIMELINE_LINES_MAX_WIDE = 16
@@ -101,7 +101,7 @@ class RunScreen(ModeScreen):
         if pane == "differences":
             return (("   enter ", "key"), ("all rows", "dim"))
         if pane == "incident_timeline":
-            return legend(max_width, ascii=self._ascii)
+            return render_legend(max_width, ascii=self._ascii)
         if pane not in SIDES:
             return ()
         settings = sorted(notable_settings(view, pane), key=lambda setting: not setting.is_changed)
@@ -110,7 +110,7 @@ class RunScreen(ModeScreen):
             for name, value, is_changed in settings
         )
         labels = (("  earlier run", "warn"), *labels) if view.is_from_earlier_session(pane) else labels
-        return parts_that_fit(labels, max_width)
+        return keep_parts_that_fit(labels, max_width)
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, IncidentView)
@@ -118,7 +118,7 @@ class RunScreen(ModeScreen):
 
     def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
         """Return the panes to show with the `focused` pane on a small terminal. `item_count` is the lane count."""
-        free_lines = self.size.height - FRAME_LINES - TIMELINE_LINES_MAX_STACKED
+        free_lines = self.size.height - BARS_HEIGHT - TIMELINE_LINES_MAX_STACKED
         pairs = {"toggles": ("incident_verdict",), "incident_verdict": ("toggles",)}
         if focused in ("broken", "canonical"):
             return ("incident_timeline",) if item_count and free_lines >= RUN_PANEL_LINES_MIN else ()
@@ -136,7 +136,7 @@ class RunScreen(ModeScreen):
         below = self.query_one("#below").styles
         if not self.single:
             below_lines = BOTTOM_PANES_LINES_WIDE if self.has_class("-wide") else BOTTOM_PANES_LINES
-            available = max(TIMELINE_LINES_MIN, self.size.height - FRAME_LINES - below_lines - self._comparison_lines)
+            available = max(TIMELINE_LINES_MIN, self.size.height - BARS_HEIGHT - below_lines - self._comparison_lines)
             timeline.height = self._timeline_lines(item_count, available if self._comparison_lines else 0)
             below.height = below_lines
         else:
@@ -149,7 +149,7 @@ class RunScreen(ModeScreen):
         return min(limit, TIMELINE_OVERHEAD_LINES + max(1, lanes))
 
 
-def parts_that_fit(parts: Row, max_width: int) -> Row:
+def keep_parts_that_fit(parts: Row, max_width: int) -> Row:
     """Keep the leading parts that fit completely, followed by "+N" for the omitted ones."""
     kept = len(parts)
     while kept and width_of(parts[:kept]) + OMITTED_COUNT_WIDTH * (kept < len(parts)) > max_width:

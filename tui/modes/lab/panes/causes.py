@@ -10,27 +10,27 @@ from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import LinkFault
 from cluster.telemetry.events import NodeState, PeerProgress
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.connectivity import time_in_process_state
+from tui.modes.lab.connectivity import time_in_process_state_us
 from tui.widgets.drawing.spans import duration
 
 # A write pending this long indicates a disk problem. Healthy writes take a few milliseconds at most.
 DISK_BUSY_US: Micros = 50_000
-NOTABLE_LOSS = 0.05
+NOTABLE_LOSS_RATE = 0.05
 # Up to this many missing entries count as in flight.
 IN_FLIGHT_ENTRIES_MAX = 50
 
 
-def process_cause(view: ClusterView, name: NodeId) -> str:
+def explain_stopped_process(view: ClusterView, name: NodeId) -> str:
     """Explain why a node's process is not running."""
     node = view.nodes.get(name)
     if node is None:
         return "unknown"
-    since = duration(time_in_process_state(view, node))
+    since = duration(time_in_process_state_us(view, node))
     causes = {"down": f"down for {since}", "paused": f"paused for {since}", "starting": "still starting"}
     return causes.get(node.process, "")
 
 
-def link_cause(links: dict[Pair, LinkFault], source: NodeId, target: NodeId) -> str:
+def explain_link_problem(links: dict[Pair, LinkFault], source: NodeId, target: NodeId) -> str:
     """Explain why traffic between `source` and `target` is blocked or degraded."""
     forward = links.get((source, target))
     reverse = links.get((target, source))
@@ -48,18 +48,18 @@ def link_cause(links: dict[Pair, LinkFault], source: NodeId, target: NodeId) -> 
     )
 
 
-def _describe_degraded_link(link: LinkFault) -> str:
-    link_name = f"link {link.source}→{link.target}"
-    if link.delay_us or link.jitter_us:
-        return f"{link_name} delayed by {duration(link.delay_us)} (#{link.lease})"
-    if link.loss >= NOTABLE_LOSS:
-        return f"{link_name} drops {link.loss:.0%} (#{link.lease})"
-    if link.bytes_per_s:
-        return f"{link_name} throttled to {link.bytes_per_s} B/s (#{link.lease})"
+def _describe_degraded_link(fault: LinkFault) -> str:
+    link_name = f"link {fault.source}→{fault.target}"
+    if fault.delay_us or fault.jitter_us:
+        return f"{link_name} delayed by {duration(fault.delay_us)} (#{fault.lease})"
+    if fault.loss >= NOTABLE_LOSS_RATE:
+        return f"{link_name} drops {fault.loss:.0%} (#{fault.lease})"
+    if fault.bytes_per_s:
+        return f"{link_name} throttled to {fault.bytes_per_s} B/s (#{fault.lease})"
     return ""
 
 
-def disk_cause(view: ClusterView, name: NodeId) -> str:
+def explain_disk_problem(view: ClusterView, name: NodeId) -> str:
     """Explain why a node's writes are slow or failing."""
     for fault in view.plan.nodes:
         if fault.node == name and fault.disk != "ok":
@@ -75,15 +75,15 @@ def disk_cause(view: ClusterView, name: NodeId) -> str:
     return ""
 
 
-def lag_cause(view: ClusterView, links: dict[Pair, LinkFault], leader: NodeState, peer: PeerProgress) -> str:
+def explain_follower_lag(view: ClusterView, links: dict[Pair, LinkFault], leader: NodeState, peer: PeerProgress) -> str:
     """Explain why a follower lags, or return "" if it is up to date or its entries are in flight."""
     cause = (
-        process_cause(view, peer.node)
-        or link_cause(links, leader.node, peer.node)
-        or process_cause(view, leader.node)  # a paused leader sends nothing
-        or disk_cause(view, peer.node)
+        explain_stopped_process(view, peer.node)
+        or explain_link_problem(links, leader.node, peer.node)
+        or explain_stopped_process(view, leader.node)  # a paused leader sends nothing
+        or explain_disk_problem(view, peer.node)
     )
-    if cause == process_cause(view, leader.node) and cause:
+    if cause == explain_stopped_process(view, leader.node) and cause:
         return f"leader {leader.node} is {cause}"
     if cause:
         return cause

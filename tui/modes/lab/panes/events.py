@@ -7,17 +7,17 @@ from textwrap import wrap
 
 from cluster.telemetry.view import ClusterView, display_tag
 from tui.modes.lab.panes.folding import LARGE_CLUSTER_MIN, LineGroup
-from tui.modes.lab.panes.log_lines import filtered_lines, selected_index, server_name_width
+from tui.modes.lab.panes.log_lines import filtered_groups, selected_index, server_name_width
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import ELLIPSIS, clip, fit, format_clock, truncate_at_clause, width_of, window_around
 
 LINES_PER_EVENT_MAX = 4
 # With fewer cells than this beside its time, node and kind, an event's text is truncated instead of wrapped.
-FIRST_LINE_CELLS_MIN = 20
+FIRST_LINE_WIDTH_MIN = 20
 # With fewer cells than this, the further lines of an event start at `NARROW_INDENT` and not below its first line.
-ALIGNED_CELLS_MIN = 45
+ALIGNED_WIDTH_MIN = 45
 NARROW_INDENT = 10
-_NO_BREAK = "\N{NO-BREAK SPACE}"
+_NO_BREAK_SPACE = "\N{NO-BREAK SPACE}"
 # The style of each kind of line, here and in the JOURNAL pane.
 KIND_STYLES = {
     "LEADER": "leader",
@@ -54,14 +54,14 @@ KIND_STYLES = {
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the events that match the filter, around the selected one."""
-    lines = filtered_lines(view, ui)
+    lines = filtered_groups(view, ui)
     if not lines:
         return fit([[(f" no events match {ui.filter!r}" if ui.filter else " no events yet", "dim")]], width, height)
     zero_us = view.lab.at_us if view.lab else 0
     node_cells = max(7 if len(view.nodes) >= LARGE_CLUSTER_MIN else 6, server_name_width(view) + 1)
     selected = selected_index(lines, ui)
     entries = {
-        index: _entry(lines[index], zero_us, width, node_cells, is_selected=index == selected and not ui.follow)
+        index: _render_event(lines[index], zero_us, width, node_cells, is_selected=index == selected and not ui.follow)
         for index in window_around(len(lines), selected, height)
     }
     # Wrapped events need extra rows. Drop the events farthest from the selected one to make room.
@@ -70,43 +70,43 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     return [row for entry in entries.values() for row in entry][:height]
 
 
-def _entry(line: LineGroup, zero_us: int, width: int, node_cells: int, *, is_selected: bool) -> list[Row]:
+def _render_event(group: LineGroup, lab_start_us: int, width: int, node_width: int, *, is_selected: bool) -> list[Row]:
     """Draw an event's time, node, kind and text in one or more rows. The repeat count is always visible.
 
-    Times are shown relative to `zero_us`, the lab's start time. `node_cells` is the width of the node column.
+    Times are shown relative to `lab_start_us`, the lab's start time. `node_width` is the width of the node column.
     """
     # Show hundredths of a second: a whole election can fit in one tenth.
-    hundredths = max(0, line.first_us - zero_us) // 10_000 % 10
+    hundredths = max(0, group.first_us - lab_start_us) // 10_000 % 10
     style_suffix = "+cursor" if is_selected else ""
     head: Row = (
         ("▸" if is_selected else " ", "cursor" if is_selected else "axis"),
-        (f"{format_clock(line.first_us, zero_us)}{hundredths} ", f"axis{style_suffix}"),
-        (line.who.ljust(node_cells), f"dim{style_suffix}"),
-        (f"{display_tag(line.kind):<8}", KIND_STYLES.get(line.kind, "") + style_suffix),
+        (f"{format_clock(group.first_us, lab_start_us)}{hundredths} ", f"axis{style_suffix}"),
+        (group.who.ljust(node_width), f"dim{style_suffix}"),
+        (f"{display_tag(group.kind):<8}", KIND_STYLES.get(group.kind, "") + style_suffix),
     )
-    style = "cursor" if is_selected else "dim" if line.kind in ("VOTE", "START") else ""
+    style = "cursor" if is_selected else "dim" if group.kind in ("VOTE", "START") else ""
     indent = width_of(head)
-    if width - indent < FIRST_LINE_CELLS_MIN:
-        text = truncate_at_clause(line.text, max(0, width - indent - len(line.tail)))
-        return [clip((*head, *clip(((text, style),), width - indent - len(line.tail)), (line.tail, "accent")), width)]
-    hanging_indent = indent if width - indent >= ALIGNED_CELLS_MIN else NARROW_INDENT
-    first, *rest = _wrap_text(line.text, line.tail, indent, hanging_indent, width)
+    if width - indent < FIRST_LINE_WIDTH_MIN:
+        text = truncate_at_clause(group.text, max(0, width - indent - len(group.tail)))
+        return [clip((*head, *clip(((text, style),), width - indent - len(group.tail)), (group.tail, "accent")), width)]
+    hanging_indent = indent if width - indent >= ALIGNED_WIDTH_MIN else NARROW_INDENT
+    first, *rest = _wrap_text(group.text, group.tail, indent, hanging_indent, width)
     rows: list[Row] = [(*head, (first, style)), *(((" " * hanging_indent, ""), (text, style)) for text in rest)]
-    if line.tail:
-        rows[-1] = (*rows[-1], (line.tail, "accent"))
+    if group.tail:
+        rows[-1] = (*rows[-1], (group.tail, "accent"))
     return [clip(row, width) for row in rows]
 
 
 @lru_cache(maxsize=512)  # wrapping is slow, and the same events are shown in many frames
-def _wrap_text(text: str, tail: str, first_indent: int, indent: int, width: int) -> tuple[str, ...]:
-    """Wrap an event's text, leaving room after the last line for `tail`, the repeat count.
+def _wrap_text(text: str, repeat_suffix: str, first_indent: int, indent: int, width: int) -> tuple[str, ...]:
+    """Wrap an event's text, leaving room after the last line for `repeat_suffix`, the repeat count.
 
     The lines are returned without their indents.
     """
     # Keep the last two words together, as in "term 2", and reserve the tail's width after them.
-    reserved = _NO_BREAK * len(tail)
+    reserved = _NO_BREAK_SPACE * len(repeat_suffix)
     lines = wrap(
-        _NO_BREAK.join(text.rsplit(" ", 1)) + reserved,
+        _NO_BREAK_SPACE.join(text.rsplit(" ", 1)) + reserved,
         width,
         initial_indent=" " * first_indent,
         subsequent_indent=" " * indent,
@@ -114,4 +114,4 @@ def _wrap_text(text: str, tail: str, first_indent: int, indent: int, width: int)
         max_lines=LINES_PER_EVENT_MAX,
         placeholder=f" {ELLIPSIS}{reserved}",
     )
-    return tuple(line.replace(_NO_BREAK, " ").strip() for line in lines) or ("",)
+    return tuple(line.replace(_NO_BREAK_SPACE, " ").strip() for line in lines) or ("",)

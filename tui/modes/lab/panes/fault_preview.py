@@ -1,4 +1,7 @@
-"""Determines the nodes that a fault key applies to, and previews a command's effect below the lab's prompt."""
+"""Determines the nodes that a fault key applies to, and previews a command's effect below the lab's prompt.
+
+A *side* is a group of nodes that a partition leaves connected. A *roster* is a snapshot of the nodes, roles and faults.
+"""
 
 from __future__ import annotations
 
@@ -14,19 +17,19 @@ from tui.modes.lab.connectivity import SIDE_LETTERS
 from tui.modes.lab.state import LabState
 from tui.state import PreviewLine, UiState, hints
 
-NAMES_MAX = 12
+NODE_NAMES_MAX = 12
 # The rows below a prompt. A partition with more sides than this has several of them in the last row.
 PREVIEW_ROWS = 2
 
 
-def targets(view: ClusterView, ui: UiState) -> tuple[NodeId, ...]:
+def target_nodes(view: ClusterView, ui: UiState) -> tuple[NodeId, ...]:
     """Return the nodes that the user has marked, in numeric order, or the selected node if none is marked."""
     state = ui.of(LabState)
     marked = [node for node in state.marked if node in view.nodes]
     return tuple(sorted_by_number(marked)) or ((state.cursor,) if state.cursor in view.nodes else ())
 
 
-def partition_command(ui: UiState, roster: Roster) -> str:
+def build_partition_command(ui: UiState, roster: Roster) -> str:
     """Return a command that partitions the marked nodes from the rest.
 
     Without marks, it partitions a minority that includes the leader, so that the majority holds an election. Raise
@@ -40,7 +43,7 @@ def partition_command(ui: UiState, roster: Roster) -> str:
     return f"partition {','.join(side)} | rest"
 
 
-def preview(text: str, roster: Roster, dialect: Dialect = LAB) -> tuple[PreviewLine, ...]:
+def preview_command(text: str, roster: Roster, dialect: Dialect = LAB) -> tuple[PreviewLine, ...]:
     """Preview the effect of a command. Raise `UsageError` if it is invalid.
 
     A partition lists each resulting side and whether it has a quorum, or the candidates for a random target. A throttle
@@ -56,9 +59,12 @@ def preview(text: str, roster: Roster, dialect: Dialect = LAB) -> tuple[PreviewL
         return hints(f"when the command runs, 'any' picks a random node from {' '.join(roster.running)}")
     sides = _sides_after(command, roster)
     if dialect.is_own:
-        return tuple(_own_side_line(letter, side, roster) for letter, side in zip(SIDE_LETTERS, sides, strict=False))
+        return tuple(
+            _describe_side_of_user_nodes(letter, side, roster)
+            for letter, side in zip(SIDE_LETTERS, sides, strict=False)
+        )
     return tuple(
-        _side_line(letter, side, roster, is_brief=len(sides) > PREVIEW_ROWS)
+        _describe_side(letter, side, roster, is_brief=len(sides) > PREVIEW_ROWS)
         for letter, side in zip(SIDE_LETTERS, sides, strict=False)
     )
 
@@ -69,21 +75,23 @@ def _sides_after(command: Command, roster: Roster) -> tuple[tuple[NodeId, ...], 
     return partition_sides(FaultPlan(links=links), roster.nodes)
 
 
-def _side_names(side: Sequence[NodeId], roster: Roster) -> str:
-    names = " ".join(f"{node}{'★' if node == roster.leader else ''}" for node in side[:NAMES_MAX])
-    return f"{names} and {len(side) - NAMES_MAX} more" if len(side) > NAMES_MAX else names
+def _format_side_names(side: Sequence[NodeId], roster: Roster) -> str:
+    names = " ".join(f"{node}{'★' if node == roster.leader else ''}" for node in side[:NODE_NAMES_MAX])
+    return f"{names} and {len(side) - NODE_NAMES_MAX} more" if len(side) > NODE_NAMES_MAX else names
 
 
-def _own_side_line(letter: str, side: Sequence[NodeId], roster: Roster) -> PreviewLine:
+def _describe_side_of_user_nodes(letter: str, side: Sequence[NodeId], roster: Roster) -> PreviewLine:
     """Describe one side of a partition of user-supplied nodes, whose reaction cannot be predicted."""
     majority = ": majority" if 2 * len(side) > len(roster.nodes) else ""
-    return PreviewLine(f"{letter}  {_side_names(side, roster)}  {len(side)} of {len(roster.nodes)} nodes{majority}")
+    return PreviewLine(
+        f"{letter}  {_format_side_names(side, roster)}  {len(side)} of {len(roster.nodes)} nodes{majority}"
+    )
 
 
-def _side_line(letter: str, side: Sequence[NodeId], roster: Roster, *, is_brief: bool) -> PreviewLine:
+def _describe_side(letter: str, side: Sequence[NodeId], roster: Roster, *, is_brief: bool) -> PreviewLine:
     """Describe one side of a partition: its nodes, and whether it has a quorum. `is_brief` omits the consequence."""
     voters = [node for node in side if node in roster.voters and node in roster.running]
-    names = _side_names(side, roster)
+    names = _format_side_names(side, roster)
     count = f"{len(voters)} of {len(roster.voters)} voters"
     if is_brief:
         outcome = f"{count}: {'no quorum' if len(voters) < roster.quorum else 'quorum'}"

@@ -40,7 +40,7 @@ _OPPOSITE_KINDS: dict[str, frozenset[str]] = {
 }
 # A number that is not part of a name. The unit is that of `duration` and `seconds`.
 _NUMBER = re.compile(r"(?<![\w.])\d+(?P<fraction>\.\d+)?(?!\w)(?=(?P<unit> m?s\b)?)")
-_MEASURE_MARK = "\0"
+_MEASUREMENT_PLACEHOLDER = "\0"
 
 
 class LineGroup(NamedTuple):
@@ -52,8 +52,8 @@ class LineGroup(NamedTuple):
         nodes: The reporting nodes, in order of first appearance.
         kind: The lines' `LogLine.kind`, such as "SUSPECT".
         text: The first line's text, with ranges in place of the measurements that vary.
-        fault: The ID of the related fault, or 0.
-        times: The number of lines.
+        fault_id: The ID of the related fault, or 0.
+        line_count: The number of lines.
     """
 
     first_us: Micros
@@ -109,7 +109,9 @@ class _GroupBuilder:
         spans = (
             low if low == high else f"{low}–{high}" for low, high in zip(self.minimums, self.maximums, strict=True)
         )
-        text = _NUMBER.sub(lambda match: next(spans) if _is_measure(match, self.first) else match[0], self.first.text)
+        text = _NUMBER.sub(
+            lambda match: next(spans) if _is_measurement(match, self.first) else match[0], self.first.text
+        )
         others = len(self.subjects) - 1
         if not others:
             return text
@@ -124,11 +126,11 @@ def group_lines(lines: Iterable[LogLine], *, is_large_cluster: bool = False) -> 
 
 # Most frames have an unchanged log, and hashing it costs about 1% of grouping it.
 @lru_cache(maxsize=3)
-def _group_cached(lines: tuple[LogLine, ...], large_cluster: bool) -> tuple[LineGroup, ...]:
+def _group_cached(lines: tuple[LogLine, ...], is_large_cluster: bool) -> tuple[LineGroup, ...]:
     builders: list[_GroupBuilder] = []
     open_groups: dict[tuple[str, int, str], _GroupBuilder] = {}
     for line in lines:
-        pattern, subject, measures = _pattern_and_measures(line, large_cluster)
+        pattern, subject, measures = _split_measurements(line, is_large_cluster)
         key = (line.kind, line.fault, pattern)
         open_group = open_groups.get(key)
         if line.kind in LANDMARKS:
@@ -162,15 +164,17 @@ def _close_opposite_groups(open_groups: dict[tuple[str, int, str], _GroupBuilder
 
 
 @lru_cache(maxsize=4_096)
-def _pattern_and_measures(line: LogLine, large_cluster: bool) -> tuple[str, str, tuple[str, ...]]:
+def _split_measurements(line: LogLine, is_large_cluster: bool) -> tuple[str, str, tuple[str, ...]]:
     """Return the text that similar lines share, the line's subject (in a large cluster only), and its measurements."""
-    subject = line.subject if large_cluster else ""
-    measures = tuple(match[0] for match in _NUMBER.finditer(line.text) if _is_measure(match, line))
-    pattern = _NUMBER.sub(lambda match: _MEASURE_MARK if _is_measure(match, line) else match[0], line.text)
+    subject = line.subject if is_large_cluster else ""
+    measures = tuple(match[0] for match in _NUMBER.finditer(line.text) if _is_measurement(match, line))
+    pattern = _NUMBER.sub(
+        lambda match: _MEASUREMENT_PLACEHOLDER if _is_measurement(match, line) else match[0], line.text
+    )
     return re.sub(rf"\b{re.escape(subject)}\b", "", pattern, count=1) if subject else pattern, subject, measures
 
 
-def _is_measure(number: re.Match[str], line: LogLine) -> bool:
+def _is_measurement(number: re.Match[str], line: LogLine) -> bool:
     """Return whether a number may differ between similar lines: a duration, the φ of a suspicion, or the line's PID."""
     return bool(
         number["unit"] or (number["fraction"] and line.kind == "SUSPECT") or (line.pid and number[0] == str(line.pid))

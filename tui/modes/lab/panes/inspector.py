@@ -1,5 +1,7 @@
 """The node inspector's content: the selected node's actual state, the state it reports, and its peers' view of it.
 
+φ is the suspicion level that a node's failure detector computes for a peer.
+
 Invariants:
 - Values from a node that has stopped reporting are shown with their age.
 - Rows that do not fit are counted, and can be scrolled to.
@@ -14,8 +16,8 @@ from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.telemetry.events import Belief, NodeState
 from cluster.telemetry.quorum import blocked_links, current_leader, quorum_size, reachable_voters, voters_of
 from cluster.telemetry.view import ClusterView, LogLine, NodeView, display_tag
-from tui.modes.lab.connectivity import has_quorum_contact, is_partitioned, remaining_us, side_letter
-from tui.modes.lab.panes.causes import disk_cause
+from tui.modes.lab.connectivity import fault_remaining_us, has_quorum_contact, is_partitioned, side_letter
+from tui.modes.lab.panes.causes import explain_disk_problem
 from tui.modes.lab.panes.events import KIND_STYLES
 from tui.modes.lab.panes.folding import group_lines
 from tui.modes.lab.state import LabState
@@ -24,12 +26,12 @@ from tui.widgets.drawing.node_glyphs import display_states, node_glyph, state_na
 from tui.widgets.drawing.spans import clip, count, duration, fit, format_clock, join_names, width_of, wrap_to_rows
 from tui.widgets.log_cells import first_overwritten_index
 
-LABEL_CELLS = 11
+LABEL_WIDTH = 11
 TWO_COLUMNS_WIDTH_MIN = 110
-GUTTER = 2
+COLUMN_GAP = 2
 EVENTS_MAX = 30
 # A report older than this is shown with its age.
-STALE_US: Micros = 1_000_000
+STALE_REPORT_US: Micros = 1_000_000
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -38,21 +40,21 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     node = view.nodes.get(state.cursor)
     if node is None:
         return fit([[(f"Unknown node {state.cursor}.", "dim")]], width, height, ascii=ui.ascii)
-    head = [_head(view, ui, node)]
+    head = [_render_heading(view, ui, node)]
     if width >= TWO_COLUMNS_WIDTH_MIN:
-        half = (width - GUTTER) // 2
-        left = [*_detail_rows(view, node, half), ((" ", ""),), *_fault_rows(view, node, half)]
-        right = _peer_rows(view, ui, node)
+        half = (width - COLUMN_GAP) // 2
+        left = [*_render_detail_rows(view, node, half), ((" ", ""),), *_render_fault_rows(view, node, half)]
+        right = _render_peer_rows(view, ui, node)
         if len(right) <= len(left):  # the events can use the full width
-            lines = [*_join_columns(left, right, half), *_event_rows(view, node, width)]
+            lines = [*_join_columns(left, right, half), *_render_event_rows(view, node, width)]
         else:
-            lines = _join_columns([*left, *_event_rows(view, node, half)], right, half)
+            lines = _join_columns([*left, *_render_event_rows(view, node, half)], right, half)
     else:
         lines = [
-            *_detail_rows(view, node, width),
-            *_fault_rows(view, node, width),
-            *_peer_rows(view, ui, node),
-            *_event_rows(view, node, width),
+            *_render_detail_rows(view, node, width),
+            *_render_fault_rows(view, node, width),
+            *_render_peer_rows(view, ui, node),
+            *_render_event_rows(view, node, width),
         ]
     free_rows = height - 1
     start = min(max(0, ui.scroll), max(0, len(lines) - free_rows))
@@ -62,15 +64,17 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit([*head, *shown], width, height, ascii=ui.ascii)
 
 
-def _join_columns(left: list[Row], right: list[Row], half: int) -> list[Row]:
+def _join_columns(left: list[Row], right: list[Row], left_width: int) -> list[Row]:
     lines: list[Row] = []
     for index in range(max(len(left), len(right))):
-        row = clip(left[index], half) if index < len(left) else ()
-        lines.append((*row, (" " * (half - width_of(row) + GUTTER), ""), *(right[index] if index < len(right) else ())))
+        row = clip(left[index], left_width) if index < len(left) else ()
+        lines.append(
+            (*row, (" " * (left_width - width_of(row) + COLUMN_GAP), ""), *(right[index] if index < len(right) else ()))
+        )
     return lines
 
 
-def _head(view: ClusterView, ui: UiState, node: NodeView) -> list[Span]:
+def _render_heading(view: ClusterView, ui: UiState, node: NodeView) -> list[Span]:
     state = display_states(view)[node.node]
     letter = side_letter(node.side)
     spans: list[Span] = [(f"{node_glyph(state, ui.ascii)} {node.node} ", state), (state_name(node, state), state)]
@@ -81,54 +85,56 @@ def _head(view: ClusterView, ui: UiState, node: NodeView) -> list[Span]:
     return spans
 
 
-def _labelled_rows(label: str, text: str, width: int, style: str = "") -> list[Row]:
+def _render_labelled_rows(label: str, text: str, width: int, style: str = "") -> list[Row]:
     """Return a label and its text, wrapped to at most three rows."""
-    return wrap_to_rows(text, width, style, prefix=f"{label:<{LABEL_CELLS}}", prefix_style="axis", lines_max=3)
+    return wrap_to_rows(text, width, style, prefix=f"{label:<{LABEL_WIDTH}}", prefix_style="axis", lines_max=3)
 
 
 # ---- facts --------------------------------------------------------------------------------------------------------
 
 
-def _detail_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
+def _render_detail_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     """Return the labelled rows that describe a node's process, role, log, timer, disk, clock and traffic."""
-    lines = _process_rows(view, node, width)
+    lines = _render_process_rows(view, node, width)
     state = node.state
     if state is None:
-        return lines + _labelled_rows("role", "no report since the process started", width, "dim")
+        return lines + _render_labelled_rows("role", "no report since the process started", width, "dim")
     age = max(0, view.now_us - state.at_us)
-    stale = age > STALE_US or node.process in ("paused", "down")
+    stale = age > STALE_REPORT_US or node.process in ("paused", "down")
     role_text, style = _describe_role(view, node, state)
-    lines += _labelled_rows("role", role_text + (f" (last report {duration(age)} ago)" if stale else ""), width, style)
+    lines += _render_labelled_rows(
+        "role", role_text + (f" (last report {duration(age)} ago)" if stale else ""), width, style
+    )
     if state.role != "observer":
-        lines += _labelled_rows("log", *_describe_log(view, state, width))
-        lines += _labelled_rows("timer", *_describe_timer(view, node, state, width))
+        lines += _render_labelled_rows("log", *_describe_log(view, state, width))
+        lines += _render_labelled_rows("timer", *_describe_timer(view, node, state, width))
         if state.proposals_waiting or state.reads_waiting:
             text = f"{count(state.proposals_waiting, 'write')} and {count(state.reads_waiting, 'read')} pending"
-            lines += _labelled_rows("clients", text, width)
-    lines += _labelled_rows("disk", *_describe_disk(view, state, width))
-    lines += _labelled_rows("clock", *_describe_clock(node, state, width))
-    lines += _labelled_rows("traffic", _describe_traffic(state), width)
+            lines += _render_labelled_rows("clients", text, width)
+    lines += _render_labelled_rows("disk", *_describe_disk(view, state, width))
+    lines += _render_labelled_rows("clock", *_describe_clock(node, state, width))
+    lines += _render_labelled_rows("traffic", _describe_traffic(state), width)
     if node.warning_count:
-        lines += _labelled_rows("warnings", f"{node.warning_count}, latest: {node.last_warning}", width, "warn")
+        lines += _render_labelled_rows("warnings", f"{node.warning_count}, latest: {node.last_warning}", width, "warn")
     if state.telemetry_lost:
-        lines += _labelled_rows("telemetry", f"{count(state.telemetry_lost, 'report')} lost", width, "warn")
+        lines += _render_labelled_rows("telemetry", f"{count(state.telemetry_lost, 'report')} lost", width, "warn")
     return lines
 
 
-def _process_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
+def _render_process_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     status = {"up": "running", "paused": "paused", "down": "down", "starting": "starting"}[node.process]
     since = f" for {duration(max(0, view.now_us - node.since_us))}" if node.since_us else ""
     pid = f", pid {node.pid}" if node.pid and node.process in ("up", "paused") else ""
     incarnation = f", incarnation {node.epoch}" if node.epoch > 1 else ""
     why = f": {node.reason}" if node.reason and node.process != "up" else ""
-    lines = _labelled_rows(
+    lines = _render_labelled_rows(
         "process", f"{status}{since}{pid}{incarnation}{why}", width, "good" if node.process == "up" else "warn"
     )
     if node.node in voters_of(view) and node.process == "up":
         reached = reachable_voters(view, blocked_links(view), node.node)
         quorum = quorum_size(view)
         text = f"{join_names(reached, 9)}: {len(reached)} of {len(voters_of(view))} voters, {quorum} needed"
-        lines += _labelled_rows("reaches", text, width, "" if len(reached) >= quorum else "bad")
+        lines += _render_labelled_rows("reaches", text, width, "" if len(reached) >= quorum else "bad")
     return lines
 
 
@@ -156,7 +162,7 @@ def _describe_role(view: ClusterView, node: NodeView, state: NodeState) -> tuple
 
 
 def _describe_log(view: ClusterView, state: NodeState, width: int) -> tuple[str, int, str]:
-    """Return the text, width and style of the `log` row, as arguments for `_labelled_rows`."""
+    """Return the text, width and style of the `log` row, as arguments for `_render_labelled_rows`."""
     uncommitted = state.last_index - state.commit
     text = f"last {state.last_index}, committed {state.commit}, applied {state.applied}"
     overwritten_from = first_overwritten_index(state, current_leader(view))
@@ -185,7 +191,7 @@ def _describe_timer(view: ClusterView, node: NodeView, state: NodeState, width: 
 
 
 def _describe_disk(view: ClusterView, state: NodeState, width: int) -> tuple[str, int, str]:
-    cause = disk_cause(view, state.node)
+    cause = explain_disk_problem(view, state.node)
     busy = f"write pending for {duration(state.disk_busy_us)}" if state.disk_busy_us else "idle"
     median = f"{state.fsync_us} µs" if state.fsync_us < 10_000 else duration(state.fsync_us)
     return f"{busy}, fsync {median} (median)" + (f" · {cause}" if cause else ""), width, "bad" if cause else ""
@@ -203,20 +209,24 @@ def _describe_traffic(state: NodeState) -> str:
     return f"sent {state.sent}, received {state.received}{lost}; {count(state.gossip_rounds, 'gossip round')}"
 
 
-def _fault_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
+def _render_fault_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     """Return the active faults that target the node."""
     lines: list[Row] = []
     for number, active in sorted(view.faults.items(), reverse=True):
         if node.node in active.fault.targets:
-            left = f"{duration(remaining_us(view, active.fault))} left" if active.fault.until_us else "until healed"
-            lines += _labelled_rows(f"fault #{number}", f"{display_command(active.fault.text)}, {left}", width, "warn")
+            left = (
+                f"{duration(fault_remaining_us(view, active.fault))} left" if active.fault.until_us else "until healed"
+            )
+            lines += _render_labelled_rows(
+                f"fault #{number}", f"{display_command(active.fault.text)}, {left}", width, "warn"
+            )
     return lines
 
 
 # ---- peers --------------------------------------------------------------------------------------------------------
 
 
-def _peer_rows(view: ClusterView, ui: UiState, node: NodeView) -> list[Row]:
+def _render_peer_rows(view: ClusterView, ui: UiState, node: NodeView) -> list[Row]:
     """Return the peer table: φ in both directions, time until suspicion, round-trip time and dropped messages."""
     own_beliefs = {belief.node: belief for belief in node.state.beliefs} if node.state is not None else {}
     rtt = dict(node.state.rtt) if node.state is not None else {}
@@ -234,14 +244,14 @@ def _peer_rows(view: ClusterView, ui: UiState, node: NodeView) -> list[Row]:
     for name in sorted_by_number(other for other in view.nodes if other != node.node):
         peer_belief = _belief_about(view, name, inspected)
         spans: list[Span] = [(f"{node_glyph(states[name], ui.ascii)} {name:<5}", states[name])]
-        spans += [_phi(peer_belief, 8), _phi(own_beliefs.get(name), 9)]
+        spans += [_render_phi(peer_belief, 8), _render_phi(own_beliefs.get(name), 9)]
         own_belief = own_beliefs.get(name)
         left = own_belief.countdown_us if own_belief is not None and own_belief.alive else -1
         countdown = (
             "suspected" if own_belief is not None and not own_belief.alive else duration(left) if left >= 0 else "–"
         )
         spans.append((f"{countdown:>13}", "bad" if countdown == "suspected" else "dim"))
-        spans.append((f"{_milliseconds(rtt.get(name)):>8}", ""))
+        spans.append((f"{_format_round_trip(rtt.get(name)):>8}", ""))
         lost = dropped.get(name, 0)
         spans.append((f"{lost or '–':>9}", "warn" if lost else "dim"))
         lines.append(tuple(spans))
@@ -255,29 +265,29 @@ def _belief_about(view: ClusterView, observer: NodeId, subject: NodeId) -> Belie
     return next((belief for belief in node.state.beliefs if belief.node == subject), None)
 
 
-def _phi(belief: Belief | None, cells: int) -> Span:
+def _render_phi(belief: Belief | None, width: int) -> Span:
     if belief is None or belief.phi_tenths < 0:
-        return "–".rjust(cells), "faint"
+        return "–".rjust(width), "faint"
     text = "≥99" if belief.phi_tenths >= 990 else f"{belief.phi_tenths / 10:.1f}"
-    return text.rjust(cells), "dim" if belief.alive and belief.phi_tenths < 30 else "warn" if belief.alive else "bad"
+    return text.rjust(width), "dim" if belief.alive and belief.phi_tenths < 30 else "warn" if belief.alive else "bad"
 
 
-def _milliseconds(round_trip_us: int | None) -> str:
+def _format_round_trip(round_trip_us: int | None) -> str:
     return "–" if round_trip_us is None else f"{round_trip_us / 1000:.1f}ms"
 
 
-def _mentions(line: LogLine, name: str) -> bool:
-    """Return whether another node's log line belongs among the events of node `name`."""
+def _mentions_node(line: LogLine, node: str) -> bool:
+    """Return whether another node's log line belongs among the events of node `node`."""
     if line.subject:
-        return line.subject == name
-    return name in line.text and re.search(rf"\b{re.escape(name)}\b", line.text) is not None
+        return line.subject == node
+    return node in line.text and re.search(rf"\b{re.escape(node)}\b", line.text) is not None
 
 
-def _event_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
+def _render_event_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     """Return the node's own events and those that name it, newest first. Similar events are grouped."""
     zero_us = view.lab.at_us if view.lab is not None else 0
     lines: list[Row] = [(("events, newest first", "axis"),)]
-    related = group_lines(line for line in view.log if line.node == node.node or _mentions(line, node.node))
+    related = group_lines(line for line in view.log if line.node == node.node or _mentions_node(line, node.node))
     for line in reversed(related[-EVENTS_MAX:]):
         reporters = [name for name in line.nodes if name]
         prefix = (

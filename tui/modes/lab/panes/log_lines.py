@@ -1,4 +1,7 @@
-"""Filtering and selection of log lines, shared by the EVENTS and JOURNAL panes."""
+"""Filters and selects the entries of the event log, for the EVENTS and JOURNAL panes.
+
+An entry is a `LineGroup`: one log line, or several similar ones that are shown as one.
+"""
 
 from __future__ import annotations
 
@@ -16,16 +19,16 @@ from tui.widgets.drawing.spans import format_clock
 LineKey = tuple[Micros, int]
 
 
-def filtered_lines(view: ClusterView, ui: UiState) -> tuple[LineGroup, ...]:
+def filtered_groups(view: ClusterView, ui: UiState) -> tuple[LineGroup, ...]:
     """Return the grouped lines that match the filter, oldest first."""
-    matches = line_filter(view, ui)
+    matches = build_line_filter(view, ui)
     return group_lines(
         view.log if not ui.filter.split() else filter(matches, view.log),
         is_large_cluster=len(view.nodes) >= LARGE_CLUSTER_MIN,
     )
 
 
-def line_filter(view: ClusterView, ui: UiState) -> Callable[[LogLine], bool]:
+def build_line_filter(view: ClusterView, ui: UiState) -> Callable[[LogLine], bool]:
     """Return a predicate that matches lines containing every filter word, in any order and case."""
     words = ui.filter.lower().split()
     zero_us = view.lab.at_us if view.lab is not None else 0
@@ -67,7 +70,7 @@ def selected_index(lines: Sequence[LineGroup], ui: UiState) -> int:
     return max((index for index, key in enumerate(keys) if key <= state.line), default=0)
 
 
-def key_after_move(lines: Sequence[LineGroup], ui: UiState, by: int) -> LineKey | None:
-    """Return the key of the line `by` places further, or None past the newest line (follow new events again)."""
-    index = (len(lines) if ui.follow else selected_index(lines, ui)) + by
+def key_after_move(lines: Sequence[LineGroup], ui: UiState, offset: int) -> LineKey | None:
+    """Return the key of the line `offset` places further, or None past the newest line (follow new events again)."""
+    index = (len(lines) if ui.follow else selected_index(lines, ui)) + offset
     return line_keys(lines)[max(0, index)] if index < len(lines) else None

@@ -38,14 +38,16 @@ from tui.widgets.narration import wrap_narration
 
 # (text, style)
 Sentence = tuple[str, str]
+# A rule describes one situation, and returns None if the cluster is not in it.
+Rule = Callable[[ClusterView], Sentence | None]
 
 
 class Hint(NamedTuple):
-    """A suggested next step.
+    """A suggested next step, such as "Press f to resume."
 
     Attributes:
-        key: The wording for the dashboard, or "" if the footer suffices.
-        command: The wording for plain-text mode.
+        dashboard_text: The wording for the dashboard, or "" if the footer suffices.
+        plain_text: The wording for plain-text mode, in which the user types commands.
         is_read_only: Whether the step leaves the cluster unchanged.
     """
 
@@ -54,8 +56,8 @@ class Hint(NamedTuple):
     is_read_only: bool = False
 
 
-DISK_STUCK_US = 300_000  # a disk write that is pending for longer counts as stalled
-CATCHING_UP_ENTRIES = 10  # the smallest follower lag that is reported as catching up
+DISK_STALLED_US = 300_000  # a disk write that is pending for longer counts as stalled
+CATCHING_UP_LAG_MIN = 10  # the smallest follower lag that is reported as catching up
 
 VIOLATION_HEADLINES = {
     "linearizable": "The client history is not linearizable",
@@ -117,7 +119,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit(rows, width, height)
 
 
-def sentence(view: ClusterView) -> Sentence:
+def current_sentence(view: ClusterView) -> Sentence:
     """Return the text and style of the first matching rule."""
     return sentence_and_hint(view)[0]
 
@@ -128,30 +130,34 @@ def sentence_and_hint(view: ClusterView) -> tuple[Sentence, Hint | None]:
     return result, HINTS.get(rule)
 
 
-def has_priority(view: ClusterView) -> bool:
+def overrides_screen_narration(view: ClusterView) -> bool:
     """Return whether the sentence must be shown even on a screen that has its own narration."""
-    return any(rule(view) for rule in (_check_violated, _lab_ended, _recently_tuned))
+    return any(rule(view) for rule in (_narrate_violation, _narrate_lab_ended, _narrate_recently_tuned))
 
 
-def describe_cluster_state(view: ClusterView) -> Hashable:
-    """Return a key for the situation that the sentence describes. It ignores changing backlogs and elapsed times."""
+def situation_key(view: ClusterView) -> Hashable:
+    """Return a value that changes only when the narrated situation does, and not with backlogs or elapsed times."""
     rule, (text, _) = _first_matching_rule(view)
-    if rule is _no_write_commits:
+    if rule is _narrate_no_write_commits:
         stalled = [(quorum.leader, quorum.count) for quorum in quorum_statuses(view) if quorum.status == NO_WRITES]
         return rule, stalled[0], tuple(sorted(faulty_disks(view).items()))
-    if rule is _catching_up:
-        leader = _leader(view)
-        return rule, _furthest_behind(view)[0], leader.node, leader.term
+    if rule is _narrate_catching_up:
+        leader = _require_leader(view)
+        return rule, _find_slowest_voter(view)[0], leader.node, leader.term
     return rule, text
 
 
-def sentence_for_listener(view: ClusterView, announced: Container[int]) -> str:
-    """Return the sentence for screen readers. It does not name a fault whose ID is in `announced` (already named)."""
+def sentence_for_screen_reader(view: ClusterView, announced_fault_ids: Container[int]) -> str:
+    """Return the sentence for screen readers, without naming the faults that were already announced."""
     rule, (text, _) = _first_matching_rule(view)
-    return _effect_of_newest_fault(view) if rule is _active_fault and max(view.faults) in announced else text
+    return (
+        _describe_newest_fault_effect(view)
+        if rule is _narrate_active_fault and max(view.faults) in announced_fault_ids
+        else text
+    )
 
 
-def _first_matching_rule(view: ClusterView) -> tuple[Callable[[ClusterView], Sentence | None], Sentence]:
+def _first_matching_rule(view: ClusterView) -> tuple[Rule, Sentence]:
     for rule in RULES:
         result = rule(view)
         if result is not None:
@@ -162,7 +168,7 @@ def _first_matching_rule(view: ClusterView) -> tuple[Callable[[ClusterView], Sen
 # ---- rules, the most important first ---------------------------------------------------------------------------------
 
 
-def _check_violated(view: ClusterView) -> Sentence | None:
+def _narrate_violation(view: ClusterView) -> Sentence | None:
     """Report a violated check, preferring lost writes."""
     violated = sorted(
         (check for check in view.checks.values() if check.state == "violated"),
@@ -176,20 +182,20 @@ def _check_violated(view: ClusterView) -> Sentence | None:
     return f"{headline}: {describe_check(violated[0])}", "bad"
 
 
-def _lab_ended(view: ClusterView) -> Sentence | None:
+def _narrate_lab_ended(view: ClusterView) -> Sentence | None:
     return (f"The lab has stopped: {view.closed}.", "dim") if view.closed else None
 
 
-def _lab_frozen(view: ClusterView) -> Sentence | None:
+def _narrate_lab_frozen(view: ClusterView) -> Sentence | None:
     return (f"The lab is frozen. {_describe_leader(view)}", "warn") if view.frozen else None
 
 
-def _starting(view: ClusterView) -> Sentence | None:
+def _narrate_starting(view: ClusterView) -> Sentence | None:
     has_started = view.lab is not None and any(node.state for node in view.nodes.values())
     return None if has_started else ("The nodes are starting.", "dim")
 
 
-def _too_few_voters(view: ClusterView) -> Sentence | None:
+def _narrate_too_few_voters(view: ClusterView) -> Sentence | None:
     voters = voters_of(view)
     needed = quorum_size(view)
     up = sum(1 for voter in voters if is_running(view.nodes[voter]))
@@ -203,7 +209,7 @@ def _too_few_voters(view: ClusterView) -> Sentence | None:
     )
 
 
-def _leaderless(view: ClusterView) -> Sentence | None:
+def _narrate_leaderless(view: ClusterView) -> Sentence | None:
     if current_leader(view) is not None:
         return None
     connected = len(largest_voter_group(view, blocked_links(view)))
@@ -225,7 +231,7 @@ def _leaderless(view: ClusterView) -> Sentence | None:
     return "No leader. The first voter whose election timeout expires starts an election.", "warn"
 
 
-def _no_write_commits(view: ClusterView) -> Sentence | None:
+def _narrate_no_write_commits(view: ClusterView) -> Sentence | None:
     """Report a leader that has quorum contact but cannot persist writes."""
     blocked_quorum = next((quorum for quorum in quorum_statuses(view) if quorum.status == NO_WRITES), None)
     if blocked_quorum is None:
@@ -243,7 +249,7 @@ def _no_write_commits(view: ClusterView) -> Sentence | None:
     return f"{stalled}{pending_note}", "bad"
 
 
-def _stale_leader(view: ClusterView) -> Sentence | None:
+def _narrate_stale_leader(view: ClusterView) -> Sentence | None:
     """Report a leader that has not yet seen the newer term."""
     stale = [node for node, state in display_states(view).items() if state == "stale"]
     if not stale:
@@ -259,9 +265,9 @@ def _stale_leader(view: ClusterView) -> Sentence | None:
     )
 
 
-def _leader_impaired(view: ClusterView) -> Sentence | None:
+def _narrate_leader_impaired(view: ClusterView) -> Sentence | None:
     """Report a leader that is paused, has lost its quorum, or has a stalled disk."""
-    leader = _leader(view)
+    leader = _require_leader(view)
     node = view.nodes[leader.node]
     needed = quorum_size(view)
     if node.process == "paused":
@@ -277,16 +283,16 @@ def _leader_impaired(view: ClusterView) -> Sentence | None:
             "and cannot commit. It steps down after one election timeout without a quorum.",
             "warn",
         )
-    if leader.disk_busy_us > DISK_STUCK_US:
+    if leader.disk_busy_us > DISK_STALLED_US:
         return f"Leader {leader.node} has a stalled disk. It cannot persist writes and will step down.", "warn"
     return None
 
 
-def _network_partitioned(view: ClusterView) -> Sentence | None:
+def _narrate_network_partitioned(view: ClusterView) -> Sentence | None:
     blocked = blocked_links(view)
     if not blocked:
         return None
-    leader = _leader(view)
+    leader = _require_leader(view)
     if not is_partitioned(view):
         return _describe_partial_partition(view, leader, len(blocked))
     reachable = len(reachable_voters(view, blocked, leader.node))
@@ -301,9 +307,9 @@ def _network_partitioned(view: ClusterView) -> Sentence | None:
     )
 
 
-def _describe_partial_partition(view: ClusterView, leader: NodeState, links: int) -> Sentence:
-    blocked_text = f"{links} one-way links are blocked"
-    if links == 1:
+def _describe_partial_partition(view: ClusterView, leader: NodeState, blocked_link_count: int) -> Sentence:
+    blocked_text = f"{blocked_link_count} one-way links are blocked"
+    if blocked_link_count == 1:
         ((source, target),) = blocked_links(view)
         blocked_text = f"messages from {source} to {target} are dropped"
     return (
@@ -313,23 +319,27 @@ def _describe_partial_partition(view: ClusterView, leader: NodeState, links: int
     )
 
 
-def _nodes_paused(view: ClusterView) -> Sentence | None:
+def _narrate_nodes_paused(view: ClusterView) -> Sentence | None:
     paused = [name for name, node in view.nodes.items() if node.process == "paused"]
     if not paused:
         return None
     verb = "is" if len(paused) == 1 else "are"
     return (
-        f"{join_names(paused)} {verb} paused, which peers cannot distinguish from a crash. {_fault_tolerance(view)}",
+        f"{join_names(paused)} {verb} paused, which peers cannot distinguish from a crash. "
+        f"{_describe_fault_tolerance(view)}",
         "warn",
     )
 
 
-def _nodes_down(view: ClusterView) -> Sentence | None:
+def _narrate_nodes_down(view: ClusterView) -> Sentence | None:
     down = [name for name, node in view.nodes.items() if node.process == "down"]
     if not down:
         return None
     verb = "is" if len(down) == 1 else "are"
-    return f"{join_names(down)} {verb} down{_describe_unexpected_exit(view, down)}. {_fault_tolerance(view)}", "warn"
+    return (
+        f"{join_names(down)} {verb} down{_describe_unexpected_exit(view, down)}. {_describe_fault_tolerance(view)}",
+        "warn",
+    )
 
 
 def _describe_unexpected_exit(view: ClusterView, down: list[NodeId]) -> str:
@@ -347,7 +357,7 @@ def _describe_unexpected_exit(view: ClusterView, down: list[NodeId]) -> str:
     return f" ({exit.signal or 'not started'})"
 
 
-def _recently_tuned(view: ClusterView) -> Sentence | None:
+def _narrate_recently_tuned(view: ClusterView) -> Sentence | None:
     """Report a change of the gossip or failure detector settings, and its effect, for a few seconds."""
     if len(view.tunings) < 2 or view.now_us - view.tunings[-1].since_us >= TUNING_SHOWN_FOR_US:
         return None
@@ -359,11 +369,11 @@ def _recently_tuned(view: ClusterView) -> Sentence | None:
     if not fields:
         return None
     action = "Tuned" if view.tunings[-1].cause == "tune" else "Tuning reverted"
-    effect = f" {_effect_of_tuning(fields[0], before, after)}" if len(fields) == 1 else ""
+    effect = f" {_describe_tuning_effect(fields[0], before, after)}" if len(fields) == 1 else ""
     return f"{action}: {before.describe_change(after)}.{effect}", "accent"
 
 
-def _effect_of_tuning(field: str, before: Tuning, after: Tuning) -> str:
+def _describe_tuning_effect(field: str, before: Tuning, after: Tuning) -> str:
     if field == "detector":
         return f"The {after.detector} detector now decides which nodes are suspected."
     if after.detector not in DETECTORS_BY_SETTING.get(field, DETECTORS):
@@ -372,28 +382,29 @@ def _effect_of_tuning(field: str, before: Tuning, after: Tuning) -> str:
     return if_raised if float(after.value(field)) > float(before.value(field)) else if_lowered
 
 
-def _active_fault(view: ClusterView) -> Sentence | None:
+def _narrate_active_fault(view: ClusterView) -> Sentence | None:
     if not view.faults:
         return None
     return (
-        f"Active fault: {display_command(view.faults[max(view.faults)].fault.text)}. {_effect_of_newest_fault(view)}",
+        f"Active fault: {display_command(view.faults[max(view.faults)].fault.text)}. "
+        f"{_describe_newest_fault_effect(view)}",
         "warn",
     )
 
 
-def _effect_of_newest_fault(view: ClusterView) -> str:
+def _describe_newest_fault_effect(view: ClusterView) -> str:
     effect = EFFECT_OF_FAULT.get(view.faults[max(view.faults)].fault.kind, "the fault stays active until healed")
     more = f" {len(view.faults)} faults are active." if len(view.faults) > 1 else ""
     return f"{effect[:1].upper()}{effect[1:]}.{more}"
 
 
-def _catching_up(view: ClusterView) -> Sentence | None:
+def _narrate_catching_up(view: ClusterView) -> Sentence | None:
     """Report a follower that still lags after all faults have ended."""
-    leader = _leader(view)
-    worst, lag = _furthest_behind(view)
+    leader = _require_leader(view)
+    worst, lag = _find_slowest_voter(view)
     # Reports can be a second old, so ignore a lag of less than one second of writes.
     commits_per_s = view.series[-1].commit_per_s if view.series else 0.0
-    if lag < max(CATCHING_UP_ENTRIES, commits_per_s):
+    if lag < max(CATCHING_UP_LAG_MIN, commits_per_s):
         return None
     return (
         f"No active faults. {worst} is catching up: {lag} entries behind leader {leader.node} (term {leader.term}).",
@@ -401,9 +412,9 @@ def _catching_up(view: ClusterView) -> Sentence | None:
     )
 
 
-def _furthest_behind(view: ClusterView) -> tuple[NodeId, int]:
+def _find_slowest_voter(view: ClusterView) -> tuple[NodeId, int]:
     """Return the voter with the lowest commit index, and its distance from the leader's."""
-    commit = _leader(view).commit
+    commit = _require_leader(view).commit
     lags = [
         (n.node, commit - n.state.commit)
         for n in view.nodes.values()
@@ -412,8 +423,8 @@ def _furthest_behind(view: ClusterView) -> tuple[NodeId, int]:
     return max(lags, key=lambda lag: lag[1], default=("", 0))
 
 
-def _healthy(view: ClusterView) -> Sentence | None:
-    leader = _leader(view)
+def _narrate_healthy(view: ClusterView) -> Sentence | None:
+    leader = _require_leader(view)
     if view.lab is not None and view.lab.injected_bugs:
         bugs = f"Injected bug{'s' if len(view.lab.injected_bugs) > 1 else ''}: {join_names(view.lab.injected_bugs)}"
         return f"{leader.node} is the leader in term {leader.term}. {bugs}. Inject faults and watch the checks.", "warn"
@@ -421,42 +432,44 @@ def _healthy(view: ClusterView) -> Sentence | None:
     return f"Healthy: {leader.node} is the leader in term {leader.term}. {durable}", "good"
 
 
-# The narration rules, most important first. Each returns a sentence, or None if it does not apply to the view.
-RULES: tuple[Callable[[ClusterView], Sentence | None], ...] = (
-    _check_violated,
-    _lab_ended,
-    _lab_frozen,
-    _starting,
-    _too_few_voters,
-    _leaderless,
-    _no_write_commits,
-    _stale_leader,
-    _leader_impaired,
-    _recently_tuned,
-    _network_partitioned,
-    _nodes_paused,
-    _nodes_down,
-    _active_fault,
-    _catching_up,
-    _healthy,
+# The narration rules, most important first.
+RULES: tuple[Rule, ...] = (
+    _narrate_violation,
+    _narrate_lab_ended,
+    _narrate_lab_frozen,
+    _narrate_starting,
+    _narrate_too_few_voters,
+    _narrate_leaderless,
+    _narrate_no_write_commits,
+    _narrate_stale_leader,
+    _narrate_leader_impaired,
+    _narrate_recently_tuned,
+    _narrate_network_partitioned,
+    _narrate_nodes_paused,
+    _narrate_nodes_down,
+    _narrate_active_fault,
+    _narrate_catching_up,
+    _narrate_healthy,
 )
 # The suggested next step that follows a rule's sentence, by rule.
-HINTS: dict[Callable[[ClusterView], Sentence | None], Hint] = {
-    _lab_frozen: Hint("Press f to resume.", "Type 'resume' to continue."),
-    _no_write_commits: Hint("Press 2 for details.", "Type 'why' for details.", is_read_only=True),
-    _too_few_voters: Hint("", "Type 'nodes' to list the nodes, or 'restart all' to restart those that are down."),
-    _leaderless: Hint("", "Type 'why' for details.", is_read_only=True),
-    _network_partitioned: Hint("", "Type 'heal' to end the partition."),
-    _nodes_paused: Hint("", "Type 'heal' to end the pause."),
-    _nodes_down: Hint("Press r to restart.", "Type 'restart all' to restart the nodes that are down."),
-    _active_fault: Hint("Press H to heal.", "Type 'heal' to end the fault."),
+HINTS: dict[Rule, Hint] = {
+    _narrate_lab_frozen: Hint("Press f to resume.", "Type 'resume' to continue."),
+    _narrate_no_write_commits: Hint("Press 2 for details.", "Type 'why' for details.", is_read_only=True),
+    _narrate_too_few_voters: Hint(
+        "", "Type 'nodes' to list the nodes, or 'restart all' to restart those that are down."
+    ),
+    _narrate_leaderless: Hint("", "Type 'why' for details.", is_read_only=True),
+    _narrate_network_partitioned: Hint("", "Type 'heal' to end the partition."),
+    _narrate_nodes_paused: Hint("", "Type 'heal' to end the pause."),
+    _narrate_nodes_down: Hint("Press r to restart.", "Type 'restart all' to restart the nodes that are down."),
+    _narrate_active_fault: Hint("Press H to heal.", "Type 'heal' to end the fault."),
 }
 
 
 # ---- helpers ---------------------------------------------------------------------------------------------------------
 
 
-def _leader(view: ClusterView) -> NodeState:
+def _require_leader(view: ClusterView) -> NodeState:
     leader = current_leader(view)
     assert leader is not None, "an earlier rule matches when there is no leader"
     return leader
@@ -480,7 +493,7 @@ def _describe_leader(view: ClusterView) -> str:
     return f"Leader {node} (term {term}) reaches {reachable} of {len(voters_of(view))} voters."
 
 
-def _fault_tolerance(view: ClusterView) -> str:
+def _describe_fault_tolerance(view: ClusterView) -> str:
     """Describe how many more voter failures the cluster tolerates."""
     voters = voters_of(view)
     up = sum(1 for voter in voters if is_running(view.nodes[voter]))

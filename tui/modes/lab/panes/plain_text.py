@@ -15,11 +15,11 @@ from cluster.telemetry.check_names import display_check
 from cluster.telemetry.quorum import current_leader, voters_of
 from cluster.telemetry.view import ClusterView, display_tag
 from cluster.telemetry.violation_text import describe_check
-from tui.modes.lab.connectivity import is_partitioned, remaining_us, side_letter
+from tui.modes.lab.connectivity import fault_remaining_us, is_partitioned, side_letter
 from tui.modes.lab.panes import why
-from tui.modes.lab.panes.causes import disk_cause, process_cause
+from tui.modes.lab.panes.causes import explain_disk_problem, explain_stopped_process
 from tui.modes.lab.panes.detector.description import describe_chart
-from tui.modes.lab.panes.detector.pair import NodePair, default_observer, notable_pair
+from tui.modes.lab.panes.detector.pair import NodePair, default_observer, most_notable_pair
 from tui.modes.lab.panes.folding import LARGE_CLUSTER_MIN, LineGroup, group_lines
 from tui.modes.lab.panes.narrator import sentence_and_hint
 from tui.widgets.drawing.node_glyphs import display_states, state_name
@@ -27,9 +27,9 @@ from tui.widgets.drawing.spans import count, duration, join_names
 
 EVENTS_MAX = 12
 
-_UNITS = {"ms": "millisecond", "s": "second", "min": "minute", "h": "hour"}
-_CLOCK = re.compile(r"\b(?:(\d+):)?(\d+):(\d\d)\b")
-_AMOUNT = re.compile(r"\b(\d+(?:\.\d+)?) ?(ms|s|min|h)\b")
+_UNIT_NAMES = {"ms": "millisecond", "s": "second", "min": "minute", "h": "hour"}
+_CLOCK_TIME = re.compile(r"\b(?:(\d+):)?(\d+):(\d\d)\b")
+_NUMBER_WITH_UNIT = re.compile(r"\b(\d+(?:\.\d+)?) ?(ms|s|min|h)\b")
 # Symbols and their spoken forms. Screen readers skip most of these symbols, and read the rest by name.
 _SYMBOL_WORDS = (
     (re.compile(r"(?<!pace )(?<!at )\b(\d+)/(?=\d)"), r"\1 of "),
@@ -52,14 +52,16 @@ _SYMBOL_WORDS = (
 )
 
 
-def plain(text: str) -> str:
+def spell_out_symbols(text: str) -> str:
     """Spell out symbols and units: `cut n1 | n2 for 3s` becomes `cut n1 from n2 for 3 seconds`."""
     for pattern, spoken in _SYMBOL_WORDS:
         text = pattern.sub(spoken, text)
-    text = _CLOCK.sub(
+    text = _CLOCK_TIME.sub(
         lambda match: f"{f'{int(match[1])} h ' if match[1] else ''}{int(match[2])} min {int(match[3])} s", text
     )
-    return _AMOUNT.sub(lambda match: f"{match[1]} {_UNITS[match[2]]}{'' if match[1] == '1' else 's'}", text).strip()
+    return _NUMBER_WITH_UNIT.sub(
+        lambda match: f"{match[1]} {_UNIT_NAMES[match[2]]}{'' if match[1] == '1' else 's'}", text
+    ).strip()
 
 
 def with_full_stop(text: str) -> str:
@@ -76,10 +78,10 @@ def describe_status(view: ClusterView) -> list[str]:
     running = sum(node.process == "up" for node in view.nodes.values())
     commit = max((node.state.commit for node in view.nodes.values() if node.state is not None), default=0)
     lines.append(f"{running} of {count(len(view.nodes), 'node')} running. The commit index is {commit}.")
-    return [plain(line) for line in [*lines, *_active_fault_summary(view), _describe_checks(view)]]
+    return [spell_out_symbols(line) for line in [*lines, *_summarize_active_faults(view), _describe_checks(view)]]
 
 
-def _active_fault_summary(view: ClusterView) -> list[str]:
+def _summarize_active_faults(view: ClusterView) -> list[str]:
     return [f"{count(len(view.faults), 'active fault')}. Type 'faults' for details."] if view.faults else []
 
 
@@ -98,22 +100,27 @@ def _describe_checks(view: ClusterView) -> str:
     return f"Inconclusive checks: {unknown} of {len(states)}." if unknown else f"All {len(states)} checks pass."
 
 
-def reasons(view: ClusterView) -> list[str]:
+def describe_problems(view: ClusterView) -> list[str]:
     """Return the explanations of the WHY pane. Include rejected votes only while there is no leader."""
-    rejections: list[why.Line] = []
+    rejections: list[why.StyledText] = []
     if current_leader(view) is not None:
-        rejections = why.vote_rejections(view)
+        rejections = why.explain_vote_rejections(view)
     elif view.leader_terms:
         view = replace(view, votes=tuple(vote for vote in view.votes if vote.at_us >= view.leader_terms[-1].ended_us))
-    return [plain(with_full_stop(text)) for block in why.blocks(view) if block != rejections for text, _ in block]
+    return [
+        spell_out_symbols(with_full_stop(text))
+        for block in why.explain_problems(view)
+        if block != rejections
+        for text, _ in block
+    ]
 
 
-def nodes(view: ClusterView) -> list[str]:
+def describe_nodes(view: ClusterView) -> list[str]:
     """Describe each node in one line."""
-    return [plain(node(view, name)) for name in view.nodes]
+    return [spell_out_symbols(describe_node(view, name)) for name in view.nodes]
 
 
-def node(view: ClusterView, name: NodeId) -> str:
+def describe_node(view: ClusterView, name: NodeId) -> str:
     """Describe a node's role, progress and problems."""
     node_view = view.nodes[name]
     state = display_states(view)[name]
@@ -123,7 +130,7 @@ def node(view: ClusterView, name: NodeId) -> str:
     if node_view.process != "up" or report is None:
         verb = "has been" if node_view.process in ("down", "paused") else "is"
         reason = f": {node_view.reason}" if node_view.process == "down" and node_view.reason else ""
-        return f"{name} {verb} {process_cause(view, name) or 'starting'}{side}{voter_note}{reason}."
+        return f"{name} {verb} {explain_stopped_process(view, name) or 'starting'}{side}{voter_note}{reason}."
     role_text = {
         "leader": f"is the leader in term {report.term}",
         "stale": f"is a stale leader from term {report.term}",
@@ -137,7 +144,7 @@ def node(view: ClusterView, name: NodeId) -> str:
     suspects = [belief.node for belief in report.beliefs if not belief.alive]
     details = [f"has committed up to entry {report.commit}"] if not voter_note else []
     details += [f"suspects {join_names(suspects)}"] if suspects else []
-    disk = disk_cause(view, name)
+    disk = explain_disk_problem(view, name)
     return f"{join_names([f'{name} {role_text}{side}{voter_note}', *details])}.{f' Its {disk}.' if disk else ''}"
 
 
@@ -145,11 +152,11 @@ def describe_phi_chart(view: ClusterView, observer: NodeId = "", peer: NodeId = 
     """Describe the φ chart. Without a `peer`, describe the newest outage or false suspicion, as the chart does."""
     if len(view.nodes) < 2:
         return ["Failure detection needs at least two nodes."]
-    pair = None if peer else notable_pair(view)
+    pair = None if peer else most_notable_pair(view)
     if pair is None:
         peer = peer or next(iter(view.nodes))
         pair = NodePair(observer or default_observer(view, peer), peer)
-    return [plain(line) for line in describe_chart(view, pair)]
+    return [spell_out_symbols(line) for line in describe_chart(view, pair)]
 
 
 def answer_phi_query(view: ClusterView, arguments: list[str]) -> list[str]:
@@ -164,14 +171,16 @@ def answer_phi_query(view: ClusterView, arguments: list[str]) -> list[str]:
     return describe_phi_chart(view, observer, peer)
 
 
-def faults(view: ClusterView) -> list[str]:
+def describe_faults(view: ClusterView) -> list[str]:
     """List the active faults with the ids that `heal` accepts."""
     if not view.faults:
         return ["No active faults."]
     lines = []
     for number, active in sorted(view.faults.items()):
-        remaining = f"{duration(remaining_us(view, active.fault))} left" if active.fault.until_us else "until healed"
-        lines.append(plain(f"Fault {number}: {display_command(active.fault.text)}, {remaining}."))
+        remaining = (
+            f"{duration(fault_remaining_us(view, active.fault))} left" if active.fault.until_us else "until healed"
+        )
+        lines.append(spell_out_symbols(f"Fault {number}: {display_command(active.fault.text)}, {remaining}."))
     return lines
 
 
@@ -179,7 +188,7 @@ def describe_events(view: ClusterView) -> list[str]:
     """List the most recent events, oldest first, with similar events grouped."""
     zero_us = view.lab.at_us if view.lab is not None else 0
     lines = group_lines(view.log, is_large_cluster=len(view.nodes) >= LARGE_CLUSTER_MIN)[-EVENTS_MAX:]
-    return [plain(f"At {duration(line.first_us - zero_us)}, {_describe_event(line)}.") for line in lines]
+    return [spell_out_symbols(f"At {duration(line.first_us - zero_us)}, {_describe_event(line)}.") for line in lines]
 
 
 def _describe_event(line: LineGroup) -> str:

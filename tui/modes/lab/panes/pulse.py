@@ -1,15 +1,17 @@
-"""The cluster summary ("pulse") below the title bar: a glyph per node, each side's quorum status, and key metrics.
+"""The cluster summary below the title bar: a glyph per node, each partition side's quorum status, and key metrics.
 
 Only voters count towards a quorum. Fifty nodes fit in 80 columns; the metrics are dropped first.
 """
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from cluster.core.types import NodeId
 from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, QuorumStatus, quorum_statuses, voters_of
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import highest_term, is_partitioned, side_letter
-from tui.modes.lab.panes.suspicion import current_reports, most_suspected
+from tui.modes.lab.panes.suspicion import current_reports, most_suspected_peer
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states, node_glyph
 from tui.widgets.drawing.spans import fit, width_of
@@ -28,26 +30,26 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     ):
         if number:
             spans.append((" ╳╳ " if not ui.ascii else " XX ", "bad"))
-        spans += _side_spans(view, ui, states, number, side, quorum)
-    for forms in _metric_forms(view, ui):
+        spans += _render_side(view, ui, states, number, side, quorum)
+    for forms in _render_metric_variants(view, ui):
         part = next((form for form in forms if width_of(spans) + 3 + width_of(form) <= width), None)
         if part:
             spans += [(" · " if not ui.ascii else " - ", "faint"), *part]
     return fit([spans], width, height)
 
 
-def _side_spans(
+def _render_side(
     view: ClusterView,
     ui: UiState,
     states: dict[NodeId, str],
-    number: int,
+    side_index: int,
     side: tuple[NodeId, ...],
     quorum: QuorumStatus,
 ) -> list[Span]:
     voters = voters_of(view)
     spans: list[Span] = []
     if is_partitioned(view):
-        spans.append((f"{side_letter(number)} ", f"{side_style(number)}+bold"))
+        spans.append((f"{side_letter(side_index)} ", f"{side_style(side_index)}+bold"))
     spans += [(f"{quorum.count}/{len(voters)} ", "dim"), (quorum.status, QUORUM_STYLES[quorum.status])]
     spans += (
         [(f", {quorum.reason}", QUORUM_STYLES[quorum.status])] if quorum.reason and not is_partitioned(view) else []
@@ -62,41 +64,49 @@ def side_style(side: int) -> str:
     return SIDE_STYLES[min(side, len(SIDE_STYLES) - 1)]
 
 
-def highest_suspicion(view: ClusterView) -> tuple[int, NodeId, NodeId]:
-    """Return (φ in tenths, observer, subject) for the highest suspicion by a running node, or (0, "", "")."""
-    highest = (0, "", "")
+class Suspicion(NamedTuple):
+    """The suspicion level φ that the failure detector of `observer` reports for `subject`."""
+
+    phi_tenths: int
+    observer: NodeId
+    subject: NodeId
+
+
+def find_highest_suspicion(view: ClusterView) -> Suspicion:
+    """Return the highest suspicion by any running node, or one with φ = 0 and no nodes."""
+    highest = Suspicion(0, "", "")
     for state in current_reports(view):
-        tenths, subject = most_suspected(state)
-        if tenths > highest[0]:
-            highest = (tenths, state.node, subject)
+        tenths, subject = most_suspected_peer(state)
+        if tenths > highest.phi_tenths:
+            highest = Suspicion(tenths, state.node, subject)
     return highest
 
 
-def phi_text(tenths: int) -> str:
+def format_phi(phi_tenths: int) -> str:
     """Format φ as `0.3`, `12` or `99+`, or as a dash if there is no evidence."""
-    if tenths < 0:
+    if phi_tenths < 0:
         return "-"
-    return f"{tenths / 10:.1f}" if tenths < 100 else f"{tenths // 10}" if tenths < 990 else "99+"
+    return f"{phi_tenths / 10:.1f}" if phi_tenths < 100 else f"{phi_tenths // 10}" if phi_tenths < 990 else "99+"
 
 
-def _metric_forms(view: ClusterView, ui: UiState) -> list[list[list[Span]]]:
-    """Return the metrics in order of importance, each as a list of forms from longest to shortest."""
+def _render_metric_variants(view: ClusterView, ui: UiState) -> list[list[list[Span]]]:
+    """Render the metrics in order of importance, each in several variants from longest to shortest."""
     commit = max((n.state.commit for n in view.nodes.values() if n.state is not None), default=0)
     rate = view.series[-1].commit_per_s if view.series else 0.0
-    tenths, observer, subject = highest_suspicion(view)
+    tenths, observer, subject = find_highest_suspicion(view)
     threshold = view.lab.threshold if view.lab else 8.0
     arrow = "→" if not ui.ascii else ">"
-    phi = f"{'φ' if not ui.ascii else 'phi'} {phi_text(tenths)}"
+    phi = f"{'φ' if not ui.ascii else 'phi'} {format_phi(tenths)}"
     phi_style = "warn" if tenths >= 10 * threshold else "dim"
     return [
-        [check_summary(view, ui)],
+        [render_check_summary(view, ui)],
         [[(f"term {highest_term(view)}", "")]],
         [[(f"commit {commit} ", ""), (f"+{rate:.0f}/s", "dim")]],
         [[(f"{phi} {observer}{arrow}{subject}" if tenths >= 10 else phi, phi_style)], [(phi, phi_style)]],
     ]
 
 
-def check_summary(view: ClusterView, ui: UiState) -> list[Span]:
+def render_check_summary(view: ClusterView, ui: UiState) -> list[Span]:
     """Return the summary of the invariant checks, which shows their worst status: violated, unknown or passing."""
     states = [check.state for check in view.checks.values()]
     violated = states.count("violated")

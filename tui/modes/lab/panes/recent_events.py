@@ -6,6 +6,7 @@ Both are too brief to see live, so the description stays on screen for a few sec
 from __future__ import annotations
 
 from itertools import pairwise
+from typing import NamedTuple
 
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry.freeze import lab_us
@@ -16,6 +17,14 @@ from tui.widgets.drawing.spans import duration
 SHOWN_FOR_US: Micros = 5 * SECOND
 
 
+class _LeaderChange(NamedTuple):
+    """A gap or overlap that ended at `ended_us`. `outcome` says how it ended, such as "n4 elected in term 3"."""
+
+    ended_us: Micros
+    description: str
+    outcome: str
+
+
 def describe_recent_leader_change(view: ClusterView, *, brief: bool = False) -> str:
     """Describe a recent gap or overlap of leaders, or return "". `brief` omits how it ended.
 
@@ -24,7 +33,9 @@ def describe_recent_leader_change(view: ClusterView, *, brief: bool = False) -> 
     if view.closed:
         return ""
     incidents = [
-        incident for old, new in pairwise(view.leader_terms[-8:]) for incident in _gap_or_overlap(view, old, new)
+        incident
+        for old, new in pairwise(view.leader_terms[-8:])
+        for incident in _describe_gap_or_overlap(view, old, new)
     ]
     at_us, event, ending = max(incidents, default=(0, "", ""))
     if not (event and 0 <= view.now_us - at_us < SHOWN_FOR_US):
@@ -32,11 +43,11 @@ def describe_recent_leader_change(view: ClusterView, *, brief: bool = False) -> 
     return event if brief else f"{event}; {ending}"
 
 
-def _gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm) -> list[tuple[Micros, str, str]]:
-    """Describe a gap or overlap between two leader terms: when it ended, what it was, and how it ended."""
+def _describe_gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm) -> list[_LeaderChange]:
+    """Describe the gap or overlap between two consecutive leader terms. Return [] if there was neither."""
     if old.ended_us < new.began_us:
         return [
-            (
+            _LeaderChange(
                 new.began_us,
                 f"no leader for {_format_lab_duration(view, old.ended_us, new.began_us)}",
                 f"{new.node} elected in term {new.term}",
@@ -45,7 +56,7 @@ def _gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm) -> list
     if old.resigned_us > new.began_us and old.node != new.node:
         if was_paused(view, old.node, new.began_us):
             return [
-                (
+                _LeaderChange(
                     old.resigned_us,
                     f"{old.node} was paused while {new.node} took over",
                     f"{old.node} resumed and stepped down: {old.reason}",
@@ -53,7 +64,7 @@ def _gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm) -> list
             ]
         overlap = _format_lab_duration(view, new.began_us, old.resigned_us)
         return [
-            (
+            _LeaderChange(
                 old.resigned_us,
                 f"{new.node} and {old.node} were both leader for {overlap}",
                 f"{old.node} stepped down: {old.reason}",

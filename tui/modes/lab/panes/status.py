@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.panes.fault_preview import targets
+from tui.modes.lab.panes.fault_preview import target_nodes
 from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 from tui.modes.lab.state import LabState
 from tui.shell.footer import LAST_LABEL
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, width_of
 
-NAMES_MAX = 8
+NODE_NAMES_MAX = 8
 
 
 def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
@@ -23,10 +23,10 @@ def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     """
     state = ui.of(LabState)
     if ui.is_new_user and not (view.last_command or ui.observer or state.marked or ui.filter) and ui.armed:
-        return [_getting_started_hint(width)]
+        return [_render_getting_started_hint(width)]
     spans: list[Span] = [
         (" target ", "dim"),
-        (_abbreviate_nodes(targets(view, ui)), "marked" if state.marked else "text"),
+        (_abbreviate_nodes(target_nodes(view, ui)), "marked" if state.marked else "text"),
     ]
     spans.append((f" ({len(state.marked)} marked)" if state.marked else "", "dim"))
     if ui.observer:
@@ -58,7 +58,7 @@ def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     return [clip(tuple(spans), width)]
 
 
-def _getting_started_hint(width: int) -> Row:
+def _render_getting_started_hint(width: int) -> Row:
     begin: Row = (
         (" New here? ", "accent"),
         ("p", "key"),
@@ -71,5 +71,5 @@ def _getting_started_hint(width: int) -> Row:
 
 
 def _abbreviate_nodes(nodes: tuple[str, ...]) -> str:
-    shown = " ".join(nodes[:NAMES_MAX])
-    return f"{shown} +{len(nodes) - NAMES_MAX}" if len(nodes) > NAMES_MAX else shown or "–"
+    shown = " ".join(nodes[:NODE_NAMES_MAX])
+    return f"{shown} +{len(nodes) - NODE_NAMES_MAX}" if len(nodes) > NODE_NAMES_MAX else shown or "–"

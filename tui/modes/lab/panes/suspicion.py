@@ -21,14 +21,14 @@ def current_reports(view: ClusterView) -> list[NodeState]:
 
 
 @memoize_last_per_node
-def phi_tenths(state: NodeState, subjects: tuple[NodeId, ...]) -> tuple[int, ...]:
+def reported_phi_tenths(state: NodeState, subjects: tuple[NodeId, ...]) -> tuple[int, ...]:
     """Return the reported φ of each subject, in tenths, or `NO_EVIDENCE`."""
     phi_by_peer = {belief.node: belief.phi_tenths for belief in state.beliefs}
     return tuple([phi_by_peer.get(subject, NO_EVIDENCE) for subject in subjects])
 
 
 @memoize_last_per_node
-def most_suspected(state: NodeState) -> tuple[int, NodeId]:
+def most_suspected_peer(state: NodeState) -> tuple[int, NodeId]:
     """Return the highest φ in tenths and the first peer that has it, or (0, "")."""
     highest = (0, "")
     for belief in state.beliefs:

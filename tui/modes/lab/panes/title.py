@@ -5,6 +5,8 @@ In a narrow row, parts are placed in order of priority. Once one does not fit, a
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from cluster.commands.verbs.lab_time import pace_text
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry.view import ClusterView
@@ -20,9 +22,9 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     right = tab_spans(ui, width)
     separator = " │ " if not ui.ascii else " | "
     free_cells = width - width_of(right) - 1 + len(separator)  # the first part has no separator
-    parts = _parts(view, ui)
-    essential = [part for part in parts if part[0] <= ESSENTIAL_PRIORITY]
-    needed_cells = sum(len(separator) + width_of(part[2:][0]) for part in essential)
+    parts = _build_parts(view, ui)
+    essential = [part for part in parts if part.priority <= ESSENTIAL_PRIORITY_MAX]
+    needed_cells = sum(len(separator) + width_of(part.variants[0]) for part in essential)
     if free_cells - width_of(left) < needed_cells < free_cells:
         left = left[:1]  # leave out the logo, if every essential part then fits in its long form
     shown = _fit_parts(parts, free_cells - width_of(left), len(separator))
@@ -32,58 +34,74 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit([[*left, (" " * gap, ""), *right]], width, height)
 
 
-# (priority, position from the left, alternative texts from longest to shortest). Lower priority numbers are kept first.
-Part = tuple[int, int, *tuple[list[Span], ...]]
-ESSENTIAL_PRIORITY = 3  # parts up to this priority are essential
+class TitlePart(NamedTuple):
+    """One item of the title row, such as the fault count.
+
+    Attributes:
+        priority: In a narrow row, the parts with the lowest numbers are kept.
+        position: The sort key for the order from left to right.
+        variants: Alternative renderings, from longest to shortest.
+    """
+
+    priority: int
+    position: int
+    variants: list[list[Span]]
 
 
-def _fit_parts(parts: list[Part], free: int, separator: int) -> list[tuple[int, list[Span]]]:
+ESSENTIAL_PRIORITY_MAX = 3  # parts up to this priority are essential
+
+
+def _fit_parts(parts: list[TitlePart], free_width: int, separator_width: int) -> list[tuple[int, list[Span]]]:
     """Return (position, spans) for the parts that fit. A part is shortened if an essential part needs the space."""
-    ordered = [(part[0], part[1], part[2:]) for part in sorted(parts, key=lambda part: part[0])]
-    reserved = sum(separator + width_of(forms[-1]) for priority, _, forms in ordered if priority <= ESSENTIAL_PRIORITY)
+    ordered = sorted(parts, key=lambda part: part.priority)
+    reserved = sum(
+        separator_width + width_of(forms[-1]) for priority, _, forms in ordered if priority <= ESSENTIAL_PRIORITY_MAX
+    )
     shown: list[tuple[int, list[Span]]] = []
     for priority, position, forms in ordered:
-        reserved -= separator + width_of(forms[-1]) if priority <= ESSENTIAL_PRIORITY else 0
-        form = next((form for form in forms if separator + width_of(form) + reserved <= free), forms[-1])
-        if separator + width_of(form) > free:
+        reserved -= separator_width + width_of(forms[-1]) if priority <= ESSENTIAL_PRIORITY_MAX else 0
+        form = next((form for form in forms if separator_width + width_of(form) + reserved <= free_width), forms[-1])
+        if separator_width + width_of(form) > free_width:
             break
         shown.append((position, form))
-        free -= separator + width_of(form)
+        free_width -= separator_width + width_of(form)
     return shown
 
 
-def _parts(view: ClusterView, ui: UiState) -> list[Part]:
+def _build_parts(view: ClusterView, ui: UiState) -> list[TitlePart]:
     lab = view.lab
     faults = len(view.faults)
-    parts: list[Part] = [
-        (0, 0, _mode_spans(view, ui)),
-        (1, 4, [(count(faults, "fault") if faults else "no faults", "warn" if faults else "dim")]),
-        (4, -1, [("faultline", "title")]),
-        (5, 5, [(count(len(view.nodes), "node"), "dim")]),
+    parts: list[TitlePart] = [
+        TitlePart(0, 0, [_render_mode(view, ui)]),
+        TitlePart(1, 4, [[(count(faults, "fault") if faults else "no faults", "warn" if faults else "dim")]]),
+        TitlePart(4, -1, [[("faultline", "title")]]),
+        TitlePart(5, 5, [[(count(len(view.nodes), "node"), "dim")]]),
     ]
     if lab is not None:
-        parts += [] if ui.presenting else [(6, 1, [(f"seed {lab.seed}", "dim")])]
-        parts.append((7, 6, [(lab.workload or lab.profile, "dim")]))
+        parts += [] if ui.presenting else [TitlePart(6, 1, [[(f"seed {lab.seed}", "dim")]])]
+        parts.append(TitlePart(7, 6, [[(lab.workload or lab.profile, "dim")]]))
         if lab.injected_bugs:
             bug_count = count(len(lab.injected_bugs), "bug")
             parts.append(
-                (2, 7, [("injected bug: " + ", ".join(lab.injected_bugs), "badge.bad")], [(bug_count, "badge.bad")])
+                TitlePart(
+                    2, 7, [[("injected bug: " + ", ".join(lab.injected_bugs), "badge.bad")], [(bug_count, "badge.bad")]]
+                )
             )
     if view.plan.pace < 1:
         pace = pace_text(view.plan.pace)
-        parts.append((1, 1, [(f"PACE {pace}", "badge.warn")], [(pace, "badge.warn")]))
+        parts.append(TitlePart(1, 1, [[(f"PACE {pace}", "badge.warn")], [(pace, "badge.warn")]]))
     if ui.waiting:
-        parts.append((1, 1, [*waiting_badge(ui), (" press 5", "dim")], waiting_badge(ui)))
+        parts.append(TitlePart(1, 1, [[*waiting_badge(ui), (" press 5", "dim")], waiting_badge(ui)]))
     if ui.of(LabState).recording:
-        parts.append((3, 2, [("● REC" if not ui.ascii else "REC", "bad")]))
+        parts.append(TitlePart(3, 2, [[("● REC" if not ui.ascii else "REC", "bad")]]))
     if ui.observer and ui.mode == "LIVE":
-        parts.append((2, 3, [("OBSERVER", "dim")]))
+        parts.append(TitlePart(2, 3, [[("OBSERVER", "dim")]]))
     elif ui.mode == "LIVE":
-        parts.append((2, 3, [("ARMED", "warn")] if ui.armed else [("disarmed", "good")]))
+        parts.append(TitlePart(2, 3, [[("ARMED", "warn")] if ui.armed else [("disarmed", "good")]]))
     return parts
 
 
-def _mode_spans(view: ClusterView, ui: UiState) -> list[Span]:
+def _render_mode(view: ClusterView, ui: UiState) -> list[Span]:
     start_us = view.lab.at_us if view.lab else 0
     time_text = f"t+{format_clock(view.now_us, start_us)}"
     if ui.mode == "REPLAY":  # show the playback state first, then the recorded lab's state
@@ -91,7 +109,7 @@ def _mode_spans(view: ClusterView, ui: UiState) -> list[Span]:
         lab_status = (
             ", lab stopped"
             if view.closed
-            else f", frozen {_whole_seconds(view.freeze_duration_us)}"
+            else f", frozen {_format_whole_seconds(view.freeze_duration_us)}"
             if view.frozen
             else ""
         )
@@ -99,12 +117,12 @@ def _mode_spans(view: ClusterView, ui: UiState) -> list[Span]:
     if view.closed:
         return [("STOPPED", "badge.bad"), (f" {time_text}", "")]
     if view.frozen:
-        return [("FROZEN", "badge.warn"), (f" {_whole_seconds(view.freeze_duration_us)} at {time_text}", "")]
+        return [("FROZEN", "badge.warn"), (f" {_format_whole_seconds(view.freeze_duration_us)} at {time_text}", "")]
     if view.freeze_condition:
         return [(f"UNTIL {view.freeze_condition.rpartition(' ')[2].upper()}", "badge.warn"), (f" {time_text}", "")]
     return [("LIVE", "badge"), (f" {time_text}", "")]
 
 
-def _whole_seconds(span_us: Micros) -> str:
+def _format_whole_seconds(span_us: Micros) -> str:
     """Format a duration without fractions: `14 s` or `2:05`."""
     return f"{span_us // SECOND} s" if span_us < 100 * SECOND else duration(span_us)

@@ -23,14 +23,14 @@ from cluster.telemetry.quorum import (
 )
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import faulty_links, has_quorum_contact, highest_term, is_partitioned, side_letter
-from tui.modes.lab.panes.causes import disk_cause, lag_cause, process_cause
+from tui.modes.lab.panes.causes import explain_disk_problem, explain_follower_lag, explain_stopped_process
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, duration, fit, fit_paragraphs, join_names, wrap_to_rows
 
 # Older vote rejections are no longer relevant.
 REJECTION_AGE_MAX_US = 60_000_000
 REJECTIONS_MAX = 6
-Line = tuple[str, str]  # text, style
+StyledText = tuple[str, str]  # text, style
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -38,21 +38,25 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if not voters_of(view):
         return fit([[("The cluster is starting.", "dim")]], width, height, ascii=ui.ascii)
     paragraphs: list[list[Row]] = []
-    for question, *answers in blocks(view):
+    for question, *answers in explain_problems(view):
         gap: list[Row] = [(("", ""),)] if paragraphs and height > 12 else []
         paragraphs.append([*gap, *wrap_to_rows(question[0], width, question[1], lines_max=3 if answers else 5)])
         paragraphs += [wrap_to_rows(text, width, style, prefix="  ", lines_max=4) for text, style in answers]
     return fit(fit_paragraphs(paragraphs, height, "  … more"), width, height, ascii=ui.ascii)
 
 
-def blocks(view: ClusterView) -> list[list[Line]]:
+def explain_problems(view: ClusterView) -> list[list[StyledText]]:
     """Return a block (a question and its answers) per problem, or a healthy status, then the rejected votes."""
     problems = [
         block
-        for block in (leadership(view), stale_leaders(view), *(commitment(view) or [lagging_followers(view)]))
+        for block in (
+            explain_missing_leader(view),
+            explain_stale_leaders(view),
+            *(explain_blocked_commits(view) or [explain_lagging_followers(view)]),
+        )
         if block
     ]
-    rejections = vote_rejections(view)
+    rejections = explain_vote_rejections(view)
     first = problems or [[(_describe_healthy(view, has_rejections=bool(rejections)), "good")]]
     return [*first, rejections] if rejections else first
 
@@ -61,7 +65,7 @@ def _describe_healthy(view: ClusterView, *, has_rejections: bool) -> str:
     leader = current_leader(view)
     assert leader is not None, "without a leader there is a block to show"
     voters = voters_of(view)
-    running = [v for v in voters if not process_cause(view, v)]
+    running = [v for v in voters if not explain_stopped_process(view, v)]
     waiting = leader.last_index - leader.commit
     in_flight_note = f" ({waiting} more in flight)" if waiting > 0 else ""
     ending = "." if has_rejections else ". No votes were rejected in the last minute."
@@ -74,14 +78,14 @@ def _describe_healthy(view: ClusterView, *, has_rejections: bool) -> str:
 # ---- why is there no leader ---------------------------------------------------------------------------------------
 
 
-def leadership(view: ClusterView) -> list[Line]:
+def explain_missing_leader(view: ClusterView) -> list[StyledText]:
     """Explain why there is no working leader, or return [] if the leader has quorum contact."""
     leader = current_leader(view)
     blocked = blocked_links(view)
     if leader is not None and has_quorum_contact(view, leader):
         return []
-    lines: list[Line] = [(_leadership_question(view, leader), "bad")]
-    lines += [(text, "") for text in _unavailable_voters(view)]
+    lines: list[StyledText] = [(_leadership_question(view, leader), "bad")]
+    lines += [(text, "") for text in _describe_unavailable_voters(view)]
     group = largest_voter_group(view, blocked)
     quorum = quorum_size(view)
     total = len(voters_of(view))
@@ -128,24 +132,24 @@ def _leadership_question(view: ClusterView, leader: NodeState | None) -> str:
     return f"Why is there no working leader? Leader {leader.node} (term {leader.term}) {state}."
 
 
-def _unavailable_voters(view: ClusterView) -> list[str]:
+def _describe_unavailable_voters(view: ClusterView) -> list[str]:
     """Describe the voters whose process or disk keeps them from voting."""
     voters = voters_of(view)
     if all(view.nodes[v].process == "starting" for v in voters):
         return ["All voters are still starting."]
-    process_causes = [(v, process_cause(view, v)) for v in voters]
+    process_causes = [(v, explain_stopped_process(view, v)) for v in voters]
     texts = [
         f"{v} is {cause}" if view.nodes[v].process == "starting" else f"{v} has been {cause}"
         for v, cause in process_causes
         if cause
     ]
-    texts += [f"{v}'s {cause}" for v, cause in ((v, disk_cause(view, v)) for v in voters) if cause]
+    texts += [f"{v}'s {cause}" for v, cause in ((v, explain_disk_problem(view, v)) for v in voters) if cause]
     return [join_names(texts, 8) + "."] if texts else []
 
 
-def _describe_missing_quorum(view: ClusterView, group: list[NodeId], quorum: int, total: int) -> str:
-    needed = f"a quorum is {quorum} of {total}"
-    if not group:
+def _describe_missing_quorum(view: ClusterView, voters: list[NodeId], quorum: int, voter_count: int) -> str:
+    needed = f"a quorum is {quorum} of {voter_count}"
+    if not voters:
         return f"No voter is running yet; {needed}." if not view.leader_terms else f"No voter is running; {needed}."
     if is_partitioned(view):
         sides = []
@@ -153,18 +157,19 @@ def _describe_missing_quorum(view: ClusterView, group: list[NodeId], quorum: int
             running = [v for v in voters_of(view) if v in members and is_running(view.nodes[v])]
             sides.append(f"{len(running)} on side {side_letter(side)}")
         return f"No side has a quorum. Running voters: {join_names(sides)}; {needed}."
-    if len(group) == 1:
-        return f"{group[0]} reaches no other running voter, and {needed}: no candidate can win."
+    if len(voters) == 1:
+        return f"{voters[0]} reaches no other running voter, and {needed}: no candidate can win."
     return (
-        f"At most {count(len(group), 'voter')} are connected ({join_names(group)}), and {needed}: no candidate can win."
+        f"At most {count(len(voters), 'voter')} are connected ({join_names(voters)}), and {needed}: "
+        "no candidate can win."
     )
 
 
-def _describe_candidates(view: ClusterView, group: list[NodeId]) -> list[Line]:
+def _describe_candidates(view: ClusterView, group: list[NodeId]) -> list[StyledText]:
     """Describe the candidates and their votes, or the next election timeout."""
     states = [view.nodes[v].state for v in group]
     candidates = [s for s in states if s is not None and s.role in ("candidate", "precandidate")]
-    lines: list[Line] = []
+    lines: list[StyledText] = []
     for state in candidates:
         term = state.term + (state.role == "precandidate")
         activity = "is requesting pre-votes" if state.role == "precandidate" else "is a candidate"
@@ -178,8 +183,10 @@ def _describe_candidates(view: ClusterView, group: list[NodeId]) -> list[Line]:
     return lines
 
 
-def _describe_votes(view: ClusterView, candidate: NodeId, term: int, pre: bool) -> str:
-    votes = {v.node: v.granted for v in view.votes if v.candidate == candidate and v.term == term and v.pre == pre}
+def _describe_votes(view: ClusterView, candidate: NodeId, term: int, is_pre_vote: bool) -> str:
+    votes = {
+        v.node: v.granted for v in view.votes if v.candidate == candidate and v.term == term and v.pre == is_pre_vote
+    }
     granting = [node for node, granted in votes.items() if granted and node != candidate]
     rejecting = [node for node, granted in votes.items() if not granted]
     if not votes:
@@ -189,7 +196,7 @@ def _describe_votes(view: ClusterView, candidate: NodeId, term: int, pre: bool) 
     return ": " + ", ".join(parts) + f" ({quorum_size(view)} needed, including its own)"
 
 
-def stale_leaders(view: ClusterView) -> list[Line]:
+def explain_stale_leaders(view: ClusterView) -> list[StyledText]:
     """Describe running nodes that still act as leader although a newer term has one."""
     leader = current_leader(view)
     states = [node.state for node in view.nodes.values() if node.state is not None and node.process == "up"]
@@ -198,7 +205,7 @@ def stale_leaders(view: ClusterView) -> list[Line]:
         return []
     blocked = blocked_links(view)
     quorum = quorum_size(view)
-    lines: list[Line] = [("Which leaders are stale?", "stale")]
+    lines: list[StyledText] = [("Which leaders are stale?", "stale")]
     for state in stale:
         reached = len(reachable_voters(view, blocked, state.node))
         text = f"{state.node} (term {state.term}) reaches {count(reached, 'voter')} including itself and needs {quorum}"
@@ -210,7 +217,7 @@ def stale_leaders(view: ClusterView) -> list[Line]:
 # ---- why is entry N not committed ---------------------------------------------------------------------------------
 
 
-def commitment(view: ClusterView) -> list[list[Line]]:
+def explain_blocked_commits(view: ClusterView) -> list[list[StyledText]]:
     """Return one block for each leader that cannot commit its next entry, naming the voters that have and lack it."""
     leaders = [
         node.state
@@ -218,17 +225,19 @@ def commitment(view: ClusterView) -> list[list[Line]]:
         if node.state is not None and node.state.role == "leader" and node.process != "down"
     ]
     return [
-        block for leader in sorted(leaders, key=lambda state: -state.term) if (block := _why_uncommitted(view, leader))
+        block
+        for leader in sorted(leaders, key=lambda state: -state.term)
+        if (block := _explain_uncommitted_entry(view, leader))
     ]
 
 
-def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
+def _explain_uncommitted_entry(view: ClusterView, leader: NodeState) -> list[StyledText]:
     entry = leader.commit + 1
     if leader.last_index < entry:
         return []
     blocked = blocked_links(view)
     quorum = quorum_size(view)
-    own_disk = disk_cause(view, leader.node)
+    own_disk = explain_disk_problem(view, leader.node)
     holders = [leader.node] if not own_disk else []
     lacking: list[PeerProgress] = []
     for peer in leader.progress:
@@ -237,13 +246,15 @@ def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
         else:
             lacking.append(peer)
     links = faulty_links(view)
-    causes_by_node = [(peer.node, lag_cause(view, links, leader, peer)) for peer in lacking]
+    causes_by_node = [(peer.node, explain_follower_lag(view, links, leader, peer)) for peer in lacking]
     healthy = [node for node, cause in causes_by_node if not cause]
     if len(holders) + len(healthy) >= quorum and has_quorum_contact(view, leader):
         return []  # the entry is in flight and will commit
     waiting = leader.last_index - leader.commit
     more = f" (and {count(waiting - 1, 'more', 'more')} after it)" if waiting > 1 else ""
-    lines: list[Line] = [(f"Why has {leader.node} (term {leader.term}) not committed entry {entry}{more}?", "warn")]
+    lines: list[StyledText] = [
+        (f"Why has {leader.node} (term {leader.term}) not committed entry {entry}{more}?", "warn")
+    ]
     holders_text = (
         f"only {join_names(holders)} {'has' if len(holders) == 1 else 'have'} it"
         if holders
@@ -259,13 +270,13 @@ def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
     return lines
 
 
-def lagging_followers(view: ClusterView) -> list[Line]:
+def explain_lagging_followers(view: ClusterView) -> list[StyledText]:
     """List the followers that a working leader cannot keep up to date, grouped by cause."""
     leader = current_leader(view)
     if leader is None or not has_quorum_contact(view, leader):
         return []
     links = faulty_links(view)
-    causes = _group_by_cause([(peer.node, lag_cause(view, links, leader, peer)) for peer in leader.progress])
+    causes = _group_by_cause([(peer.node, explain_follower_lag(view, links, leader, peer)) for peer in leader.progress])
     lines = [(f"{join_names(nodes)}: {cause}.", "") for cause, nodes in causes.items() if cause]
     if not lines:
         return []
@@ -284,8 +295,10 @@ def _group_by_cause(causes_by_node: list[tuple[NodeId, str]]) -> dict[str, list[
     return groups
 
 
-def _describe_entry_outlook(view: ClusterView, leader: NodeState, blocked: dict[tuple[NodeId, NodeId], int]) -> str:
-    reachable = len(reachable_voters(view, blocked, leader.node))
+def _describe_entry_outlook(
+    view: ClusterView, leader: NodeState, blocked_links: dict[tuple[NodeId, NodeId], int]
+) -> str:
+    reachable = len(reachable_voters(view, blocked_links, leader.node))
     if leader.term < highest_term(view):
         newer = current_leader(view)
         successor_note = (
@@ -305,7 +318,7 @@ def _describe_entry_outlook(view: ClusterView, leader: NodeState, blocked: dict[
 # ---- why was this vote rejected -----------------------------------------------------------------------------------
 
 
-def vote_rejections(view: ClusterView) -> list[Line]:
+def explain_vote_rejections(view: ClusterView) -> list[StyledText]:
     """List the newest vote rejections, one line per candidate, term and reason."""
     grouped: dict[tuple[NodeId, int, bool, VoteReason | str], list[VoteReported]] = {}
     for vote in view.votes:
@@ -315,7 +328,7 @@ def vote_rejections(view: ClusterView) -> list[Line]:
     if not grouped:
         return []
     newest = sorted(grouped.values(), key=lambda votes: -votes[-1].at_us)
-    lines: list[Line] = [("Why were votes rejected?", "title")]
+    lines: list[StyledText] = [("Why were votes rejected?", "title")]
     return lines + [(_describe_rejection(view, votes), "") for votes in newest[:REJECTIONS_MAX]]
 
 

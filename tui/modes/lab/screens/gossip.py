@@ -8,9 +8,9 @@ from textual.containers import Horizontal
 from tui.modes.lab.screens.base import LabScreen
 from tui.shell.painter import Pane
 
-FRAME_LINES = 6  # the rows above and below the panes: title, summary, narration, status and keys
-WAVE_LINES_STACKED = 12  # height of the GOSSIP pane ("wave") when a small terminal shows two panes
-BELIEFS_LINES_MIN = 5  # minimum height of the LIVENESS pane ("beliefs") as the second of these
+BARS_HEIGHT = 6  # the rows above and below the panes: title, summary, narration, status and keys
+SPREAD_HEIGHT_STACKED = 12  # height of the GOSSIP pane ("wave") when a small terminal shows two panes
+LIVENESS_HEIGHT_MIN = 5  # minimum height of the LIVENESS pane ("beliefs") as the second of these
 
 
 class GossipScreen(LabScreen):
@@ -33,14 +33,14 @@ class GossipScreen(LabScreen):
 
         The GOSSIP and LIVENESS panes are shown together if both fit.
         """
-        free_lines = self.size.height - FRAME_LINES - WAVE_LINES_STACKED
+        free_lines = self.size.height - BARS_HEIGHT - SPREAD_HEIGHT_STACKED
         pair = {"wave": ("beliefs",), "beliefs": ("wave",)}
-        return pair.get(focused, ()) if free_lines >= BELIEFS_LINES_MIN else ()
+        return pair.get(focused, ()) if free_lines >= LIVENESS_HEIGHT_MIN else ()
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
         """Give the GOSSIP pane a fixed height if `stacked`, that is, if a small terminal shows two panes."""
         wave = self.query_one("#wave").styles
         if stacked:
-            wave.height = WAVE_LINES_STACKED
+            wave.height = SPREAD_HEIGHT_STACKED
         else:
             wave.clear_rule("height")

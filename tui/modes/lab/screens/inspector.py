@@ -23,4 +23,5 @@ class InspectorScreen(Overlay):
         return ("enter",)
 
     def item_keys(self) -> dict[str, int]:
+        """Map the keys that switch to another node to their direction."""
         return {"left": -1, "right": 1}

@@ -13,13 +13,14 @@ from tui.shell.painter import Pane
 from tui.shell.screen import MULTI_PANE_SIZE
 from tui.state import UiState
 
-FRAME_LINES = 6  # the rows above and below the panes: title, summary, narration, status and keys
-EVENTS_LINES_MIN = 6
-PHI_CELLS_MIN = 38  # fits `n12 suspects n11: correct (343 ms)`
+BARS_HEIGHT = 6  # the rows above and below the panes: title, summary, narration, status and keys
+EVENTS_HEIGHT_MIN = 6
+PHI_WIDTH_MIN = 38  # fits `n12 suspects n11: correct (343 ms)`
 # Minimum heights of the gossip summary (the "spread" pane) with its border: normally, and while a partition with more
 # than two sides makes the node table taller.
-SPREAD_LINES_MIN, SPREAD_LINES_SQUEEZED = 6, 4
-SPREAD_WIDTH_MIN = 112  # minimum terminal width for the gossip summary
+GOSSIP_SUMMARY_HEIGHT_MIN = 6
+GOSSIP_SUMMARY_HEIGHT_REDUCED = 4
+GOSSIP_SUMMARY_TERMINAL_WIDTH_MIN = 112  # a narrower terminal omits the gossip summary
 
 
 class LiveScreen(LabScreen):
@@ -34,7 +35,7 @@ class LiveScreen(LabScreen):
     )
     WIDE_ONLY = frozenset({"why"})
     _node_count = 0
-    _extra_sides = 0
+    _extra_sides = 0  # partition sides beyond the second; each adds a heading to the node table
     _node_table_lines = 0  # 0: the table fills its column
 
     def body(self) -> ComposeResult:
@@ -55,12 +56,16 @@ class LiveScreen(LabScreen):
 
     def _has_room_for_spread(self) -> bool:
         width, height = self.size
-        free_lines = self._upper_lines() - _table_lines(self._node_count)
-        return width >= SPREAD_WIDTH_MIN and height >= MULTI_PANE_SIZE[1] and free_lines >= SPREAD_LINES_MIN
+        free_lines = self._upper_lines() - _node_table_height(self._node_count)
+        return (
+            width >= GOSSIP_SUMMARY_TERMINAL_WIDTH_MIN
+            and height >= MULTI_PANE_SIZE[1]
+            and free_lines >= GOSSIP_SUMMARY_HEIGHT_MIN
+        )
 
     def _upper_lines(self) -> int:
         """Return the height of the upper row of panes, which styles.tcss sets to three fifths of the body."""
-        return (self.size.height - FRAME_LINES) * 3 // 5
+        return (self.size.height - BARS_HEIGHT) * 3 // 5
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
         """Repaint, and give the node table one more line for each side of a partition beyond the second."""
@@ -74,7 +79,10 @@ class LiveScreen(LabScreen):
     def _fit_node_table(self) -> None:
         lines = 0
         if not self.single and self._has_room_for_spread():
-            lines = min(_table_lines(self._node_count) + self._extra_sides, self._upper_lines() - SPREAD_LINES_SQUEEZED)
+            lines = min(
+                _node_table_height(self._node_count) + self._extra_sides,
+                self._upper_lines() - GOSSIP_SUMMARY_HEIGHT_REDUCED,
+            )
         if lines != self._node_table_lines:
             self._node_table_lines = lines
             self.query_one("#nodes").styles.height = lines or "1fr"
@@ -84,28 +92,28 @@ class LiveScreen(LabScreen):
 
         The events are shown below the node table if they fit. `item_count` is the number of nodes.
         """
-        free_lines = self.size.height - FRAME_LINES - _table_lines(item_count)
-        return ("events",) if focused == "nodes" and free_lines >= EVENTS_LINES_MIN else ()
+        free_lines = self.size.height - BARS_HEIGHT - _node_table_height(item_count)
+        return ("events",) if focused == "nodes" and free_lines >= EVENTS_HEIGHT_MIN else ()
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
         """Size the φ matrix and the node table, and show the gossip summary if it fits."""
-        self.query_one("#phi").styles.width = "1fr" if self.single else _phi_cells(item_count, self.size.width)
+        self.query_one("#phi").styles.width = "1fr" if self.single else _phi_pane_width(item_count, self.size.width)
         self.set_class(self._has_room_for_spread(), "-spread", update=False)
         self._fit_node_table()
         above = self.query_one("#above").styles
         if stacked:
-            above.height = _table_lines(item_count)
+            above.height = _node_table_height(item_count)
         else:
             above.clear_rule("height")
 
 
-def _phi_cells(nodes: int, screen_width: int) -> int:
+def _phi_pane_width(node_count: int, screen_width: int) -> int:
     """Return the width of the φ pane: numbers if they fit, else two cells per node, or one beyond 16 nodes."""
-    max_cells = max(PHI_CELLS_MIN, screen_width * 3 // 10)
-    widths = (6 * nodes + 8, 4 * nodes + 8, 2 * nodes + 12) if nodes <= 16 else (nodes + 10,)
-    return max(PHI_CELLS_MIN, next((width for width in widths if width <= max_cells), max_cells))
+    max_cells = max(PHI_WIDTH_MIN, screen_width * 3 // 10)
+    widths = (6 * node_count + 8, 4 * node_count + 8, 2 * node_count + 12) if node_count <= 16 else (node_count + 10,)
+    return max(PHI_WIDTH_MIN, next((width for width in widths if width <= max_cells), max_cells))
 
 
-def _table_lines(nodes: int) -> int:
+def _node_table_height(node_count: int) -> int:
     """Return the height of the node table, including its frame, its heading and two side headings."""
-    return nodes + 5
+    return node_count + 5

@@ -12,12 +12,12 @@ from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.state import UiState
 
-LANES_FRAME_LINES = 5  # the border, axis and legend of the RAFT LOGS pane, which has one row (lane) per voter
+LOGS_OVERHEAD_HEIGHT = 5  # the border, axis and legend of the RAFT LOGS pane, which has one row (lane) per voter
 # Heights of the LEADERS pane ("ribbon"): normally, with a second pane on a small terminal, and on a wide terminal.
-RIBBON_LINES = 6
-RIBBON_LINES_STACKED = 7
-RIBBON_LINES_WIDE = 9
-BELOW_LINES_MIN = 9  # minimum height of the bottom row of panes
+LEADERS_HEIGHT = 6
+LEADERS_HEIGHT_STACKED = 7
+LEADERS_HEIGHT_WIDE = 9
+BOTTOM_PANES_HEIGHT_MIN = 9  # minimum height of the bottom row of panes
 
 
 class RaftScreen(LabScreen):
@@ -49,7 +49,7 @@ class RaftScreen(LabScreen):
         """Give the LEADERS pane a fixed height if `stacked`, that is, if a small terminal shows two panes."""
         ribbon = self.query_one("#ribbon").styles
         if stacked:
-            ribbon.height = RIBBON_LINES_STACKED
+            ribbon.height = LEADERS_HEIGHT_STACKED
         else:
             ribbon.clear_rule("height")
 
@@ -62,8 +62,8 @@ class RaftScreen(LabScreen):
 
     def _fit_lanes(self, lanes: int) -> None:
         body = self.query_one("#body").size.height
-        ribbon = RIBBON_LINES_WIDE if self.has_class("-wide") else RIBBON_LINES
-        free_lines = body - ribbon - BELOW_LINES_MIN
+        ribbon = LEADERS_HEIGHT_WIDE if self.has_class("-wide") else LEADERS_HEIGHT
+        free_lines = body - ribbon - BOTTOM_PANES_HEIGHT_MIN
         self.query_one("#lanes").styles.height = (
-            "1fr" if self.single else max(LANES_FRAME_LINES + 3, min(LANES_FRAME_LINES + lanes, free_lines))
+            "1fr" if self.single else max(LOGS_OVERHEAD_HEIGHT + 3, min(LOGS_OVERHEAD_HEIGHT + lanes, free_lines))
         )

@@ -9,7 +9,7 @@ from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.traffic import NodeTraffic
 from cluster.telemetry.view import ClusterView, NodeView
 from tui.modes.lab.connectivity import is_partitioned, side_letter
-from tui.modes.lab.panes.live.nodes import order
+from tui.modes.lab.panes.live.nodes import nodes_in_display_order
 from tui.modes.lab.state import LabState
 from tui.modes.own.view import node_state, term_led, traffic_of
 from tui.state import Row, Span, UiState
@@ -75,7 +75,7 @@ COLUMNS = (
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the heading and the nodes around the selected one, grouped by partition side."""
     columns = columns_that_fit(COLUMNS, width - _LEFT_CELLS)
-    nodes = order(view, ui)
+    nodes = nodes_in_display_order(view, ui)
     cursor = ui.of(LabState).cursor
     shown = window_around(len(nodes), nodes.index(cursor) if cursor in nodes else 0, height - 1)
     left = f"  {len(shown)} of {len(nodes)} nodes" if len(shown) < len(nodes) else "  node     state"

@@ -8,7 +8,7 @@ from textual.containers import Horizontal, Vertical
 from cluster.telemetry.chapters import Position
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.screens.base import LabScreen
-from tui.modes.lab.screens.live import EVENTS_LINES_MIN, FRAME_LINES
+from tui.modes.lab.screens.live import BARS_HEIGHT, EVENTS_HEIGHT_MIN
 from tui.modes.lab.state import LabState
 from tui.modes.own.state import OwnState
 from tui.shell.mode import View
@@ -57,13 +57,13 @@ class OwnLiveScreen(LabScreen):
 
         The events are shown below the node table if they fit. `item_count` is the number of nodes.
         """
-        free_lines = self.size.height - FRAME_LINES - item_count - _TABLE_FRAME_LINES
-        return ("events",) if focused == "nodes" and free_lines >= EVENTS_LINES_MIN else ()
+        free_lines = self.size.height - BARS_HEIGHT - item_count - _TABLE_FRAME_LINES
+        return ("events",) if focused == "nodes" and free_lines >= EVENTS_HEIGHT_MIN else ()
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
         """Give the node table one line per node, as far as the links still fit below it."""
         table_lines = item_count + _TABLE_FRAME_LINES
-        upper_lines = (self.size.height - FRAME_LINES) * 3 // 5
+        upper_lines = (self.size.height - BARS_HEIGHT) * 3 // 5
         table = self.query_one("#nodes").styles
         table.height = "1fr" if self.single else min(table_lines, upper_lines - _LINKS_LINES_MIN)
         above = self.query_one("#above").styles

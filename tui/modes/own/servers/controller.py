@@ -8,9 +8,9 @@ from msgspec.structs import replace
 
 from cluster.telemetry.server_names import name_servers
 from tui.modes.lab.copy_text import format_events, format_selected_row
-from tui.modes.lab.panes.fault_preview import targets
-from tui.modes.lab.panes.log_lines import filtered_lines, key_after_move
-from tui.modes.lab.reducer import LineChosen
+from tui.modes.lab.panes.fault_preview import target_nodes
+from tui.modes.lab.panes.log_lines import filtered_groups, key_after_move
+from tui.modes.lab.reducer import LogLineSelected
 from tui.modes.own.controller import OwnController
 from tui.modes.own.panes import checker
 from tui.modes.own.servers.keys import DEGRADE_MENU
@@ -50,8 +50,8 @@ class ServersController(OwnController):
 
     def _move_line_selection(self, by: int) -> None:
         ui = self._store.ui
-        lines = filtered_lines(with_server_names(self._store.view), ui)
-        self._store.dispatch(LineChosen(key_after_move(lines, ui, by)))
+        lines = filtered_groups(with_server_names(self._store.view), ui)
+        self._store.dispatch(LogLineSelected(key_after_move(lines, ui, by)))
 
     def click(self, click: Click) -> None:
         """Select the server whose name is nearest to the click."""
@@ -85,7 +85,7 @@ class ServersController(OwnController):
         ui = self._store.ui
         pane = self._dashboard.focused_pane()
         if pane == "nodes":
-            selected = targets(view, ui)
+            selected = target_nodes(view, ui)
             return ",".join(filter(None, (each.client_address for each in view.servers if each.node in selected)))
         if pane in _COPIED_PANES:
             return text_of(_COPIED_PANES[pane](view, ui, COPY_WIDTH, COPY_LINES_MAX))

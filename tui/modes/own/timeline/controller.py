@@ -66,7 +66,7 @@ class OwnTimelineController(DebuggerController):
 
     def _to_cause(self) -> None:
         """Select the selected row's direct cause. If that is a timer or a client, which has no row, show a notice."""
-        cause = related.cause(self._view, self._store.ui)
+        cause = related.find_direct_cause(self._view, self._store.ui)
         if cause is not None and isinstance(cause.claim, Handled) and isinstance(cause.claim.input, Origin):
             self.show_notice(cause.text)
         else:
@@ -136,7 +136,7 @@ class OwnTimelineController(DebuggerController):
         if commands.is_query(line):
             super().run_command(line, read=read)
         elif self._view.is_live:
-            number = selection.message(self._view, self._store.ui)
+            number = selection.selected_message(self._view, self._store.ui)
             self._lab.validate_and_send(commands.with_message_id(line, number))
         else:
             self.show_notice(READ_ONLY)

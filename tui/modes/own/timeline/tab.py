@@ -15,14 +15,14 @@ from cluster.telemetry.traffic import InterceptionChanged, Intervened, MessagesL
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.state import DebuggerState
-from tui.modes.debugger.timeline_tab import Debugger, TimelineTab
+from tui.modes.debugger.timeline_tab import TimelineHost, TimelineTab
 from tui.modes.debugger.view import DebugView
 from tui.modes.own.timeline.run import OwnTimeline, load_timeline
 from tui.shell.controller import Context
 
 
 class OwnTimelineTab(TimelineTab):
-    def __init__(self, context: Context, debugger: Debugger, write: WriteFile | None) -> None:
+    def __init__(self, context: Context, debugger: TimelineHost, write: WriteFile | None) -> None:
         super().__init__(context, debugger)
         self._write = write
         self._timeline: OwnTimeline | None = None
@@ -88,11 +88,11 @@ class OwnTimelineTab(TimelineTab):
             return state
         waiting = {number: index for index, each in enumerate(rows) if each.kind == HELD for number in each.messages}
         if not waiting:
-            handled = selection.message(old, ui) if was_waiting else 0
+            handled = selection.selected_message(old, ui) if was_waiting else 0
             index = selection.index_rows(new.branch, state.expanded_folds).of_message.get(handled)
             if index is not None:
                 return replace(state, row=index, message=handled, step=0)
             return replace(state, row=max(0, len(rows) - 1), message=0, step=new.branch.steps)
-        preferred = (selection.message(old, ui), self._store.view.traffic.interception.stopped_at)
+        preferred = (selection.selected_message(old, ui), self._store.view.traffic.interception.stopped_at)
         number = next((number for number in preferred if number in waiting), min(waiting))
         return replace(state, row=waiting[number], message=number, step=new.branch.steps)

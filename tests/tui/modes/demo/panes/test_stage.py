@@ -14,12 +14,12 @@ from scenarios.watch.run_view import ObservedFault
 from tests.tui.builders import MODES, ui_state
 from tests.tui.golden.recorded_runs import incidents_at, initial_incident_view, load_recorded_runs
 from tests.tui.incident_views import DRAWN, run_of, started, storm
-from tui.modes.demo.panes.agenda import agenda_rows
-from tui.modes.demo.panes.impact import describe_allowed_values, impact_of
-from tui.modes.demo.panes.lanes import LANES_MAX, lanes
-from tui.modes.demo.panes.numerals import HEIGHT, render_digits
-from tui.modes.demo.panes.stage import MARGIN
-from tui.modes.demo.panes.steps import presenter_status_row
+from tui.modes.demo.panes.agenda import render_agenda
+from tui.modes.demo.panes.impact import describe_allowed_values, measure_impact
+from tui.modes.demo.panes.lanes import PROCESS_LANES_MAX, render_timelines
+from tui.modes.demo.panes.numerals import DIGIT_HEIGHT, render_digits
+from tui.modes.demo.panes.stage import MARGIN_WIDTH
+from tui.modes.demo.panes.steps import render_presenter_status
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.panes.timeline import LEGEND
 from tui.modes.incidents.runs import build_incident_details
@@ -135,10 +135,10 @@ def test_impact_without_a_counter_counts_affected_rows() -> None:
     run = incidents_at(1.6, ("broken",)).runs["broken"]
     assert run.description is not None
     bare = replace(run, description=replace(run.description, view=replace(run.view, counter=())), counters=())
-    found = impact_of(bare)
+    found = measure_impact(bare)
     assert found is not None
     assert found.caption == "of 10 orders affected"
-    assert impact_of(replace(bare, workload_start_ns=0)) is None
+    assert measure_impact(replace(bare, workload_start_ns=0)) is None
 
 
 def test_every_bad_condition_has_a_description() -> None:
@@ -154,17 +154,19 @@ def test_repeated_fault_shares_one_lane() -> None:
         0, "slow", "w1 | w2 | payd", "time", 2_000.0, run.workload_start_ns, run.workload_start_ns + 2_000_000_000
     )
     short = replace(long, duration_ms=100.0, ended_ns=run.workload_start_ns + 100_000_000)
-    (alone,), (both,) = (lanes([replace(run, faults=faults)], [60], 20) for faults in ((long,), (long, short)))
+    (alone,), (both,) = (
+        render_timelines([replace(run, faults=faults)], [60], 20) for faults in ((long,), (long, short))
+    )
     assert both == alone
     assert both[0][1][0].count("▒") > 20
 
 
 def test_excess_processes_are_counted() -> None:
-    (drawn,) = lanes([storm()], [60], 20)
+    (drawn,) = render_timelines([storm()], [60], 20)
     text = ["".join(part for part, _ in line) for line in drawn]
     assert any(line.startswith("n50") for line in text), "the one that was killed"
     assert [line for line in text if line][-1] == "and 47 more processes"
-    assert len([line for line in text if line]) == LANES_MAX + 1
+    assert len([line for line in text if line]) == PROCESS_LANES_MAX + 1
 
 
 @pytest.mark.parametrize("slug", [card.scenario.slug for card in load_specs()])
@@ -272,7 +274,9 @@ def test_clock_warns_near_the_limit_and_counts_overtime() -> None:
 
 
 def test_status_row_previews_the_next_step() -> None:
-    said = ["".join(text for text, _ in presenter_status_row(MOMENTS["over"], ui_at(step))) for step in DemoState.STEPS]
+    said = [
+        "".join(text for text, _ in render_presenter_status(MOMENTS["over"], ui_at(step))) for step in DemoState.STEPS
+    ]
     assert len({*said}) == len(said)
     assert said[-1] == " this is the last incident: press q to quit"
 
@@ -280,7 +284,7 @@ def test_status_row_previews_the_next_step() -> None:
 def test_large_numerals_render_all_digits() -> None:
     assert len({tuple(render_digits(digit)) for digit in range(10)}) == 10
     assert {len(line) for line in render_digits(1234567890)} == {len(render_digits(1234567890)[0])}
-    assert len(render_digits(7)) == HEIGHT
+    assert len(render_digits(7)) == DIGIT_HEIGHT
 
 
 def test_agenda_lists_incidents_without_their_names() -> None:
@@ -289,7 +293,7 @@ def test_agenda_lists_incidents_without_their_names() -> None:
         tuple(card.slug for card in load_specs()), headlines=tuple(told), index=1, agenda_cursor=20, elapsed_s=754
     )
     for width, height in SIZES:
-        lines = ["".join(text for text, _ in row) for row in agenda_rows(demo, width, height)]
+        lines = ["".join(text for text, _ in row) for row in render_agenda(demo, width, height)]
         assert len(lines) <= height
         (chosen,) = (line for line in lines if line.startswith(" ▸"))
         assert told[20].partition(". ")[0][:40] in chosen
@@ -300,8 +304,10 @@ def test_agenda_lists_incidents_without_their_names() -> None:
 @pytest.mark.parametrize("card", [card for card in load_specs() if card.demo is not None], ids=lambda card: card.slug)
 def test_headline_and_impact_fit_a_small_terminal(card: IncidentSpec) -> None:
     assert card.demo is not None
-    assert len(card.demo.counter.title) <= 80 // 2 - MARGIN - 1, "one of two beside each other in a small terminal"
-    (row,) = agenda_rows(DemoState((card.slug,), headlines=(card.demo.headline,)), 80, 18)[3:]
+    assert len(card.demo.counter.title) <= 80 // 2 - MARGIN_WIDTH - 1, (
+        "one of two beside each other in a small terminal"
+    )
+    (row,) = render_agenda(DemoState((card.slug,), headlines=(card.demo.headline,)), 80, 18)[3:]
     assert "".join(text for text, _ in row).rstrip(".").endswith(card.demo.headline.partition(". ")[0].rstrip("."))
 
 
@@ -329,7 +335,7 @@ def test_status_row_shows_whether_the_next_run_is_ready() -> None:
         ("broken", {}, {}, "possible fixes"),
         ("remedies", view.runs, {}, "the fixed run"),
     ):
-        row = presenter_status_row(replace(view, runs=runs, **more), ui_at(step))
+        row = render_presenter_status(replace(view, runs=runs, **more), ui_at(step))
         assert "".join(text for text, _ in row).endswith(said)
 
 
@@ -347,7 +353,7 @@ def test_status_row_shows_whether_the_current_run_has_finished() -> None:
             (replace(going, running_sides=()), "this run is in progress"),  # a recording
             (replace(going, runs={step: replace(going.runs[step], phase="ending")}), "checking this run's records"),
         ):
-            row = "".join(text for text, _ in presenter_status_row(view, ui_at(step)))
+            row = "".join(text for text, _ in render_presenter_status(view, ui_at(step)))
             assert row.endswith(said)
             assert len(row) <= 80
 

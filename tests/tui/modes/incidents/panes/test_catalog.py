@@ -13,8 +13,8 @@ from tests.tui.builders import ui_state
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.incidents.panes.test_panes import LISTED, NO_RUN, OVER, UIS, VIEWS, text_of
 from tui.modes.incidents.panes.catalog import rows
-from tui.modes.incidents.panes.narrator import sentence
-from tui.modes.incidents.panes.run_status import run_state_text
+from tui.modes.incidents.panes.narrator import current_sentence
+from tui.modes.incidents.panes.run_status import describe_run_state
 from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.view import IncidentView
 
@@ -34,7 +34,7 @@ def test_error_is_shown_beside_the_previous_verdict(width: int) -> None:
     lines = text_of("incidents", VIEWS["hard list"], UIS["list"], width)
     (line,) = [line for line in lines if "stale-lock-holder" in line]
     assert re.search("VACUOUS, ERROR +PASS, ERROR", line)
-    assert sentence(VIEWS["hard list"], UIS["list"]) == (
+    assert current_sentence(VIEWS["hard list"], UIS["list"]) == (
         f"{LISTED[1].title}: the latest broken run ended without a verdict. {NO_RUN}",
         "warn",
     )
@@ -44,12 +44,12 @@ def test_invalid_spec_shows_its_error() -> None:
     ui = ui_state(screen="incidents", slug=LISTED[0].slug)
     (line,) = [line for line in text_of("incidents", VIEWS["hard list"], ui) if LISTED[0].slug in line]
     assert line.endswith("invalid spec")
-    assert LISTED[0].spec_error in sentence(VIEWS["hard list"], ui)[0]
+    assert LISTED[0].spec_error in current_sentence(VIEWS["hard list"], ui)[0]
     wrong = replace(
         OVER, incident=replace(OVER.incident, implemented=False, settings=(), spec_error=LISTED[0].spec_error), runs={}
     )  # type: ignore[type-var]
     assert LISTED[0].spec_error in " ".join(" ".join(text_of("incident_details", wrong)).split())
-    assert LISTED[0].spec_error in sentence(wrong, UIS["run"])[0]
+    assert LISTED[0].spec_error in current_sentence(wrong, UIS["run"])[0]
 
 
 def test_running_incident_is_marked_when_not_selected() -> None:
@@ -66,15 +66,15 @@ def test_running_incident_is_marked_when_not_selected() -> None:
         for row in rows(replace(other, background_view=asking), background_view, 70, 40)
         for text, _ in row
     )
-    assert ": a run is in progress." not in sentence(other, background_view)[0]
-    assert ": a run is in progress." in sentence(running, UIS["list"])[0]
+    assert ": a run is in progress." not in current_sentence(other, background_view)[0]
+    assert ": a run is in progress." in current_sentence(running, UIS["list"])[0]
 
 
 def test_run_shows_its_expected_duration() -> None:
     going = incidents_at(1.6)
-    assert run_state_text(going, "broken")[0] == "running 2 of at most 12 s"
-    assert run_state_text(replace(going, expected_s={"broken": 3.4}), "broken")[0] == "running 2 of about 3 s"
-    assert run_state_text(replace(going, expected_s={"broken": 1.0}), "broken")[0] == "running 2 of at most 12 s"
+    assert describe_run_state(going, "broken")[0] == "running 2 of at most 12 s"
+    assert describe_run_state(replace(going, expected_s={"broken": 3.4}), "broken")[0] == "running 2 of about 3 s"
+    assert describe_run_state(replace(going, expected_s={"broken": 1.0}), "broken")[0] == "running 2 of at most 12 s"
 
 
 def test_details_of_every_incident_wrap_without_truncation() -> None:

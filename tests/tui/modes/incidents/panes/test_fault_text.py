@@ -12,8 +12,8 @@ from tui.modes.incidents.panes import pulse
 from tui.modes.incidents.panes.fault_text import (
     describe_active_fault,
     describe_faults,
-    fault_as_command,
-    texts_that_fit,
+    format_as_command,
+    join_texts_that_fit,
 )
 from tui.state import UiState
 
@@ -96,14 +96,14 @@ def test_active_fault_is_described_in_the_present_tense(struck: ObservedFault, s
 
 
 def test_both_ends_of_slow_links_fit_a_lane_label() -> None:
-    assert fault_as_command(RUN, fault("slow", "db1 db2 db3 | db4 db5 db6")) == "latency db1–3 | db4–6"
-    assert fault_as_command(RUN, fault("slow", "kv1 | kv2 | kv3")) == "latency all links"
+    assert format_as_command(RUN, fault("slow", "db1 db2 db3 | db4 db5 db6")) == "latency db1–3 | db4–6"
+    assert format_as_command(RUN, fault("slow", "kv1 | kv2 | kv3")) == "latency all links"
 
 
 def test_descriptions_that_do_not_fit_are_counted() -> None:
     said = ["paused w1 for 2 s", "killed w2", "cut w3 off"]
-    assert texts_that_fit(said, 80) == "paused w1 for 2 s; killed w2; cut w3 off"
-    assert texts_that_fit(said, 35) == "paused w1 for 2 s; and 2 more"
+    assert join_texts_that_fit(said, 80) == "paused w1 for 2 s; killed w2; cut w3 off"
+    assert join_texts_that_fit(said, 35) == "paused w1 for 2 s; and 2 more"
 
 
 def test_finished_pair_lists_its_common_faults() -> None:

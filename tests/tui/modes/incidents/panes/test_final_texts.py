@@ -6,7 +6,7 @@ import pytest
 
 from scenarios.watch.differences import FinalTexts
 from tests.tui.row_text import lines
-from tui.modes.incidents.panes.final_texts import render_rows
+from tui.modes.incidents.panes.final_texts import render_final_texts
 
 BEFORE = " ".join(f"word{number}" for number in range(40)) + " "
 RIGHT = f"{BEFORE}GOOD NIGHT the train left late "
@@ -17,7 +17,7 @@ def told(broken: dict[str, str], canonical: str = RIGHT, width: int = 80) -> lis
     return lines(
         [
             tuple(row)
-            for row in render_rows(
+            for row in render_final_texts(
                 FinalTexts(TYPED, broken, dict.fromkeys(("alice", "bob", "docs"), canonical)), width, 14
             )
         ]
@@ -43,7 +43,7 @@ def test_fixed_excerpt_starts_at_the_same_words_despite_an_offset() -> None:
 
 
 def test_text_missing_from_the_fixed_run_is_inverted() -> None:
-    found = render_rows(
+    found = render_final_texts(
         FinalTexts(
             {}, {"alice": "GOOD NIxGHT the train", "bob": "GOOD NIGHT the train"}, {"alice": "GOOD NIGHT the train"}
         ),

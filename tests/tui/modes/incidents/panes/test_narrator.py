@@ -14,7 +14,7 @@ from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.incidents.panes.test_panes import UIS, VIEWS
 from tests.tui.row_text import lines
 from tui.modes.incidents.panes.manual_prompt import LINK_FAULT_WORDS, PROCESS_FAULT_WORDS
-from tui.modes.incidents.panes.narrator import rows, sentence
+from tui.modes.incidents.panes.narrator import current_sentence, rows
 from tui.modes.incidents.runs import build_incident_details
 
 
@@ -32,7 +32,7 @@ from tui.modes.incidents.runs import build_incident_details
     ],
 )
 def test_narration_matches_the_run_state(name: str, said: str) -> None:
-    assert said in sentence(VIEWS[name], UIS["run"])[0]
+    assert said in current_sentence(VIEWS[name], UIS["run"])[0]
 
 
 def test_active_fault_is_narrated_unless_very_short() -> None:
@@ -41,10 +41,12 @@ def test_active_fault_is_narrated_unless_very_short() -> None:
     late = replace(run.faults[0], duration_ms=700.0)
     assert (
         "w1 is paused for 1.2 s: behind"
-        in sentence(replace(view, runs={"broken": replace(run, faults=(late,))}), UIS["run"])[0]
+        in current_sentence(replace(view, runs={"broken": replace(run, faults=(late,))}), UIS["run"])[0]
     )
     restarted = tuple(ObservedFault(0, "kill", "w2", "time", 20.0, run.now_ns) for _ in range(3))
-    assert "is down" not in sentence(replace(view, runs={"broken": replace(run, faults=restarted)}), UIS["run"])[0]
+    assert (
+        "is down" not in current_sentence(replace(view, runs={"broken": replace(run, faults=restarted)}), UIS["run"])[0]
+    )
 
 
 def test_fault_reason_is_shortened_by_whole_clauses() -> None:
@@ -77,18 +79,19 @@ def test_first_of_simultaneous_faults_is_narrated() -> None:
     )
     assert (
         "all links have added latency"
-        in sentence(replace(view, runs={"broken": replace(run, faults=(slow, loss))}), UIS["run"])[0]
+        in current_sentence(replace(view, runs={"broken": replace(run, faults=(slow, loss))}), UIS["run"])[0]
     )
     later = replace(loss, started_ns=run.now_ns + 500_000_000)
     assert (
-        "all links drop" in sentence(replace(view, runs={"broken": replace(run, faults=(slow, later))}), UIS["run"])[0]
+        "all links drop"
+        in current_sentence(replace(view, runs={"broken": replace(run, faults=(slow, later))}), UIS["run"])[0]
     )
 
 
 def test_manual_run_announces_its_prompt() -> None:
     view = replace(incidents_at(0.05, ("broken",)), manual_sides=("broken",))
     view = replace(view, runs={"broken": replace(view.runs["broken"], window_opens_ns=(), faults=())})
-    assert "will freeze before the incident's fault" in sentence(view, UIS["run"])[0]
+    assert "will freeze before the incident's fault" in current_sentence(view, UIS["run"])[0]
 
 
 def test_repeated_manual_action_is_reported_once() -> None:
@@ -97,7 +100,7 @@ def test_repeated_manual_action_is_reported_once() -> None:
     assert outcome is not None
     touched = replace(outcome, manual_action_log=("type alice", "type alice", "pause w1", "type alice"))
     view = replace(view, runs={"broken": replace(view.runs["broken"], outcome=touched)})
-    assert sentence(view, UIS["run"])[0].endswith(
+    assert current_sentence(view, UIS["run"])[0].endswith(
         "manual actions: type alice ×3 and pause w1. Press v to run both variants with the original faults."
     )
 
@@ -105,8 +108,8 @@ def test_repeated_manual_action_is_reported_once() -> None:
 def test_manual_run_is_not_offered_without_faults() -> None:
     view = VIEWS["not run"]
     assert view.incident is not None
-    assert "inject the faults manually" in sentence(view, UIS["run"])[0]
-    assert sentence(replace(view, incident=replace(view.incident, fault_kinds=())), UIS["run"])[0].endswith(
+    assert "inject the faults manually" in current_sentence(view, UIS["run"])[0]
+    assert current_sentence(replace(view, incident=replace(view.incident, fault_kinds=())), UIS["run"])[0].endswith(
         "b for broken or c for fixed."
     )
 
@@ -123,29 +126,31 @@ def test_broken_run_lists_symptoms_to_watch_between_faults() -> None:
     calm = incidents_at(0.05)
     calm = replace(calm, runs={side: replace(run, window_opens_ns=(), faults=()) for side, run in calm.runs.items()})
     assert calm.incident is not None
-    assert sentence(calm, UIS["run"])[0] == f"Watch: {'; '.join(calm.incident.symptoms)}."
+    assert current_sentence(calm, UIS["run"])[0] == f"Watch: {'; '.join(calm.incident.symptoms)}."
     assert calm.incident.symptoms
-    assert "Watch" not in sentence(calm, with_fields(UIS["run"], side="canonical"))[0]
+    assert "Watch" not in current_sentence(calm, with_fields(UIS["run"], side="canonical"))[0]
     broken = calm.runs["broken"]
     spared = replace(calm, runs={"broken": replace(broken, answers=("nothing",))})
-    assert sentence(spared, UIS["run"])[0].startswith("You skipped the fault in the broken run.")
+    assert current_sentence(spared, UIS["run"])[0].startswith("You skipped the fault in the broken run.")
     other = replace(calm, runs={"broken": replace(broken, settings={**broken.settings, "ttl_ms": "500"})})
-    assert "Watch" not in sentence(other, UIS["run"])[0]
+    assert "Watch" not in current_sentence(other, UIS["run"])[0]
 
 
 def test_no_runs_hint_waits_until_stored_runs_are_read() -> None:
     view = VIEWS["not run"]
-    assert sentence(replace(view, stored_runs_loaded=False), UIS["run"])[0] == "Looking for earlier runs."
-    assert sentence(replace(view, queued_sides=("broken", "canonical")), UIS["run"])[0] == "The run is starting."
+    assert current_sentence(replace(view, stored_runs_loaded=False), UIS["run"])[0] == "Looking for earlier runs."
+    assert (
+        current_sentence(replace(view, queued_sides=("broken", "canonical")), UIS["run"])[0] == "The run is starting."
+    )
 
 
 def test_first_run_hint_shows_the_expected_duration() -> None:
     """The estimate accounts for parallel or sequential runs."""
     view = replace(VIEWS["not run"], expected_s={"broken": 3.0, "canonical": 9.5})
     assert view.incident is not None
-    assert "both variants (about 11 s)," in sentence(view, UIS["run"])[0]
+    assert "both variants (about 11 s)," in current_sentence(view, UIS["run"])[0]
     alone = replace(view, incident=replace(view.incident, runs_sequentially=True))
-    assert "both variants (about 16 s)," in sentence(alone, UIS["run"])[0]
+    assert "both variants (about 16 s)," in current_sentence(alone, UIS["run"])[0]
 
 
 def test_long_narration_drops_whole_statements() -> None:
@@ -165,7 +170,7 @@ def test_long_narration_drops_whole_statements() -> None:
 def test_run_with_a_verdict_is_not_narrated_as_running() -> None:
     assert (
         "the fixed run passed"
-        in sentence(replace(incidents_at(), running_sides=("broken", "canonical")), UIS["run"])[0]
+        in current_sentence(replace(incidents_at(), running_sides=("broken", "canonical")), UIS["run"])[0]
     )
 
 
@@ -174,7 +179,7 @@ def test_inconclusive_fixed_run_is_reported_beside_a_failed_broken_run() -> None
     run = over.runs["canonical"]
     assert run.outcome is not None
     nothing = replace(run, outcome=replace(run.outcome, verdict="VACUOUS", coverage={"w1 was paused": False}))
-    said = sentence(replace(over, runs={**over.runs, "canonical": nothing}), UIS["run"])[0]
+    said = current_sentence(replace(over, runs={**over.runs, "canonical": nothing}), UIS["run"])[0]
     assert said == "Fixed run: the run is inconclusive. Conditions not met: w1 was paused. Press v to retry."
 
 
@@ -184,7 +189,7 @@ def test_failed_fixed_run_is_reported_beside_a_failed_broken_run() -> None:
     assert run.outcome is not None
     late = replace(run, outcome=replace(run.outcome, verdict="FAIL", violations=Violations(38, {"not_served": 38}, ())))
     view = replace(over, runs={**over.runs, "canonical": late})
-    assert sentence(view, UIS["run"])[0].startswith("The fixed run also had 38 violations, which is unexpected")
+    assert current_sentence(view, UIS["run"])[0].startswith("The fixed run also had 38 violations, which is unexpected")
     assert " ".join(lines(rows(view, UIS["run"], 80, 2))).split()[-4:] == ["v", "to", "rerun", "both."]
 
 
@@ -192,8 +197,8 @@ def test_stopped_run_takes_priority_over_an_earlier_run() -> None:
     over = incidents_at()
     ended = replace(over.runs["broken"], outcome=None, lost_reason="stopped before completion")
     view = replace(over, runs={**over.runs, "broken": ended})
-    assert sentence(view, UIS["run"])[0] == "The broken run ended without a verdict: stopped before completion."
-    assert sentence(view, with_fields(UIS["run"], side="canonical"))[0].startswith("The fixed run passed")
+    assert current_sentence(view, UIS["run"])[0] == "The broken run ended without a verdict: stopped before completion."
+    assert current_sentence(view, with_fields(UIS["run"], side="canonical"))[0].startswith("The fixed run passed")
 
 
 def test_manual_run_names_changed_settings_first() -> None:
@@ -208,14 +213,14 @@ def test_manual_run_names_changed_settings_first() -> None:
     ):  # set before the run, and while it was frozen
         outcome = replace(run.outcome, manual_action_log=("pause w1",), settings=begun_with)
         answered = replace(run, outcome=outcome, answers=("as it happened",), faults=faults, settings=now)
-        said = sentence(replace(view, runs={"broken": answered}), UIS["run"])[0]
+        said = current_sentence(replace(view, runs={"broken": answered}), UIS["run"])[0]
         assert said.startswith("With fencing=on: FAIL with 10 violations. You paused w1 for 2.5 s")
         assert said.endswith("Press v to repeat these faults in both runs, with default settings.")
         assert view.incident is not None
         half = replace(
             view, incident=replace(view.incident, minimal_fix=("fencing=on", "lock=raft")), runs={"broken": answered}
         )
-        assert sentence(half, UIS["run"])[0].startswith(
+        assert current_sentence(half, UIS["run"])[0].startswith(
             "With fencing=on: FAIL with 10 violations. The fix also needs lock=raft. You paused w1"
         )
 
@@ -236,14 +241,14 @@ def test_manual_setting_change_is_not_offered_for_repeat() -> None:
         (("as it happened",), "Press v to repeat these faults in both runs, with default settings."),
         ((NO_FAULT,), "Press v to run both variants with the original faults."),
     ):
-        said = sentence(replace(view, runs={"broken": replace(touched, answers=answers)}), UIS["run"])[0]
+        said = current_sentence(replace(view, runs={"broken": replace(touched, answers=answers)}), UIS["run"])[0]
         assert said == f"FAIL with 10 violations after manual actions: set fencing=on and type alice. {again}"
 
 
 def test_pair_without_faults_does_not_mention_faults() -> None:
     over = incidents_at()
     calm = replace(over, runs={side: replace(run, faults=()) for side, run in over.runs.items()})
-    assert sentence(calm, UIS["run"])[0].startswith("With the same workload, the broken run had 10 violations")
+    assert current_sentence(calm, UIS["run"])[0].startswith("With the same workload, the broken run had 10 violations")
 
 
 def test_skipped_fault_result_is_explained() -> None:
@@ -252,7 +257,7 @@ def test_skipped_fault_result_is_explained() -> None:
     assert run.outcome is not None
     harmless = replace(run.outcome, violations=Violations(0, {}, ()))
     calm = replace(view, runs={"broken": replace(run, answers=("nothing",), outcome=harmless)})
-    assert sentence(calm, UIS["run"])[0].startswith("You skipped the fault, and the run had no violations")
+    assert current_sentence(calm, UIS["run"])[0].startswith("You skipped the fault, and the run had no violations")
 
 
 def test_violations_despite_a_skipped_fault_are_reported() -> None:
@@ -260,7 +265,7 @@ def test_violations_despite_a_skipped_fault_are_reported() -> None:
     run = view.runs["broken"]
     assert run.outcome is not None
     calm = replace(run, answers=("nothing",), outcome=replace(run.outcome, verdict="VACUOUS"))
-    said = sentence(replace(view, runs={"broken": calm}), UIS["run"])[0]
+    said = current_sentence(replace(view, runs={"broken": calm}), UIS["run"])[0]
     assert said.startswith("You skipped the fault, and the run still had 10 violations: duplicate charge.")
     assert "For a verdict, press v" in said, "else VACUOUS beside ten violations reads as a contradiction"
 
@@ -273,13 +278,13 @@ def test_inconclusive_reason_fits_a_small_terminal() -> None:
     many = replace(view, runs={"broken": replace(run, outcome=replace(run.outcome, coverage=missed))})
     assert "not met: each of the fifty" in " ".join(lines(rows(many, UIS["run"], 80, 2)))
     late = replace(view, runs={"broken": replace(run, ended_ns=run.workload_start_ns + 12_000_000_000)})
-    assert sentence(late, UIS["run"])[0].startswith("Inconclusive: the run timed out")
+    assert current_sentence(late, UIS["run"])[0].startswith("Inconclusive: the run timed out")
     filled = replace(
         run,
         ended_ns=run.workload_start_ns + 12_000_000_000,
         description=replace(run.description, uses_full_duration=True),
     )
-    assert "busy" not in sentence(replace(view, runs={"broken": filled}), UIS["run"])[0]
+    assert "busy" not in current_sentence(replace(view, runs={"broken": filled}), UIS["run"])[0]
 
 
 def test_timeout_after_a_manual_kill_is_not_blamed_on_load() -> None:
@@ -292,7 +297,7 @@ def test_timeout_after_a_manual_kill_is_not_blamed_on_load() -> None:
         run, ended_ns=run.workload_start_ns + 12_000_000_000, faults=(killed,), answers=("crash w1",), outcome=harmless
     )
     assert not left.timed_out, "or the next run would be slower"
-    said = sentence(replace(view, runs={"broken": left}), UIS["run"])[0]
+    said = current_sentence(replace(view, runs={"broken": left}), UIS["run"])[0]
     assert said.startswith("You killed w1")
     assert said.endswith(". Result: the workload never finished, so the run is inconclusive. Press m to retry.")
 
@@ -301,11 +306,13 @@ def test_manual_kill_shows_the_restart_key() -> None:
     view = incidents_at(1.6)
     run = view.runs["broken"]
     killed = ObservedFault(-1, "kill", "w1", "hand", None, run.now_ns - 1_000_000_000)
-    assert sentence(replace(view, runs={"broken": replace(run, faults=(killed,))}), UIS["run"])[0].endswith(
+    assert current_sentence(replace(view, runs={"broken": replace(run, faults=(killed,))}), UIS["run"])[0].endswith(
         " Press r to restart it."
     )
     back = replace(killed, duration_ms=2_000.0)
-    assert "Press r" not in sentence(replace(view, runs={"broken": replace(run, faults=(back,))}), UIS["run"])[0]
+    assert (
+        "Press r" not in current_sentence(replace(view, runs={"broken": replace(run, faults=(back,))}), UIS["run"])[0]
+    )
 
 
 def test_equal_results_are_reported_once() -> None:
@@ -317,7 +324,7 @@ def test_equal_results_are_reported_once() -> None:
             run.outcome, verdict="VACUOUS", manual_action_log=("kill w1",), violations=Violations(0, {}, ())
         )
         runs[side] = replace(run, outcome=harmless)
-    assert sentence(replace(view, runs=runs), UIS["run"])[0].startswith(
+    assert current_sentence(replace(view, runs=runs), UIS["run"])[0].startswith(
         "Applied to both runs: kill w1. Result: both had no violations."
     )
 
@@ -326,14 +333,14 @@ def test_changed_setting_shows_the_run_key() -> None:
     turned = replace(incidents_at(), overrides={"broken": {"fencing": "on"}})
     said = "The next broken run uses fencing=on as its only change: press b to run it, or v for both."
     does = f"fencing: {turned.settings[0].help}."
-    assert sentence(turned, UIS["run"])[0] == f"{said} {does}"
-    assert "the fixed run passed" in sentence(turned, with_fields(UIS["run"], side="canonical"))[0]
+    assert current_sentence(turned, UIS["run"])[0] == f"{said} {does}"
+    assert "the fixed run passed" in current_sentence(turned, with_fields(UIS["run"], side="canonical"))[0]
     back = replace(turned, overrides={"broken": {"fencing": "off"}})
-    assert "the fixed run passed" in sentence(back, UIS["run"])[0]
+    assert "the fixed run passed" in current_sentence(back, UIS["run"])[0]
     run = back.runs["broken"]
     ran = replace(back, runs={**back.runs, "broken": replace(run, settings={**run.settings, "fencing": "on"})})
     assert (
-        sentence(ran, UIS["run"])[0]
+        current_sentence(ran, UIS["run"])[0]
         == "The next broken run uses the default settings again: press b to run it, or v for both."
     )
 
@@ -358,7 +365,7 @@ def test_harmless_manual_fault_is_reported() -> None:
         answers=("crash w1",),
         outcome=replace(run.outcome, manual_action_log=("kill w1",), violations=none),
     )
-    told = sentence(replace(view, runs={"broken": run}), UIS["run"])[0]
+    told = current_sentence(replace(view, runs={"broken": run}), UIS["run"])[0]
     assert told == "You killed w1, inside the window. Result: the run had no violations. Press m to retry."
 
 
@@ -380,7 +387,7 @@ def test_single_changed_setting_shows_its_effect(verdict: str, violations: int, 
         verdict=verdict,
         violations=replace(run.outcome.violations, count=violations),
     )
-    said = sentence(replace(view, runs={"broken": replace(run, outcome=outcome)}), UIS["run"])[0]
+    said = current_sentence(replace(view, runs={"broken": replace(run, outcome=outcome)}), UIS["run"])[0]
     assert said.startswith("With only fencing=on, the run ")
     assert came_to in said
     shown = " ".join(
@@ -404,7 +411,7 @@ def test_partial_fix_lists_the_missing_settings(cure: tuple[str, ...], said: str
     run = replace(run, outcome=replace(run.outcome, settings={**run.outcome.settings, "fencing": "on"}))
     assert (
         said
-        in sentence(
+        in current_sentence(
             replace(view, incident=replace(card, minimal_fix=cure), runs={"broken": run}),
             with_fields(UIS["run"], setting="lock"),
         )[0]
@@ -437,4 +444,4 @@ def test_pass_with_a_partial_fix_lists_the_missing_settings(cure: tuple[str, ...
     assert card is not None
     passed = replace(run.outcome, settings={**run.outcome.settings, "fencing": "on"}, verdict="PASS")
     view = replace(view, incident=replace(card, minimal_fix=cure), runs={"broken": replace(run, outcome=passed)})
-    assert ("A reliable fix also needs lock=raft." in sentence(view, UIS["run"])[0]) == warned
+    assert ("A reliable fix also needs lock=raft." in current_sentence(view, UIS["run"])[0]) == warned

@@ -20,8 +20,8 @@ from tests.tui.builders import MODES, ui_state, with_fields
 from tests.tui.golden.recorded_runs import incidents_at, initial_incident_view, load_recorded_runs
 from tests.tui.incident_views import DRAWN
 from tui.modes.incidents.panes import run_panel
-from tui.modes.incidents.panes.narrator import sentence
-from tui.modes.incidents.panes.run_status import notable_settings, run_state_text, short_run_state
+from tui.modes.incidents.panes.narrator import current_sentence
+from tui.modes.incidents.panes.run_status import describe_run_state, describe_run_state_briefly, notable_settings
 from tui.modes.incidents.panes.status import incident_status_rows
 from tui.modes.incidents.screens.run import RunScreen
 from tui.modes.incidents.view import SIDES, IncidentView
@@ -51,7 +51,7 @@ def crowded() -> IncidentView:
 VIEWS = {
     "nothing": IncidentView(),
     "a list": IncidentView(catalog=initial_incident_view().catalog),
-    "not built": replace(OVER, incident=replace(OVER.incident, implemented=False, settings=()), runs={}),  # type: ignore[type-var]
+    ("not built"): replace(OVER, incident=replace(OVER.incident, implemented=False, settings=()), runs={}),  # type: ignore[type-var]
     "not run": replace(OVER, runs={}, stored_runs_loaded=True),
     "starting": EMPTY_RUN,
     "one side": incidents_at(1.6, ("broken",)),
@@ -227,7 +227,9 @@ def test_response_faults_are_described() -> None:
             "checkout are dropped after the requests are processed (manual), 3 affected so far.",
         ),
     ):
-        said, _ = sentence(replace(incidents_at(1.6), runs={"broken": replace(run, faults=(fault,))}), UIS["run"])
+        said, _ = current_sentence(
+            replace(incidents_at(1.6), runs={"broken": replace(run, faults=(fault,))}), UIS["run"]
+        )
         assert words in said
 
 
@@ -371,7 +373,7 @@ TOGGLED = OVER.runs["canonical"].settings | {"ttl_ms": "500"}
     ],
 )
 def test_incomparable_runs_are_not_compared(view: IncidentView) -> None:
-    said = sentence(view, UIS["run"])[0]
+    said = current_sentence(view, UIS["run"])[0]
     assert "the fixed run passed" not in said
     assert said.startswith(
         ("The broken run had 10 violations: duplicate charge.", "FAIL with 10 violations after manual actions")
@@ -379,11 +381,11 @@ def test_incomparable_runs_are_not_compared(view: IncidentView) -> None:
 
 
 def test_pair_from_an_earlier_session_is_compared() -> None:
-    assert "the fixed run passed" in sentence(replace(OVER, session_run_dirs=frozenset()), UIS["run"])[0]
+    assert "the fixed run passed" in current_sentence(replace(OVER, session_run_dirs=frozenset()), UIS["run"])[0]
 
 
 def test_narration_prefers_the_run_of_this_session() -> None:
-    assert sentence(beside("broken", earlier=True), UIS["run"])[0].startswith("The fixed run passed")
+    assert current_sentence(beside("broken", earlier=True), UIS["run"])[0].startswith("The fixed run passed")
 
 
 def test_earlier_run_is_labelled() -> None:
@@ -414,11 +416,11 @@ def test_settings_that_do_not_fit_the_border_are_counted() -> None:
 
 
 def test_run_state_texts() -> None:
-    assert run_state_text(OVER, "broken") == ("FAIL  10 violations", "bad")
-    assert short_run_state(OVER, "broken") == ("FAIL 10", "bad")
-    assert short_run_state(OVER, "canonical") == ("PASS", "good")
-    assert run_state_text(replace(OVER, queued_sides=("canonical",)), "canonical")[0] == "queued"
-    assert run_state_text(VIEWS["lost"], "broken")[0] == "ended without a verdict"
+    assert describe_run_state(OVER, "broken") == ("FAIL  10 violations", "bad")
+    assert describe_run_state_briefly(OVER, "broken") == ("FAIL 10", "bad")
+    assert describe_run_state_briefly(OVER, "canonical") == ("PASS", "good")
+    assert describe_run_state(replace(OVER, queued_sides=("canonical",)), "canonical")[0] == "queued"
+    assert describe_run_state(VIEWS["lost"], "broken")[0] == "ended without a verdict"
 
 
 def test_recorded_pair_is_small() -> None:
@@ -433,7 +435,7 @@ def test_long_names_are_truncated_at_the_front() -> None:
     rows_of_urls = {f"https://site.example/new/{number}": row for number in range(2)}
     view = replace(view, runs={"broken": replace(run, rows=rows_of_urls)})
     text = "\n".join(
-        "".join(part for part, _ in line) for line in run_panel.render_rows(view, "broken", UIS["run"], 100, 20)
+        "".join(part for part, _ in line) for line in run_panel.render_panel(view, "broken", UIS["run"], 100, 20)
     )
     assert "…ps://site.example/new/0 " in text
     assert "…ps://site.example/new/1 " in text
@@ -457,13 +459,14 @@ def test_list_values_are_shown_as_words_and_same_as_columns_are_compared() -> No
         view, runs={"broken": replace(run, description=replace(run.description, view=declared), rows=rows, counters=())}
     )
     lines = [
-        "".join(part for part, _ in line).split() for line in run_panel.render_rows(view, "broken", UIS["run"], 100, 20)
+        "".join(part for part, _ in line).split()
+        for line in run_panel.render_panel(view, "broken", UIS["run"], 100, 20)
     ]
     assert ["alike", "db1", "db2", "db1", "db2", "✓"] in lines
     assert ["apart", "v1", "v2", "✖"] in lines
     assert ["alone", "·", "v3"] in lines
     short = [
-        "".join(part for part, _ in line).split() for line in run_panel.render_rows(view, "broken", UIS["run"], 100, 4)
+        "".join(part for part, _ in line).split() for line in run_panel.render_panel(view, "broken", UIS["run"], 100, 4)
     ]
     assert ["apart", "v1", "v2", "✖"] in short  # bad rows stay visible
 
@@ -478,7 +481,7 @@ def test_earlier_run_with_other_rows_takes_no_space() -> None:
     view = replace(both, runs={"broken": broken, "canonical": earlier})
     for side, other in (("broken", "other-"), ("canonical", " order-")):
         text = "\n".join(
-            "".join(part for part, _ in line) for line in run_panel.render_rows(view, side, UIS["run"], 100, 20)
+            "".join(part for part, _ in line) for line in run_panel.render_panel(view, side, UIS["run"], 100, 20)
         )
         assert other not in text
         assert "order-" in text

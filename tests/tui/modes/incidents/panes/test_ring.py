@@ -24,22 +24,22 @@ from tui.state import UiState
     ],
 )
 def test_next_server_owns_the_keys_of_a_removed_server(ms: int, figures: set[str]) -> None:
-    rows = ring.rows(removed(ms), UiState(), 58, 9)
+    rows = ring.render_ring(removed(ms), UiState(), 58, 9)
     assert {text[0] for row in rows for text, style in row if style == "warn" and text.isdigit()} == figures
 
 
 def test_removed_server_status_is_shown_inside_the_ring() -> None:
-    before = joined_text(ring.rows(removed(6_300), UiState(), 78, 7))
+    before = joined_text(ring.render_ring(removed(6_300), UiState(), 78, 7))
     assert "‖db3 paused 1.3 s · suspected" in before
     assert "removed by db1" in before
-    after = ring.rows(removed(7_000), UiState(), 78, 7)
+    after = ring.render_ring(removed(7_000), UiState(), 78, 7)
     assert "  ●db3 rows wiped 248 ✖ · removed by db1  " in line_with(after, "wiped")
     assert style_of(after, "248") == "bad"
     assert "suspected" not in joined_text(after)
 
 
 def test_received_rows_are_shown_beside_the_server() -> None:
-    rows = ring.rows(removed(7_000), UiState(), 58, 9)
+    rows = ring.render_ring(removed(7_000), UiState(), 58, 9)
     assert "+100 db5●" in line_with(rows, "db5●")
     assert "●db3 +486" in line_with(rows, "+486")
     assert "●db4 +129" in line_with(rows, "+129")
@@ -48,7 +48,7 @@ def test_received_rows_are_shown_beside_the_server() -> None:
 @pytest.mark.parametrize(("width", "height"), [(58, 9), (58, 20), (112, 20)])
 def test_ring_digits_are_separated_from_names(width: int, height: int) -> None:
     for ms in (4_000, 6_300, 7_000):
-        text = joined_text(ring.rows(removed(ms), UiState(), width, height))
+        text = joined_text(ring.render_ring(removed(ms), UiState(), width, height))
         assert {*re.findall(r"db\d+", text)} == {f"db{number}" for number in range(1, 7)}
 
 

@@ -11,7 +11,7 @@ from tests.tui.incident_views import old_configuration, seedless, view_of
 from tests.tui.row_text import joined_text, line_with, lines, style_of
 from tui.modes.incidents.panes import broken
 from tui.modes.incidents.panes.run_panel import render_diagram
-from tui.modes.incidents.panes.servers import current_activity, racks
+from tui.modes.incidents.panes.servers import describe_activity, render_racks
 from tui.state import UiState
 
 
@@ -26,11 +26,11 @@ from tui.state import UiState
     ],
 )
 def test_activity_is_the_process_state_or_its_latest_record(name: str, said: str) -> None:
-    assert current_activity(seedless(), name)[0] == said
+    assert describe_activity(seedless(), name)[0] == said
 
 
 def test_racks_are_columns_of_servers() -> None:
-    rows = racks(seedless(), UiState(), 58, 8)
+    rows = render_racks(seedless(), UiState(), 58, 8)
     assert lines(rows)[:4] == [
         " rack 1             rack 2             rack 3",
         " ✖db1 down 9.4 s    ○db4 no seed ✖     ●db7",
@@ -48,14 +48,14 @@ def test_racks_are_not_drawn_too_narrow_for_server_states() -> None:
 
 
 def test_small_pane_uses_one_line_per_server() -> None:
-    rows = racks(seedless(), UiState(), 58, 6)
+    rows = render_racks(seedless(), UiState(), 58, 6)
     assert len(rows) == 4
     assert line_with(rows, "db2") == " ●db2 trying db1    ●db5               ●db8"
 
 
 def test_server_without_records_is_shown() -> None:
     run = seedless()
-    assert "db9" in line_with(racks(RunView(description=run.description), UiState(), 58, 8), "db3")
+    assert "db9" in line_with(render_racks(RunView(description=run.description), UiState(), 58, 8), "db3")
 
 
 def test_process_table_hides_a_dead_leader_role_and_marks_values() -> None:
@@ -69,5 +69,5 @@ def test_process_table_hides_a_dead_leader_role_and_marks_values() -> None:
 def test_passing_run_has_no_red_values() -> None:
     run = seedless()
     passed = Outcome("seed-bootstrap", "broken", {}, 1, 1.0, "PASS", Violations(0, {}, ()), {}, {}, 1.0, "")
-    assert "exits 2 ✖" in joined_text(racks(run, UiState(), 58, 8))
-    assert "exits 2 ▒" in joined_text(racks(replace(run, outcome=passed), UiState(), 58, 8))
+    assert "exits 2 ✖" in joined_text(render_racks(run, UiState(), 58, 8))
+    assert "exits 2 ▒" in joined_text(render_racks(replace(run, outcome=passed), UiState(), 58, 8))

@@ -25,7 +25,7 @@ def sketch(*told: dict[str, Any]) -> RunView:
 
 def drawn(run: RunView, width: int, room: int) -> list[str]:
     """Render only the strips, with `width` cells available to them."""
-    return [line[LEFT:] for line in lines(strips.rows(run, LEFT + width + 1, room))[1:]]
+    return [line[LEFT:] for line in lines(strips.render_strips(run, LEFT + width + 1, room))[1:]]
 
 
 def test_entries_are_shades_and_marks_are_glyphs() -> None:
@@ -35,7 +35,7 @@ def test_entries_are_shades_and_marks_are_glyphs() -> None:
 
 def test_pooled_entries_show_the_maximum_and_a_heading_note() -> None:
     run = sketch({"levels": "0000" * 9 + "0900", "marked": [0]}, {"levels": "0" * 20})
-    shown = strips.rows(run, LEFT + 21, 3)
+    shown = strips.render_strips(run, LEFT + 21, 3)
     assert "max of 2" in lines(shown)[0]
     assert drawn(run, 20, 3) == ["◆" + "·" * 17 + "█·", "·" * 10]
     assert style_of(shown, "█") == "bad"
@@ -89,5 +89,5 @@ def test_ten_shards_and_their_merge_have_a_strip_each(width: int, room: int) -> 
 
 def test_rows_that_do_not_fit_are_counted() -> None:
     run = sketch(*[{"levels": "11"}] * 5)
-    assert [line.strip() for line in lines(strips.rows(run, 60, 4))][2:] == ["row 2   7        ░░", "… 3 more"]
-    assert len(strips.rows(run, 60, 6)) == 6
+    assert [line.strip() for line in lines(strips.render_strips(run, 60, 4))][2:] == ["row 2   7        ░░", "… 3 more"]
+    assert len(strips.render_strips(run, 60, 6)) == 6

@@ -44,7 +44,7 @@ def pair(rows: int, sold: dict[str, set[int]]) -> IncidentView:
 def table(view: IncidentView, side: str, width: int, height: int) -> list[str]:
     return [
         "".join(text for text, _ in row).rstrip()
-        for row in run_panel.render_rows(view, side, UiState(screen="run"), width, height)
+        for row in run_panel.render_panel(view, side, UiState(screen="run"), width, height)
     ][1:]
 
 

@@ -15,11 +15,11 @@ from tui.state import UiState
 def tile(run: RunView, number: int, width: int, room: int) -> list[str]:
     """Extract one tile's title and lines."""
     count = len(run.view.column)
-    cells = (width - 1 - tiles.GAP * (count - 1)) // count
-    begin = 1 + number * (cells + tiles.GAP)
+    cells = (width - 1 - tiles.TILE_GAP * (count - 1)) // count
+    begin = 1 + number * (cells + tiles.TILE_GAP)
     return [
         line.ljust(width)[begin : begin + cells].rstrip()
-        for line in lines(tiles.rows(run, [run], UiState(), width, room))
+        for line in lines(tiles.render_tiles(run, [run], UiState(), width, room))
     ]
 
 
@@ -43,7 +43,7 @@ def test_pooled_rows_show_the_worst_value_and_a_title_note() -> None:
     """A position that pools a good and a bad cart is bad."""
     crowded = tile(carts(11), 3, 58, 2)
     assert crowded == ["version 1 ✖", "✓" * 10 + "✖"]
-    pooled = lines(tiles.rows(carts(), [carts()], UiState(), 118, 2))
+    pooled = lines(tiles.render_tiles(carts(), [carts()], UiState(), 118, 2))
     assert "version 80 ✖ worst of 4" in pooled[0]
     assert pooled[1].split()[-1] == "✓✓✖" + "✖" * 20
     assert tile(carts(), 0, 58, 3)[0] == "‖db1 90 1:4"  # no truncated words
@@ -51,7 +51,7 @@ def test_pooled_rows_show_the_worst_value_and_a_title_note() -> None:
 
 def test_gap_narrows_before_rows_are_pooled() -> None:
     """Ninety carts in seven lines."""
-    shown = lines(tiles.rows(carts(), [carts()], UiState(), 58, 8))
+    shown = lines(tiles.render_tiles(carts(), [carts()], UiState(), 58, 8))
     assert shown[0].split() == ["‖db1", "90", "●db2", "10", "●db3", "0", "version", "80", "✖"]
     assert shown[1].split() == ["2" * 13, "2" * 10 + "···", "·" * 13, "✓" * 10 + "✖✖✖"]
 
@@ -77,7 +77,7 @@ def test_tiles_are_aligned_on_both_sides() -> None:
     """This also holds if one side has fewer rows."""
     few = replace(carts(), rows=dict(list(carts().rows.items())[40:]))
     for run in (carts(), few):
-        shown = lines(tiles.rows(run, [carts(), few], UiState(), 58, 9))
+        shown = lines(tiles.render_tiles(run, [carts(), few], UiState(), 58, 9))
         assert len(shown) == 9
         assert shown[4][1:13] == ("2" * 12 if run is not few else "····22222222")
 

@@ -9,7 +9,7 @@ from tests.tui.builders import ui_state, with_fields
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.incident_views import Lines, run_of, started, view_of
 from tests.tui.row_text import lines
-from tui.modes.incidents.panes.timeline import LEGEND, legend, rows
+from tui.modes.incidents.panes.timeline import LEGEND, render_legend, rows
 from tui.modes.incidents.process_order import ordered_processes
 from tui.modes.incidents.reducer import reconcile_selection
 from tui.modes.incidents.state import IncidentState
@@ -74,10 +74,10 @@ def test_lane_marks_displayed_events_but_not_repeated_states() -> None:
 
 @pytest.mark.parametrize("width", [0, 20, 60, 200])
 def test_legend_shows_only_whole_entries(width: int) -> None:
-    (text,) = lines([legend(width)])
+    (text,) = lines([render_legend(width)])
     entries = [f"  {symbol} {meaning}" for symbol, _, meaning in LEGEND]
     assert text == max((row for n in range(len(entries) + 1) if len(row := "".join(entries[:n])) <= width), key=len)
-    assert lines([legend(width, ascii=True)])[0].isascii()
+    assert lines([render_legend(width, ascii=True)])[0].isascii()
 
 
 def test_hidden_quiet_lanes_are_counted() -> None:

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from scenarios.spec.view import Column, View
 from scenarios.watch.run_view import Cell, RunView
 from tests.tui.golden.recorded_runs import incidents_at
-from tui.modes.incidents.panes.values import counter_glyph_and_style, glyph_and_style, is_fault_handled
+from tui.modes.incidents.panes.values import counter_mark, is_fault_handled, value_mark
 
 BROKEN, CANONICAL = (incidents_at().runs[side] for side in ("broken", "canonical"))
 
@@ -25,18 +25,18 @@ def _with(run: RunView, *cells: int, **more: object) -> RunView:
 
 
 def test_bad_value_on_one_side_is_red() -> None:
-    assert glyph_and_style(_with(BROKEN, 2), "event", 0) == ("✖", "bad")
+    assert value_mark(_with(BROKEN, 2), "event", 0) == ("✖", "bad")
 
 
 def test_bad_value_on_both_sides_is_a_fault_effect() -> None:
     struck = _with(BROKEN, 2, bad_in_both=frozenset({("event", 0), ("", 0)}))
-    assert glyph_and_style(struck, "event", 0) == counter_glyph_and_style(struck, 0) == ("▒", "warn")
+    assert value_mark(struck, "event", 0) == counter_mark(struck, 0) == ("▒", "warn")
 
 
 def test_passing_run_has_no_red_values() -> None:
-    assert glyph_and_style(_with(CANONICAL, 2), "event", 0) == ("▒", "warn")
+    assert value_mark(_with(CANONICAL, 2), "event", 0) == ("▒", "warn")
     dealt_with = _with(CANONICAL, 2, 1)
-    assert glyph_and_style(dealt_with, "event", 0) == ("✓", "good")
+    assert value_mark(dealt_with, "event", 0) == ("✓", "good")
     assert is_fault_handled(dealt_with, "event", 0)
     assert not is_fault_handled(dealt_with, "event", 1)
 
@@ -46,5 +46,5 @@ def test_low_count_is_not_bad_during_the_run() -> None:
     over = _with(BROKEN, 2)
     assert over.description is not None
     over = replace(over, description=replace(over.description, view=View(title="users", counter=(charged,))))
-    assert counter_glyph_and_style(over, 0) == ("✖", "bad")
-    assert counter_glyph_and_style(replace(over, outcome=None), 0) == ("", "")
+    assert counter_mark(over, 0) == ("✖", "bad")
+    assert counter_mark(replace(over, outcome=None), 0) == ("", "")

@@ -9,19 +9,19 @@ from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
 from tests.tui.row_text import lines
 from tui.modes.lab.panes import events, log_lines
-from tui.modes.lab.reducer import LineChosen
+from tui.modes.lab.reducer import LogLineSelected
 from tui.shell import reducer as r
 from tui.state import UiState
 
 
 def chosen(view: ClusterView, place: int) -> UiState:
     """Return a UI state that selects this line of the unfiltered log."""
-    return ui_state(follow=False, line=log_lines.line_keys(log_lines.filtered_lines(view, UiState()))[place])
+    return ui_state(follow=False, line=log_lines.line_keys(log_lines.filtered_groups(view, UiState()))[place])
 
 
 def moved(view: ClusterView, ui: UiState, *steps: int) -> UiState:
     for by in steps:
-        ui = r.reduce(ui, LineChosen(log_lines.key_after_move(log_lines.filtered_lines(view, ui), ui, by)))
+        ui = r.reduce(ui, LogLineSelected(log_lines.key_after_move(log_lines.filtered_groups(view, ui), ui, by)))
     return ui
 
 
@@ -40,7 +40,7 @@ def test_moving_up_selects_newest_and_moving_past_it_follows() -> None:
 
 def test_the_chosen_line_is_shown_wherever_it_is() -> None:
     view = sample.split_brain()
-    for place in range(len(log_lines.filtered_lines(view, UiState()))):
+    for place in range(len(log_lines.filtered_groups(view, UiState()))):
         assert len(marked(view, chosen(view, place), height=5)) == 1
 
 

@@ -57,13 +57,13 @@ from tui.state import UiState
     ],
 )
 def test_highest_priority_rule_wins(view: ClusterView, said: str, style: str) -> None:
-    text, loud = narrator.sentence(view)
+    text, loud = narrator.current_sentence(view)
     assert said in text
     assert loud == style
 
 
 def test_partition_names_both_sides() -> None:
-    text, _ = narrator.sentence(views.build(views.ClusterSpec(sides=(("n1", "n2", "n3"), ("n4", "n5")))))
+    text, _ = narrator.current_sentence(views.build(views.ClusterSpec(sides=(("n1", "n2", "n3"), ("n4", "n5")))))
     assert text == (
         "Network partition. Leader n3 (term 8) reaches 3 voters and can commit. "
         "n4 and n5 cannot elect a leader or commit."
@@ -71,26 +71,28 @@ def test_partition_names_both_sides() -> None:
 
 
 def test_minority_leader_cannot_commit() -> None:
-    text, _ = narrator.sentence(views.build(views.ClusterSpec(sides=(("n3", "n1"), ("n2", "n4", "n5")))))
+    text, _ = narrator.current_sentence(views.build(views.ClusterSpec(sides=(("n3", "n1"), ("n2", "n4", "n5")))))
     assert text.startswith("Leader n3 (term 8) reaches only 2 of 5 voters and cannot commit")
 
 
 @pytest.mark.parametrize("kind", narrator.EFFECT_OF_FAULT)
 def test_degrading_fault_describes_its_effect(kind: str) -> None:
-    text, _ = narrator.sentence(views.build(views.ClusterSpec(faults=(views.fault(4, kind, f"{kind} n1", ("n1",)),))))
+    text, _ = narrator.current_sentence(
+        views.build(views.ClusterSpec(faults=(views.fault(4, kind, f"{kind} n1", ("n1",)),)))
+    )
     assert text.startswith(f"Active fault: {display_command(kind)} n1. ")
     assert text.count(".") == 2
 
 
 def test_lagging_follower_is_named_after_faults_end() -> None:
-    text, style = narrator.sentence(views.build(views.ClusterSpec(behind={"n2": 400, "n4": 20})))
+    text, style = narrator.current_sentence(views.build(views.ClusterSpec(behind={"n2": 400, "n4": 20})))
     assert "n2 is catching up: 400 entries behind leader n3" in text
     assert style == "good"
 
 
 def test_lost_writes_precede_other_violations() -> None:
     lights = [e.CheckStatusChanged(1, name, "violated", f"why {name}", 3) for name in ("linearizable", "acked")]
-    assert narrator.sentence(fold_all(views.split_brain(), lights))[0] == "Data loss: why acked"
+    assert narrator.current_sentence(fold_all(views.split_brain(), lights))[0] == "Data loss: why acked"
 
 
 @pytest.mark.parametrize("width", exhaustive_except([60, 80, 120, 200], [60]))
@@ -113,15 +115,15 @@ def test_hint_key_is_shown_only_if_allowed() -> None:
         return " ".join(lines(narrator.rows(views.crashed_follower(), ui, 120, 2)))
 
     assert said(UiState()).endswith("Press r to restart.")
-    assert said(UiState(observer=True)) == f" {narrator.sentence(views.crashed_follower())[0]}"
+    assert said(UiState(observer=True)) == f" {narrator.current_sentence(views.crashed_follower())[0]}"
 
 
 def test_hung_disks_prevent_election() -> None:
     view = views.build(
         views.ClusterSpec(leader=None, lost_at_us=views.NOW - 900_000, disks={"n1": "hang", "n2": "hang", "n4": "hang"})
     )
-    text, style = narrator.sentence(view)
+    text, style = narrator.current_sentence(view)
     assert "only 2 of 5 voters can write their vote to disk" in text
     assert style == "bad"
-    said = [text for block in why.blocks(view) for text, _ in block]
+    said = [text for block in why.explain_problems(view) for text, _ in block]
     assert "Votes must be persisted, but only n3 and n5 can write to disk. A quorum is 3 of 5." in said

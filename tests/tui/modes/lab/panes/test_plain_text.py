@@ -47,16 +47,16 @@ EVERY = (
     ],
 )
 def test_symbols_become_words(drawn: str, said: str) -> None:
-    assert plain_text.plain(drawn) == said
+    assert plain_text.spell_out_symbols(drawn) == said
 
 
 @pytest.mark.parametrize("view", EVERY)
 def test_output_has_only_letters_digits_and_punctuation(view: ClusterView) -> None:
     answers = (
         plain_text.describe_status,
-        plain_text.reasons,
-        plain_text.nodes,
-        plain_text.faults,
+        plain_text.describe_problems,
+        plain_text.describe_nodes,
+        plain_text.describe_faults,
         plain_text.describe_events,
     )
     for line in (line for answer in answers for line in answer(view)):
@@ -67,12 +67,15 @@ def test_output_has_only_letters_digits_and_punctuation(view: ClusterView) -> No
 
 
 def test_stalled_commits_are_explained() -> None:
-    said = " ".join(plain_text.reasons(views.quorum_lost()))
+    said = " ".join(plain_text.describe_problems(views.quorum_lost()))
     assert "Why is there no" in said
     assert "a quorum is 3 of 5" in said
 
 
 def test_node_description_has_role_and_problems() -> None:
-    assert plain_text.node(views.healthy(), "n3") == "n3 is the leader in term 8 and has committed up to entry 1204."
-    assert "n4 is a stale leader from term 7" in " ".join(plain_text.nodes(views.split_brain()))
-    assert "n5 has been down for " in " ".join(plain_text.nodes(views.crashed_follower()))
+    assert (
+        plain_text.describe_node(views.healthy(), "n3")
+        == "n3 is the leader in term 8 and has committed up to entry 1204."
+    )
+    assert "n4 is a stale leader from term 7" in " ".join(plain_text.describe_nodes(views.split_brain()))
+    assert "n5 has been down for " in " ".join(plain_text.describe_nodes(views.crashed_follower()))

@@ -12,7 +12,7 @@ from tests.tui.builders import MODES, ui_state
 from tests.tui.row_text import lines
 from tui.modes.debugger.panes import title as time_title
 from tui.modes.debugger.state import DebuggerState
-from tui.modes.debugger.view import NO_RUN
+from tui.modes.debugger.view import EMPTY_DEBUG_VIEW
 from tui.modes.incidents.panes import title as incident_title
 from tui.modes.incidents.view import EMPTY_INCIDENT_VIEW
 from tui.modes.lab.panes import title
@@ -79,7 +79,7 @@ def test_long_form_does_not_displace_other_parts() -> None:
 def test_all_tabs_are_labelled_from_120_columns(screen: str, tab: str, width: int) -> None:
     ui = ui_state(DebuggerState(source="lab"), screen=screen)
     if screen == "time":
-        rows = time_title.rows(NO_RUN, ui, width, 1)
+        rows = time_title.rows(EMPTY_DEBUG_VIEW, ui, width, 1)
     else:
         rows = (
             title.rows(sample.healthy(), ui, width, 1)

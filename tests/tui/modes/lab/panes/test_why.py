@@ -211,7 +211,7 @@ def test_lagging_followers_are_named_with_cause() -> None:
 
 
 def test_uncommitted_entry_names_voters_that_lack_it() -> None:
-    assert why.lagging_followers(sample.split_brain()) not in why.blocks(sample.split_brain())
+    assert why.explain_lagging_followers(sample.split_brain()) not in why.explain_problems(sample.split_brain())
 
 
 @pytest.mark.parametrize("height", range(4, 16))

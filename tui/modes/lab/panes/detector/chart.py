@@ -23,15 +23,15 @@ from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, explain_mis
 from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
 from tui.modes.lab.panes.detector.plot import Plot, TimeAxis, compute_columns
 from tui.modes.lab.panes.detector.silences import PairHistory, build_history
-from tui.modes.lab.panes.pulse import phi_text
+from tui.modes.lab.panes.pulse import format_phi
 from tui.modes.lab.state import CHART_SPANS_S, LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.spans import duration, fit, width_of, wrap_to_rows
 
-LABEL_CELLS = 12  # left of the time axis
-VALUE_CELLS = 11  # right of it
-COLUMNS_MIN = 20
+LABEL_WIDTH = 12  # the row names, left of the time axis
+VALUE_WIDTH = 11  # the current values, right of the time axis
+TIME_COLUMNS_MIN = 20
 PLOT_ROWS_MIN = 3
 # The heading, the heartbeats, the peer's state, the four detectors and the time axis.
 FIXED_ROWS = 8
@@ -40,8 +40,8 @@ SETTINGS_HEIGHT_MIN = 13
 LEGEND_HEIGHT_MIN = 16
 CAPTIONS_HEIGHT_MIN = 26
 THICK_BARS_HEIGHT_MIN = 38
-TICK_STEPS_US = (SECOND // 2, SECOND, 2 * SECOND, 5 * SECOND, 10 * SECOND, 20 * SECOND)
-TICK_CELLS_MIN = 9
+TICK_INTERVALS_US = (SECOND // 2, SECOND, 2 * SECOND, 5 * SECOND, 10 * SECOND, 20 * SECOND)
+TICK_WIDTH_MIN = 9
 
 
 class _Layout(NamedTuple):
@@ -49,7 +49,7 @@ class _Layout(NamedTuple):
 
     Attributes:
         has_captions: Whether each detector's lane has a row of text above its bars, and the time axis one below it.
-        bar_rows: The height of the bars in the detectors' lanes.
+        bar_height: The height of the bars in the detectors' lanes.
     """
 
     plot: int
@@ -69,17 +69,17 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the chart of the selected pair, or the reason why there is none."""
     pair = selected_pair(view, ui)
     if pair is None:
-        return _notice("The chart needs at least two nodes: an observer and a peer.", ui, width, height)
-    if width < LABEL_CELLS + COLUMNS_MIN + VALUE_CELLS or height < FIXED_ROWS + PLOT_ROWS_MIN - 1:
-        return _notice("The chart does not fit. Enlarge the terminal.", ui, width, height)
+        return _render_notice("The chart needs at least two nodes: an observer and a peer.", ui, width, height)
+    if width < LABEL_WIDTH + TIME_COLUMNS_MIN + VALUE_WIDTH or height < FIXED_ROWS + PLOT_ROWS_MIN - 1:
+        return _render_notice("The chart does not fit. Enlarge the terminal.", ui, width, height)
     now_us = lab_us(view, view.now_us)
-    axis = time_axis(now_us, CHART_SPANS_S[ui.of(LabState).chart_span] * SECOND, width)
+    axis = build_time_axis(now_us, CHART_SPANS_S[ui.of(LabState).chart_span] * SECOND, width)
     history = build_history(view, pair, axis.start_us)
     if not history.samples:
-        return _notice(explain_missing_data(view, pair), ui, width, height)
+        return _render_notice(explain_missing_data(view, pair), ui, width, height)
     sample = history.samples[-1]
-    footer = [_legend(ui, pair, width)] if height >= LEGEND_HEIGHT_MIN else []
-    footer += [_settings(ui, sample.tuning, width)] if height >= SETTINGS_HEIGHT_MIN else []
+    footer = [_render_legend(ui, pair, width)] if height >= LEGEND_HEIGHT_MIN else []
+    footer += [_render_settings(ui, sample.tuning, width)] if height >= SETTINGS_HEIGHT_MIN else []
     layout = _lay_out(height, len(footer))
     canvas = Canvas(width, height - len(footer))
     columns = compute_columns(history, axis)
@@ -91,21 +91,23 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         _draw_lane(canvas, axis, layout, ui, detector, history)
     _draw_observer_outages(canvas, axis, layout, pair, history.observer_outages, now_us)
     _draw_time_axis(canvas, axis, layout, ascii=ui.ascii)
-    return fit([_heading(view, ui, pair, sample, width), *canvas.rows()[1:], *footer], width, height, ascii=ui.ascii)
+    return fit(
+        [_render_heading(view, ui, pair, sample, width), *canvas.rows()[1:], *footer], width, height, ascii=ui.ascii
+    )
 
 
-def time_axis(now_us: Micros, span_us: Micros, width: int) -> TimeAxis:
+def build_time_axis(now_us: Micros, span_us: Micros, width: int) -> TimeAxis:
     """Return an axis of about `span_us` whose last column contains `now_us`.
 
     Column boundaries are multiples of the column duration, so the chart scrolls by whole columns and old data keeps its
     shape.
     """
-    columns = width - LABEL_CELLS - VALUE_CELLS
+    columns = width - LABEL_WIDTH - VALUE_WIDTH
     column_us = -(-span_us // (columns * MS)) * MS
-    return TimeAxis((now_us // column_us + 1 - columns) * column_us, column_us, columns, LABEL_CELLS)
+    return TimeAxis((now_us // column_us + 1 - columns) * column_us, column_us, columns, LABEL_WIDTH)
 
 
-def _notice(text: str, ui: UiState, width: int, height: int) -> list[Row]:
+def _render_notice(text: str, ui: UiState, width: int, height: int) -> list[Row]:
     return fit(wrap_to_rows(text, width - 1, "dim", prefix=" "), width, height, ascii=ui.ascii)
 
 
@@ -177,7 +179,7 @@ def _draw_lane(
         verb = "suspects" if detector == silence.segments[-1].sample.tuning.detector else "would suspect"
         texts = (f"{verb} after {after}", f"after {after}", after)
         if layout.has_captions:
-            _write_caption(canvas, axis, axis.left + columns.start, y - 1, f"{style}+bold", texts)
+            _draw_caption(canvas, axis, axis.left + columns.start, y - 1, f"{style}+bold", texts)
         else:
             _label_bar(canvas, axis, y, columns, style, texts, may_overflow=False)
 
@@ -197,7 +199,7 @@ def _label_bar(
         canvas.put(x - len(texts[-1]) - 2, y, f" {texts[-1]} ", f"{style}+bold")
 
 
-def _write_caption(canvas: Canvas, axis: TimeAxis, x: int, y: int, style: str, texts: Sequence[str]) -> None:
+def _draw_caption(canvas: Canvas, axis: TimeAxis, x: int, y: int, style: str, texts: Sequence[str]) -> None:
     """Write the first of `texts` that has free space at (x, y). Only the last one may extend beyond the time axis."""
     candidates = [*(text for text in texts if x + len(text) <= axis.left + axis.columns + 1), texts[-1]]
     fitting = (text for text in candidates if canvas.is_blank(x, y, len(text) + 1))
@@ -226,7 +228,9 @@ def _draw_time_axis(canvas: Canvas, axis: TimeAxis, layout: _Layout, *, ascii: b
     canvas.put(axis.left, y, "─" * (axis.columns - 1) + tick, "line")
     _draw_labels(canvas, axis, label_row, ("lab time", "axis"), ("", ""))
     canvas.put(axis.left + axis.columns - 3, label_row, " now", "axis")
-    step_us = next((step for step in TICK_STEPS_US if step >= TICK_CELLS_MIN * axis.column_us), TICK_STEPS_US[-1])
+    step_us = next(
+        (step for step in TICK_INTERVALS_US if step >= TICK_WIDTH_MIN * axis.column_us), TICK_INTERVALS_US[-1]
+    )
     for age_us in range(step_us, axis.columns * axis.column_us, step_us):
         column = axis.columns - 1 - round(age_us / axis.column_us)
         text = f" −{age_us / SECOND:g} s "
@@ -238,7 +242,7 @@ def _draw_time_axis(canvas: Canvas, axis: TimeAxis, layout: _Layout, *, ascii: b
 # ---- the heading, the legend and the settings -----------------------------------------------------------------------
 
 
-def _heading(view: ClusterView, ui: UiState, pair: NodePair, sample: PeerSample, width: int) -> Row:
+def _render_heading(view: ClusterView, ui: UiState, pair: NodePair, sample: PeerSample, width: int) -> Row:
     """Return the pair with the keys that change it, and the observer's current verdict on the right."""
     left: list[Span] = [
         (" observer ", "dim"),
@@ -264,12 +268,12 @@ def _verdict_spans(view: ClusterView, ui: UiState, pair: NodePair, sample: PeerS
     if sample.silence_us == NO_HEARTBEAT:
         return verdict, [("no heartbeat yet  ", "dim")]
     return verdict, [
-        (f"{'phi' if ui.ascii else 'φ'} {phi_text(sample.phi_tenths):<3}  ", "title"),
+        (f"{'phi' if ui.ascii else 'φ'} {format_phi(sample.phi_tenths):<3}  ", "title"),
         (f"silent {duration(sample.silence_us):<6}  ", "dim"),
     ]
 
 
-def _legend(ui: UiState, pair: NodePair, width: int) -> Row:
+def _render_legend(ui: UiState, pair: NodePair, width: int) -> Row:
     """Return the legend entries that fit, the most important first."""
     entries: list[Row] = [
         (("#" if ui.ascii else "█", "text"), (" suspects", "dim")),
@@ -286,7 +290,7 @@ def _legend(ui: UiState, pair: NodePair, width: int) -> Row:
     return tuple(spans[:-1])
 
 
-def _settings(ui: UiState, tuning: Tuning, width: int) -> Row:
+def _render_settings(ui: UiState, tuning: Tuning, width: int) -> Row:
     """Return the observer's settings, after the key that changes them if it fits."""
     fields = ("detector", "threshold", "acceptable-pause", "timeout", "fanout", "interval")
     key: list[Span] = [] if ui.observer else [(" s", "key"), (" tune: ", "dim")]

@@ -15,8 +15,8 @@ from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes import narrator
-from tui.modes.lab.panes.detector.pair import FOLLOW_US, NodePair, selected_pair
-from tui.modes.lab.panes.detector.silences import PairHistory, Silence, build_history, outage_during
+from tui.modes.lab.panes.detector.pair import FOLLOW_AFTER_END_US, NodePair, selected_pair
+from tui.modes.lab.panes.detector.silences import PairHistory, Silence, build_history, find_overlapping_outage
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import duration, fit
 from tui.widgets.narration import wrap_narration
@@ -28,8 +28,8 @@ DETECTOR_ORDER = ("akka", "normal", "timeout", "cassandra")
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the narration: the pair's latest long silence, unless the general narration matters more."""
     pair = selected_pair(view, ui)
-    if pair is not None and not narrator.has_priority(view):
-        since_us = lab_us(view, view.now_us) - FOLLOW_US
+    if pair is not None and not narrator.overrides_screen_narration(view):
+        since_us = lab_us(view, view.now_us) - FOLLOW_AFTER_END_US
         history = build_history(view, pair, since_us)
         silence = latest_long_silence(history, since_us)
         if silence is not None:
@@ -44,7 +44,7 @@ def is_long(history: PairHistory, silence: Silence) -> bool:
         return True
     # Relayed heartbeats still arrive just after an outage begins, so ignore silences of the usual length.
     is_unusual = silence.length_us > 2 * silence.segments[-1].sample.mean_us
-    return is_unusual and outage_during(history.peer_outages, silence.start_us, silence.end_us) is not None
+    return is_unusual and find_overlapping_outage(history.peer_outages, silence.start_us, silence.end_us) is not None
 
 
 def latest_long_silence(history: PairHistory, since_us: Micros = 0) -> Silence | None:
@@ -56,7 +56,7 @@ def latest_long_silence(history: PairHistory, since_us: Micros = 0) -> Silence |
 def describe_silence(history: PairHistory, pair: NodePair, silence: Silence) -> str:
     """Describe a silence, its cause, the deciding detector's verdict, and when the others would suspect the peer."""
     is_ongoing = silence is history.silences[-1]
-    outage = outage_during(history.peer_outages, silence.start_us, silence.end_us)
+    outage = find_overlapping_outage(history.peer_outages, silence.start_us, silence.end_us)
     state = outage.kind if outage is not None else "running"
     length = duration(silence.length_us)
     if is_ongoing:

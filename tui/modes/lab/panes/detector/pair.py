@@ -16,7 +16,7 @@ from tui.modes.lab.state import LabState
 from tui.state import UiState
 
 # How long the chart stays on an outage or a false suspicion after it has ended.
-FOLLOW_US: Micros = 15 * SECOND
+FOLLOW_AFTER_END_US: Micros = 15 * SECOND
 # False suspicions can arrive many times a second. The chart follows only the first one in each period of this length.
 SWITCH_PERIOD_US: Micros = 5 * SECOND
 
@@ -33,7 +33,7 @@ def selected_pair(view: ClusterView, ui: UiState) -> NodePair | None:
     if len(view.nodes) < 2:
         return None
     state = ui.of(LabState)
-    if not state.observer_node and (pair := notable_pair(view)) is not None:
+    if not state.observer_node and (pair := most_notable_pair(view)) is not None:
         return pair
     peer = state.cursor if state.cursor in view.nodes else next(iter(view.nodes))
     if state.observer_node in view.nodes and state.observer_node != peer:
@@ -42,12 +42,12 @@ def selected_pair(view: ClusterView, ui: UiState) -> NodePair | None:
 
 
 @memoize_last
-def notable_pair(view: ClusterView) -> NodePair | None:
+def most_notable_pair(view: ClusterView) -> NodePair | None:
     """Return the pair that shows the newest outage or else a recent false suspicion, if there is one."""
-    since_us = lab_us(view, view.now_us) - FOLLOW_US
+    since_us = lab_us(view, view.now_us) - FOLLOW_AFTER_END_US
     outages = [
         (not ended_us, began_us, pair)
-        for began_us, ended_us, pair in (*_process_outage_pairs(view), *_partition_pairs(view))
+        for began_us, ended_us, pair in (*_latest_process_outages(view), *_latest_partition_outage(view))
         if not ended_us or lab_us(view, ended_us) >= since_us
     ]
     if outages:
@@ -70,11 +70,15 @@ def default_observer(view: ClusterView, peer: NodeId) -> NodeId:
     return next((node for node in others if view.nodes[node].process == "up"), others[0])
 
 
-# The start of an outage, its end (0 while it lasts), and the pair that shows it. The observer "" means any other node.
-_OutagePair = tuple[Micros, Micros, NodePair]
+class _Outage(NamedTuple):
+    """An outage, and the pair that shows it. `ended_us` is 0 while it lasts. The observer "" means any other node."""
+
+    began_us: Micros
+    ended_us: Micros
+    pair: NodePair
 
 
-def _process_outage_pairs(view: ClusterView) -> list[_OutagePair]:
+def _latest_process_outages(view: ClusterView) -> list[_Outage]:
     """Return the latest pause or crash of each node."""
     latest: dict[NodeId, tuple[Micros, Micros]] = {}
     for change in view.process_changes:
@@ -82,20 +86,20 @@ def _process_outage_pairs(view: ClusterView) -> list[_OutagePair]:
             latest[change.node] = (change.at_us, 0)
         elif change.state == "up" and change.node in latest and not latest[change.node][1]:
             latest[change.node] = (latest[change.node][0], change.at_us)
-    return [(*period, NodePair("", node)) for node, period in latest.items() if node in view.nodes]
+    return [_Outage(*period, NodePair("", node)) for node, period in latest.items() if node in view.nodes]
 
 
-def _partition_pairs(view: ClusterView) -> list[_OutagePair]:
+def _latest_partition_outage(view: ClusterView) -> list[_Outage]:
     """Return the latest partition that silenced a node, if there was one."""
     ended_us = 0
     for partition in reversed(view.partitions):
-        if (pair := _separated_pair(view, partition)) is not None:
-            return [(partition.since_us, ended_us, pair)]
+        if (pair := _find_separated_pair(view, partition)) is not None:
+            return [_Outage(partition.since_us, ended_us, pair)]
         ended_us = partition.since_us
     return []
 
 
-def _separated_pair(view: ClusterView, partition: Connectivity) -> NodePair | None:
+def _find_separated_pair(view: ClusterView, partition: Connectivity) -> NodePair | None:
     """Return an observer and a peer whose heartbeats cannot reach it, preferring an observer on the largest side."""
     sides = [known for side in partition.sides if (known := [node for node in side if node in view.nodes])]
     if len(sides) > 1:

@@ -10,7 +10,7 @@ from cluster.telemetry.events import Belief
 from cluster.telemetry.heartbeat_reports import peer_samples
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
-from tui.modes.lab.panes.pulse import phi_text
+from tui.modes.lab.panes.pulse import format_phi
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states, node_glyph
 from tui.widgets.drawing.spans import duration, fit, window_around
@@ -27,18 +27,18 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     report = observer.state if observer.process == "up" else None
     beliefs = {belief.node: belief for belief in report.beliefs} if report is not None else {}
     nodes = sorted_by_number(view.nodes)
-    statistics = _statistics_rows(view, pair) if height >= STATISTICS_HEIGHT_MIN else []
+    statistics = _render_statistics_rows(view, pair) if height >= STATISTICS_HEIGHT_MIN else []
     list_rows = height - len(statistics) - 1
     free_rows = list_rows if len(nodes) <= list_rows else list_rows - 1
     shown = window_around(len(nodes), nodes.index(pair.peer), free_rows)
     lines: list[Row] = [((f" {'phi' if ui.ascii else 'φ'} as seen by {pair.observer}", "axis"),)]
-    lines += [_node_row(view, ui, pair, nodes[index], beliefs.get(nodes[index])) for index in shown]
+    lines += [_render_node_row(view, ui, pair, nodes[index], beliefs.get(nodes[index])) for index in shown]
     if len(shown) < len(nodes):
         lines.append(((f"   … {len(nodes) - len(shown)} more", "dim"),))
     return fit([*lines, *statistics], width, height, ascii=ui.ascii)
 
 
-def _statistics_rows(view: ClusterView, pair: NodePair) -> list[Row]:
+def _render_statistics_rows(view: ClusterView, pair: NodePair) -> list[Row]:
     """Return the heartbeat statistics that φ is computed from, including the floor for the standard deviation."""
     samples = peer_samples(view, *pair)
     if not samples:
@@ -52,7 +52,7 @@ def _statistics_rows(view: ClusterView, pair: NodePair) -> list[Row]:
     ]
 
 
-def _node_row(view: ClusterView, ui: UiState, pair: NodePair, node: NodeId, belief: Belief | None) -> Row:
+def _render_node_row(view: ClusterView, ui: UiState, pair: NodePair, node: NodeId, belief: Belief | None) -> Row:
     state = display_states(view)[node]
     is_selected = node == pair.peer
     value: Span
@@ -61,8 +61,8 @@ def _node_row(view: ClusterView, ui: UiState, pair: NodePair, node: NodeId, beli
     elif belief is None:
         value = ("   -", "dim")
     elif belief.alive:
-        value = (f"{phi_text(belief.phi_tenths):>4}", "" if belief.phi_tenths >= 10 else "dim")
+        value = (f"{format_phi(belief.phi_tenths):>4}", "" if belief.phi_tenths >= 10 else "dim")
     else:
-        value = (f"{phi_text(belief.phi_tenths):>4} suspected", "bad")
+        value = (f"{format_phi(belief.phi_tenths):>4} suspected", "bad")
     style = "cursor" if is_selected else ""
     return (("▸" if is_selected else " ", style), (node_glyph(state, ui.ascii), state), (f" {node:<3}", style), value)

@@ -16,11 +16,11 @@ from typing import NamedTuple
 
 from cluster.core.types import Micros
 from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, is_long
-from tui.modes.lab.panes.detector.silences import PairHistory, Segment
+from tui.modes.lab.panes.detector.silences import PairHistory, SilenceSegment
 from tui.widgets.drawing.canvas import Canvas
 
 # The height of the threshold line, as a share of the plot's height.
-THRESHOLD_HEIGHT = 0.7
+THRESHOLD_HEIGHT_FRACTION = 0.7
 # The glyphs of a curve: horizontal, vertical, the two corners of a rise (lower first), and of a fall (upper first).
 HEAVY_LINE = "━┃┛┏┓┗"
 LIGHT_LINE = "─│╯╭╮╰"
@@ -28,7 +28,7 @@ HEAVY_LINE_ASCII = "######"
 LIGHT_LINE_ASCII = "-|'..'"
 # The detectors whose curves rise first and nearly coincide. They are labelled on the left, the others on the right.
 STEEP_DETECTORS = ("akka", "normal")
-LONG_NAMES = {"timeout": "fixed timeout"}
+DETECTOR_DISPLAY_NAMES = {"timeout": "fixed timeout"}
 
 
 class TimeAxis(NamedTuple):
@@ -49,7 +49,7 @@ class TimeAxis(NamedTuple):
 
 
 class PlotColumn(NamedTuple):
-    """One column. `phi` has the highest φ of each detector, and `is_long` is set during a long silence."""
+    """The values of one column: each detector's highest φ in its period, and the threshold in force."""
 
     phi: dict[str, float]
     threshold: float
@@ -58,7 +58,7 @@ class PlotColumn(NamedTuple):
 
 def compute_columns(history: PairHistory, axis: TimeAxis) -> list[PlotColumn | None]:
     """Return the values of each column, or None where there is no data."""
-    longest: dict[int, tuple[Micros, Segment, bool]] = {}
+    longest: dict[int, tuple[Micros, SilenceSegment, bool]] = {}
     for silence in history.silences:
         is_long_silence = is_long(history, silence)
         for segment in silence.segments:
@@ -67,16 +67,16 @@ def compute_columns(history: PairHistory, axis: TimeAxis) -> list[PlotColumn | N
                 silence_us = min(segment.end_us, column_end_us) - segment.silent_since_us
                 if column not in longest or silence_us >= longest[column][0]:
                     longest[column] = (silence_us, segment, is_long_silence)
-    return [_evaluate(*longest[column]) if column in longest else None for column in range(axis.columns)]
+    return [_evaluate_detectors(*longest[column]) if column in longest else None for column in range(axis.columns)]
 
 
-def _evaluate(silence_us: Micros, segment: Segment, is_long_silence: bool) -> PlotColumn:
+def _evaluate_detectors(silence_us: Micros, segment: SilenceSegment, is_long: bool) -> PlotColumn:
     sample = segment.sample
     phi = {detector: sample.phi_tenths_after(silence_us, detector) / 10 for detector in DETECTOR_ORDER}
-    return PlotColumn(phi, sample.tuning.threshold, is_long_silence)
+    return PlotColumn(phi, sample.tuning.threshold, is_long)
 
 
-def _round_label(phi: float) -> str:
+def _format_axis_label(phi: float) -> str:
     return f"{phi:.0f}" if phi >= 10 else f"{phi:.2g}"
 
 
@@ -99,7 +99,7 @@ class Plot:
         self._columns = columns
         self._threshold = threshold
         highest_threshold = max([threshold, *(column.threshold for column in columns if column is not None)])
-        self._phi_per_row = highest_threshold / max(1, round(self._top_level * THRESHOLD_HEIGHT))
+        self._phi_per_row = highest_threshold / max(1, round(self._top_level * THRESHOLD_HEIGHT_FRACTION))
 
     def draw(self, decider: str, *, ascii: bool, colour: bool) -> None:
         """Draw everything, with the curve of `decider` on top. Without colour, the other curves are thinner."""
@@ -140,9 +140,9 @@ class Plot:
         threshold_level = self._threshold_level(self._threshold)
         labels = {0: "0"}
         if self._top_level > threshold_level:
-            labels[self._top_level] = f"{_round_label(self._top_level * self._phi_per_row)}+"
+            labels[self._top_level] = f"{_format_axis_label(self._top_level * self._phi_per_row)}+"
         if threshold_level >= 4 and threshold_level % 2 == 0:
-            labels[threshold_level // 2] = _round_label(threshold_level // 2 * self._phi_per_row)
+            labels[threshold_level // 2] = _format_axis_label(threshold_level // 2 * self._phi_per_row)
         for level in range(self._top_level + 1):
             has_tick = level in labels or level == threshold_level
             self._canvas.put(x, self._bottom - level, ("+" if ascii else "┤") if has_tick else "│", "axis")
@@ -185,7 +185,7 @@ class Plot:
                 # These curves nearly coincide and rise first, so their labels share the free space on their left.
                 places = [(x - gap - len(detector), detector) for gap in (1, 2)]
             elif self._canvas.style_at(x, y) == style and self._canvas.is_blank(x + 1, y, 1):
-                places = [(x + 2, text) for text in (LONG_NAMES.get(detector, detector), detector)]
+                places = [(x + 2, text) for text in (DETECTOR_DISPLAY_NAMES.get(detector, detector), detector)]
             else:
                 continue
             for start, text in places:

@@ -34,7 +34,7 @@ REPORT_GAP_MAX_US: Micros = 1_500 * MS
 VERDICT_SLACK_US: Micros = 10 * MS
 
 
-class Segment(NamedTuple):
+class SilenceSegment(NamedTuple):
     """A part of a silence during which the detector's statistics and settings are those of `sample`.
 
     Attributes:
@@ -59,7 +59,7 @@ class Conviction(NamedTuple):
 class Silence(NamedTuple):
     """The time from one heartbeat to the next, or to the last report. `convictions` is keyed by detector."""
 
-    segments: tuple[Segment, ...]
+    segments: tuple[SilenceSegment, ...]
     convictions: dict[str, Conviction]
 
     @property
@@ -90,15 +90,17 @@ def build_history(view: ClusterView, pair: NodePair, since_us: Micros | None = N
     samples = peer_samples(view, *pair)
     if since_us is not None:
         samples = [sample for sample in samples if sample.lab_us >= since_us - REPORT_GAP_MAX_US] or samples[-1:]
-    observer_outages = _in_lab_time(view, process_outages(view, pair.observer))
-    silences = [Silence(segments, _find_convictions(segments)) for segments in _split(samples, observer_outages)]
+    observer_outages = _to_lab_time(view, process_outages(view, pair.observer))
+    silences = [
+        Silence(segments, _find_convictions(segments)) for segments in _split_into_silences(samples, observer_outages)
+    ]
     silences = _drop_unconfirmed_convictions(view, pair, silences)
-    return PairHistory(samples, silences, _in_lab_time(view, outages(view, *pair)), observer_outages)
+    return PairHistory(samples, silences, _to_lab_time(view, outages(view, *pair)), observer_outages)
 
 
-def outage_during(periods: Sequence[Outage], start_us: Micros, end_us: Micros) -> Outage | None:
+def find_overlapping_outage(outages: Sequence[Outage], start_us: Micros, end_us: Micros) -> Outage | None:
     """Return the newest outage that overlaps the time from `start_us` to `end_us`, if any."""
-    overlapping = (each for each in reversed(periods) if each.began_us < end_us)
+    overlapping = (each for each in reversed(outages) if each.began_us < end_us)
     return next((each for each in overlapping if not each.ended_us or each.ended_us > start_us), None)
 
 
@@ -128,35 +130,39 @@ def _drop_unconfirmed_convictions(view: ClusterView, pair: NodePair, silences: l
     return [Silence(silence.segments, {}) if is_unconfirmed(silence) else silence for silence in silences]
 
 
-def _in_lab_time(view: ClusterView, periods: Sequence[Outage]) -> list[Outage]:
+def _to_lab_time(view: ClusterView, outages: Sequence[Outage]) -> list[Outage]:
     return [
         Outage(each.kind, lab_us(view, each.began_us), each.ended_us and lab_us(view, each.ended_us))
-        for each in periods
+        for each in outages
     ]
 
 
-def _split(samples: Sequence[PeerSample], observer_outages: Sequence[Outage]) -> Iterator[tuple[Segment, ...]]:
+def _split_into_silences(
+    samples: Sequence[PeerSample], observer_outages: Sequence[Outage]
+) -> Iterator[tuple[SilenceSegment, ...]]:
     """Split the reported period at each heartbeat arrival and observer restart. Yield the segments of each silence."""
-    segments: list[Segment] = []
+    segments: list[SilenceSegment] = []
     previous: PeerSample | None = None
     for sample in samples:
         is_continuous = previous is not None and _is_continuous(previous, sample, observer_outages)
         if previous is not None and is_continuous and sample.arrivals_us:
             end_us = max(previous.lab_us, sample.arrivals_us[0])
-            segments.append(Segment(previous.lab_us, end_us, previous.lab_us - previous.silence_us, previous, False))
+            segments.append(
+                SilenceSegment(previous.lab_us, end_us, previous.lab_us - previous.silence_us, previous, False)
+            )
         is_new_silence = previous is None or sample.epoch != previous.epoch or sample.arrivals_us
         if segments and is_new_silence:
             yield tuple(segments)
             segments = []
         for start_us, end_us in zip(sample.arrivals_us, sample.arrivals_us[1:], strict=False):
-            yield (Segment(start_us, end_us, start_us, sample, False),)
+            yield (SilenceSegment(start_us, end_us, start_us, sample, False),)
         if sample.silence_us != NO_HEARTBEAT:
             silent_since_us = sample.lab_us - sample.silence_us
             if sample.arrivals_us:
                 start_us = silent_since_us
             else:
                 start_us = previous.lab_us if previous is not None and is_continuous else sample.lab_us
-            segments.append(Segment(start_us, sample.lab_us, silent_since_us, sample, True))
+            segments.append(SilenceSegment(start_us, sample.lab_us, silent_since_us, sample, True))
         previous = sample
     if segments:
         yield tuple(segments)
@@ -169,11 +175,11 @@ def _is_continuous(previous: PeerSample, sample: PeerSample, observer_outages: S
         and previous.silence_us != NO_HEARTBEAT
         and sample.lab_us - previous.lab_us <= REPORT_GAP_MAX_US
         and len(sample.arrivals_us) < ARRIVALS_MAX
-        and outage_during(observer_outages, previous.lab_us, sample.lab_us) is None
+        and find_overlapping_outage(observer_outages, previous.lab_us, sample.lab_us) is None
     )
 
 
-def _find_convictions(segments: Sequence[Segment]) -> dict[str, Conviction]:
+def _find_convictions(segments: Sequence[SilenceSegment]) -> dict[str, Conviction]:
     """Map each detector that convicts the peer during one silence to the first moment at which it does so."""
     convictions: dict[str, Conviction] = {}
     for index, segment in enumerate(segments):

@@ -8,59 +8,61 @@ from cluster.commands import display_command
 from cluster.telemetry.view import ClusterView, display_tag
 from tui.modes.lab.panes.events import KIND_STYLES
 from tui.modes.lab.panes.folding import LineGroup
-from tui.modes.lab.panes.log_lines import filtered_lines, selected_index, server_name_width
+from tui.modes.lab.panes.log_lines import filtered_groups, selected_index, server_name_width
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import clip, count, fit, format_clock, format_number, join_names, width_of, wrap_to_rows
 
 LINES_PER_ENTRY_MAX = 3
-NAMES_MAX = 6
+REPORTER_NAMES_MAX = 6
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return a heading, the events around the selected one, and the response to the last command."""
-    response = _last_response(view, width) if height >= 6 else []
+    response = _render_last_response(view, width) if height >= 6 else []
     heading = 1 if height >= 4 else 0
     available = height - len(response)
     available -= heading
-    groups = filtered_lines(view, ui)
-    below, body = _rows_around(groups, selected_index(groups, ui), view, ui, width, available) if groups else (0, [])
+    groups = filtered_groups(view, ui)
+    below, body = (
+        _render_around_selection(groups, selected_index(groups, ui), view, ui, width, available) if groups else (0, [])
+    )
     if not body:
         placeholder = f"No events match “{ui.filter}”." if view.log and ui.filter.split() else "No events yet."
         body = [((f" {placeholder}", "dim"),)]
-    head = [_heading(view, ui, below, len(groups), width)] if heading else []
+    head = [_render_heading(view, ui, below, len(groups), width)] if heading else []
     return fit([*head, *body, *response], width, height, ascii=ui.ascii)
 
 
-def _rows_around(
-    groups: Sequence[LineGroup], selected: int, view: ClusterView, ui: UiState, width: int, available: int
+def _render_around_selection(
+    groups: Sequence[LineGroup], selected_index: int, view: ClusterView, ui: UiState, width: int, height: int
 ) -> tuple[int, list[Row]]:
-    """Return the number of entries hidden below, and the rows centred on entry `selected`."""
+    """Return the number of entries hidden below, and the rows centred on entry `selected_index`."""
     zero_us = view.lab.at_us if view.lab is not None else 0
     node_width = max(6, server_name_width(view))
-    entry = _entry(groups[selected], zero_us, width, node_width)
+    entry = _render_entry(groups[selected_index], zero_us, width, node_width)
     middle = entry if ui.follow else _with_cursor(entry)
     before: list[Row] = []
     after: list[Row] = []
-    low = selected
-    high = selected + 1
-    while len(before) + len(middle) + len(after) < available and (low > 0 or high < len(groups)):
+    low = selected_index
+    high = selected_index + 1
+    while len(before) + len(middle) + len(after) < height and (low > 0 or high < len(groups)):
         if high < len(groups) and (len(after) < len(before) or low == 0):
-            after += _entry(groups[high], zero_us, width, node_width)
+            after += _render_entry(groups[high], zero_us, width, node_width)
             high += 1
         else:
             low -= 1
-            before[:0] = _entry(groups[low], zero_us, width, node_width)
-    overflow = max(0, len(before) + len(middle) + len(after) - available)
+            before[:0] = _render_entry(groups[low], zero_us, width, node_width)
+    overflow = max(0, len(before) + len(middle) + len(after) - height)
     above = min(overflow, len(before))
-    return len(groups) - high, [*_truncate_first_entry(before, above), *middle, *after][: max(0, available)]
+    return len(groups) - high, [*_truncate_first_entry(before, above), *middle, *after][: max(0, height)]
 
 
-def _truncate_first_entry(rows: list[Row], excess: int) -> list[Row]:
-    """Drop `excess` rows from the end of the first entry, so that its time and node stay visible."""
+def _truncate_first_entry(rows: list[Row], excess_rows: int) -> list[Row]:
+    """Drop `excess_rows` rows from the end of the first entry, so that its time and node stay visible."""
     entry = next((index for index, row in enumerate(rows[1:], 1) if row[0][0] == " "), len(rows))
-    if not excess or entry <= excess:
-        return rows[excess:]
-    *kept, last = rows[: entry - excess]
+    if not excess_rows or entry <= excess_rows:
+        return rows[excess_rows:]
+    *kept, last = rows[: entry - excess_rows]
     text, style = last[-1]
     return [*kept, (*last[:-1], (f"{text.rstrip()[:-1]}…", style)), *rows[entry:]]
 
@@ -72,16 +74,16 @@ def _with_cursor(entry: Sequence[Row]) -> list[Row]:
     return [tuple((text, f"{style}+cursor" if style else "cursor") for text, style in row) for row in rows]
 
 
-def _entry(group: LineGroup, zero_us: int, width: int, node_width: int) -> list[Row]:
+def _render_entry(group: LineGroup, lab_start_us: int, width: int, node_width: int) -> list[Row]:
     style = KIND_STYLES.get(group.kind, "dim")
-    lead = f"{format_clock(group.first_us, zero_us)} {group.who or '–':<{node_width}} "
+    lead = f"{format_clock(group.first_us, lab_start_us)} {group.who or '–':<{node_width}} "
     edge = (" ", "")
     kind = f"{display_tag(group.kind):<8}"
     full_text = group.text + group.tail
     available = width - 1 - len(lead) - len(kind)
     if available < 20:
         return [clip((edge, (lead, "dim"), (kind, style), (full_text, "")), width)]
-    names = _other_reporters(group)
+    names = _describe_other_reporters(group)
     if len(full_text) + len(names) <= available:  # name the other nodes only if that needs no extra row
         full_text += names
     text = wrap_to_rows(full_text, available, "bad" if style == "bad" else "", lines_max=LINES_PER_ENTRY_MAX)
@@ -90,28 +92,28 @@ def _entry(group: LineGroup, zero_us: int, width: int, node_width: int) -> list[
     return [first, *(((blank, ""), row[1]) for row in text[1:])]
 
 
-def _other_reporters(group: LineGroup) -> str:
-    return f" (also {join_names(group.nodes[1:], NAMES_MAX)})" if len(group.nodes) > 1 else ""
+def _describe_other_reporters(group: LineGroup) -> str:
+    return f" (also {join_names(group.nodes[1:], REPORTER_NAMES_MAX)})" if len(group.nodes) > 1 else ""
 
 
-def _heading(view: ClusterView, ui: UiState, below: int, entries: int, width: int) -> Row:
+def _render_heading(view: ClusterView, ui: UiState, entries_below: int, entry_count: int, width: int) -> Row:
     """Return the event count, shortened if necessary to leave room for the filter and the count of newer entries."""
     notices: Row = ()
     if ui.filter.split():
         notices += ((f" · filter “{ui.filter}”", "warn"),)
-    if below:
-        notices += ((f" · {count(below, 'newer entry', 'newer entries')} below: ", "warn"), ("end", "key"))
+    if entries_below:
+        notices += ((f" · {count(entries_below, 'newer entry', 'newer entries')} below: ", "warn"), ("end", "key"))
     texts = [count(view.log_total, "event")]
     if view.log_total > len(view.log):
         kept = f"{texts[0]}, {format_number(len(view.log))} retained"
         texts += [kept, f"{kept} (recent and key events)"]
-    if not ui.filter.split() and entries < len(view.log):
+    if not ui.filter.split() and entry_count < len(view.log):
         texts.append(f"{texts[-1]}, similar events grouped")
     available = width - 1 - width_of(notices)
     return (" ", ""), (next((text for text in reversed(texts) if len(text) <= available), texts[0]), "axis"), *notices
 
 
-def _last_response(view: ClusterView, width: int) -> list[Row]:
+def _render_last_response(view: ClusterView, width: int) -> list[Row]:
     if not view.last_command:
         return []
     style = "good" if view.last_ok else "bad"

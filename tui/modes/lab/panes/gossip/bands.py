@@ -13,14 +13,21 @@ from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.roster import observers
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import sorted_by_side
-from tui.modes.lab.panes.gossip.columns import SIDE_SEPARATOR, cell_text, columns, heading, merge_spans, nodes_by_column
+from tui.modes.lab.panes.gossip.columns import (
+    SIDE_SEPARATOR,
+    align_in_column,
+    lay_out_columns,
+    merge_spans,
+    nodes_by_column,
+    render_column_headings,
+)
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states, node_glyph
 from tui.widgets.drawing.spans import count, fit, join_names, wrap_to_rows
 from tui.widgets.log_cells import TERM_STYLE_COUNT
 
-LETTERS = "abcdefghijklmnopqrstuvwxyz"
-LABEL_CELLS = 7  # width of the row label, in cells
+BAND_LETTERS = "abcdefghijklmnopqrstuvwxyz"
+LABEL_WIDTH = 7  # the row label
 
 
 class Band(NamedTuple):
@@ -30,7 +37,7 @@ class Band(NamedTuple):
     live: tuple[NodeId, ...]
 
 
-def bands(view: ClusterView) -> list[Band]:
+def group_by_live_set(view: ClusterView) -> list[Band]:
     """Return the bands, largest first. Ties go to the band with the lowest node number."""
     members: dict[int, list[NodeId]] = {}
     for name in sorted_by_number(observers(view)):
@@ -41,46 +48,50 @@ def bands(view: ClusterView) -> list[Band]:
     return [Band(tuple(group), _live_set(view, group[0])) for group in groups]
 
 
-def _live_set(view: ClusterView, name: NodeId) -> tuple[NodeId, ...]:
-    state = view.nodes[name].state
+def _live_set(view: ClusterView, node: NodeId) -> tuple[NodeId, ...]:
+    state = view.nodes[node].state
     assert state is not None, "an observer has reported"
-    return tuple(sorted_by_number([name, *(belief.node for belief in state.beliefs if belief.alive)]))
+    return tuple(sorted_by_number([node, *(belief.node for belief in state.beliefs if belief.alive)]))
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return each node's band letter, then a description of each band."""
-    all_bands = bands(view)
+    all_bands = group_by_live_set(view)
     if not all_bands:
         return fit([[("No node is reporting its membership view.", "dim")]], width, height, ascii=ui.ascii)
-    letter = {name: LETTERS[min(index, 25)] for index, band in enumerate(all_bands) for name in band.members}
+    letter = {name: BAND_LETTERS[min(index, 25)] for index, band in enumerate(all_bands) for name in band.members}
     heading_style = "good" if len(all_bands) == 1 else "warn"
     text = "the same view" if len(all_bands) == 1 else f"{len(all_bands)} different views"
     lines: list[Iterable[Span]] = [
         *wrap_to_rows(f"{count(len(letter), 'node reports', 'nodes report')} {text}", width, heading_style, lines_max=2)
     ]
     if height >= 5:
-        lines += _letter_rows(view, ui, letter, width)
+        lines += _render_band_letters(view, ui, letter, width)
     all_nodes = set(view.nodes)
     for index, band in enumerate(all_bands):
-        lines += _describe_band(LETTERS[min(index, 25)], index, band, all_nodes, width)
+        lines += _describe_band(BAND_LETTERS[min(index, 25)], index, band, all_nodes, width)
     return fit(lines, width, height, ascii=ui.ascii)
 
 
-def _letter_rows(view: ClusterView, ui: UiState, letter: dict[NodeId, str], width: int) -> list[list[Span]]:
+def _render_band_letters(
+    view: ClusterView, ui: UiState, letter_by_node: dict[NodeId, str], width: int
+) -> list[list[Span]]:
     """Return the node headings and a row with each node's band letter. `%` marks a column of mixed bands."""
-    layout = columns(view, sorted_by_side(view, view.nodes), max(4, width - LABEL_CELLS))
+    layout = lay_out_columns(view, sorted_by_side(view, view.nodes), max(4, width - LABEL_WIDTH))
     states = display_states(view)
     cells: list[Span] = []
     for index, side in enumerate(nodes_by_column(layout)):
         if index:
             cells.append((SIDE_SEPARATOR, "warn"))
         for nodes in side:
-            letters = {letter.get(node, "") for node in nodes}
+            letters = {letter_by_node.get(node, "") for node in nodes}
             only = next(iter(letters)) if len(letters) == 1 else "%"
-            style = f"term.{LETTERS.index(only) % TERM_STYLE_COUNT}" if only in letter.values() else "faint"
+            style = (
+                f"term.{BAND_LETTERS.index(only) % TERM_STYLE_COUNT}" if only in letter_by_node.values() else "faint"
+            )
             text = only or node_glyph(states[nodes[0]], ui.ascii)
-            cells.append((cell_text(text, layout.cells), style if only else states[nodes[0]]))
-    return [*heading(layout, LABEL_CELLS), [("view".ljust(LABEL_CELLS), "axis"), *merge_spans(cells)]]
+            cells.append((align_in_column(text, layout.cells), style if only else states[nodes[0]]))
+    return [*render_column_headings(layout, LABEL_WIDTH), [("view".ljust(LABEL_WIDTH), "axis"), *merge_spans(cells)]]
 
 
 def _describe_band(letter: str, index: int, band: Band, all_nodes: set[NodeId], width: int) -> list[Row]:

@@ -18,7 +18,7 @@ from tui.widgets.drawing.node_glyphs import display_states, node_glyph
 from tui.widgets.drawing.spans import count, fit, fit_paragraphs, join_names, window_around, wrap_to_rows
 
 
-class PeerViews(NamedTuple):
+class PeerOpinions(NamedTuple):
     """The observers that see `subject` as alive, suspect it, or have no evidence about it."""
 
     subject: NodeId
@@ -32,7 +32,7 @@ class PeerViews(NamedTuple):
         return bool(self.alive) and bool(self.suspect)
 
 
-def collect_peer_views(view: ClusterView) -> list[PeerViews]:
+def collect_opinions(view: ClusterView) -> list[PeerOpinions]:
     """Return the opinions about each node: disputed nodes first, then suspected ones, then the rest."""
     alive: dict[NodeId, list[NodeId]] = {name: [] for name in view.nodes}
     suspect: dict[NodeId, list[NodeId]] = {name: [] for name in view.nodes}
@@ -44,13 +44,15 @@ def collect_peer_views(view: ClusterView) -> list[PeerViews]:
             if belief.node in alive:
                 bucket = suspect if not belief.alive else unknown if belief.phi_tenths < 0 else alive
                 bucket[belief.node].append(name)
-    all_views = [PeerViews(name, tuple(alive[name]), tuple(suspect[name]), tuple(unknown[name])) for name in view.nodes]
+    all_views = [
+        PeerOpinions(name, tuple(alive[name]), tuple(suspect[name]), tuple(unknown[name])) for name in view.nodes
+    ]
     return sorted(
         all_views, key=lambda each: (not each.disputed, not each.suspect, not each.unknown, node_number(each.subject))
     )
 
 
-def live_set_count(view: ClusterView) -> int:
+def count_live_sets(view: ClusterView) -> int:
     """Return the number of distinct live sets (sets of nodes considered alive) that the observers report."""
     states = [view.nodes[name].state for name in observers(view)]
     return len({state.membership_digest for state in states if state is not None})
@@ -60,10 +62,10 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return one sentence per group of nodes with the same status, and one for all unsuspected nodes."""
     if not observers(view):
         return fit([[("No node is reporting failure detector state.", "dim")]], width, height, ascii=ui.ascii)
-    all_views = collect_peer_views(view)
+    all_views = collect_opinions(view)
     groups = _group_by_status(view, [each for each in all_views if each.suspect or each.unknown])
     unsuspected = [each.subject for each in all_views if not each.suspect and not each.unknown]
-    lines = _heading(view, all_views, width)
+    lines = _render_heading(view, all_views, width)
     free_rows = height - len(lines) - bool(unsuspected)
     focus = next(
         (index for index, group in enumerate(groups) if any(each.subject == ui.of(LabState).cursor for each in group)),
@@ -79,16 +81,16 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit(lines, width, height, ascii=ui.ascii)
 
 
-def _group_by_status(view: ClusterView, all_views: list[PeerViews]) -> list[list[PeerViews]]:
+def _group_by_status(view: ClusterView, opinions: list[PeerOpinions]) -> list[list[PeerOpinions]]:
     """Group nodes by actual state and by who suspects them, so that each partition side takes one sentence."""
-    groups: dict[tuple[object, ...], list[PeerViews]] = {}
-    for views in all_views:
+    groups: dict[tuple[object, ...], list[PeerOpinions]] = {}
+    for views in opinions:
         node = view.nodes[views.subject]
         groups.setdefault((node.process, node.side, views.suspect, views.unknown), []).append(views)
     return list(groups.values())
 
 
-def _describe_group(view: ClusterView, ui: UiState, group: list[PeerViews], width: int) -> list[Row]:
+def _describe_group(view: ClusterView, ui: UiState, group: list[PeerOpinions], width: int) -> list[Row]:
     subjects = [views.subject for views in group]
     first = group[0]
     names = join_names(subjects, max(3, width // 16))
@@ -107,15 +109,15 @@ def _describe_group(view: ClusterView, ui: UiState, group: list[PeerViews], widt
         )
     state = display_states(view)[first.subject] if len(group) == 1 else ""
     lead = ("▸" if ui.of(LabState).cursor in subjects else " ") + (f"{node_glyph(state, ui.ascii)} " if state else "  ")
-    text = f"{names} ({_actual_state(view, first.subject)}): {', '.join(parts)}"
-    return wrap_to_rows(text, width, _style(view, first), prefix=lead, prefix_style=state or "title")
+    text = f"{names} ({_describe_actual_state(view, first.subject)}): {', '.join(parts)}"
+    return wrap_to_rows(text, width, _style_of_opinions(view, first), prefix=lead, prefix_style=state or "title")
 
 
-def _heading(view: ClusterView, all_views: list[PeerViews], width: int) -> list[Row]:
-    live_sets = live_set_count(view)
-    disputed = sum(each.disputed for each in all_views)
+def _render_heading(view: ClusterView, opinions: list[PeerOpinions], width: int) -> list[Row]:
+    live_sets = count_live_sets(view)
+    disputed = sum(each.disputed for each in opinions)
     nodes = count(len(observers(view)), "running node")
-    if live_sets <= 1 and any(each.unknown for each in all_views):
+    if live_sets <= 1 and any(each.unknown for each in opinions):
         return wrap_to_rows(
             f"No node is suspected, but peer discovery is incomplete ({nodes})", width, "dim", lines_max=2
         )
@@ -125,16 +127,16 @@ def _heading(view: ClusterView, all_views: list[PeerViews], width: int) -> list[
     return wrap_to_rows(f"{live_sets} membership views across {nodes}{dispute_note}", width, "warn", lines_max=2)
 
 
-def _actual_state(view: ClusterView, name: NodeId) -> str:
+def _describe_actual_state(view: ClusterView, name: NodeId) -> str:
     """Return a node's process state, and its side during a partition."""
     node = view.nodes[name]
     return f"{node.process}, side {side_letter(node.side)}" if is_partitioned(view) else node.process
 
 
-def _style(view: ClusterView, views: PeerViews) -> str:
+def _style_of_opinions(view: ClusterView, opinions: PeerOpinions) -> str:
     """Return "bad" if a running node is suspected on its own side, or a crashed node is seen as alive."""
-    node = view.nodes[views.subject]
+    node = view.nodes[opinions.subject]
     if node.process != "up":
-        return "bad" if views.alive and node.process == "down" else "warn"
-    is_false_suspicion = any(view.nodes[name].side == node.side for name in views.suspect)
-    return "bad" if is_false_suspicion else "warn" if views.suspect else "dim"
+        return "bad" if opinions.alive and node.process == "down" else "warn"
+    is_false_suspicion = any(view.nodes[name].side == node.side for name in opinions.suspect)
+    return "bad" if is_false_suspicion else "warn" if opinions.suspect else "dim"

@@ -13,31 +13,34 @@ from functools import lru_cache
 
 ROUNDS_MAX = 64
 # The curve never reaches all nodes, so it ends when less than this fraction of a node is left.
-NEARLY_ALL = 0.5
+UNINFORMED_CUTOFF = 0.5
 
 
 @lru_cache(maxsize=64)
-def expected_spread(nodes: int, fanout: int) -> tuple[float, ...]:
+def expected_spread(node_count: int, fanout: int) -> tuple[float, ...]:
     """Return the expected number of informed nodes after round 0, 1, 2 and so on, until nearly all are informed.
 
     A node stays uninformed if none of the `fanout` peers it contacts is informed (pull), and no informed node contacts
     it (push).
     """
     curve = [1.0]
-    others = max(1, nodes - 1)
+    others = max(1, node_count - 1)
     contact_probability = min(1.0, fanout / others)
-    while curve[-1] < nodes - NEARLY_ALL and len(curve) < ROUNDS_MAX:
+    while curve[-1] < node_count - UNINFORMED_CUTOFF and len(curve) < ROUNDS_MAX:
         informed = curve[-1]
         miss_probability = max(0.0, 1 - informed / others) ** fanout * (1 - contact_probability) ** informed
-        curve.append(informed + (nodes - informed) * (1 - miss_probability))
+        curve.append(informed + (node_count - informed) * (1 - miss_probability))
     return tuple(curve)
 
 
-def min_push_rounds(nodes: int, fanout: int) -> int:
-    """Return the minimum rounds for push-only gossip, ⌈log₁₊f N⌉: each round multiplies the informed by ≤ 1 + f."""
+def min_push_rounds(node_count: int, fanout: int) -> int:
+    """Return the minimum number of rounds for push-only gossip.
+
+    Each round multiplies the number of informed nodes by at most 1 + `fanout`.
+    """
     rounds = 0
     reached = 1
-    while reached < nodes and rounds < ROUNDS_MAX:
+    while reached < node_count and rounds < ROUNDS_MAX:
         reached *= 1 + max(1, fanout)
         rounds += 1
     return rounds

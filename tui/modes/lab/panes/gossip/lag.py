@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import lru_cache
+from typing import NamedTuple
 
 from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState
@@ -23,12 +24,12 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned, side_letter, sorted_by_side
 from tui.modes.lab.panes.gossip.columns import (
     SIDE_SEPARATOR,
-    Columns,
-    cell_text,
-    columns,
-    heading,
+    ColumnLayout,
+    align_in_column,
+    lay_out_columns,
     merge_spans,
     nodes_by_column,
+    render_column_headings,
 )
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
@@ -39,20 +40,30 @@ WARN_HEARTBEATS = 5
 BAD_HEARTBEATS = 20
 # The most report age that is discounted from a lag. Reports are up to 250 ms apart.
 REPORT_AGE_MAX_US = 500_000
-# Special cell values. Larger is worse, so a pooled cell (one shared by several nodes) can take the maximum.
+# Special cell values. Larger is worse, so a cell that several nodes share can take the maximum.
 OLD_KEYS = 1_000_000  # the lag is at most one heartbeat, but the observer has an old version of the subject's keys
 OLD_GENERATION = 1_000_001  # the observer's copy is from before the subject's latest restart
-NEVER = 1_000_002  # the observer has never seen the subject
+NEVER_SEEN = 1_000_002  # the observer has never seen the subject
 NO_DATA = -2  # the observer has no current report
 SELF = -1  # the observer is the subject
 FOOTER_ROWS_MAX = 7
-FOOTER_ROWS_POOLED = 3  # the footer's height if the pane has no row to spare
-SYMBOLS = {OLD_KEYS: "v", OLD_GENERATION: "G", NEVER: "?", NO_DATA: "╱", SELF: "\\"}
+FOOTER_ROWS_WHEN_FULL = 3  # the footer's height if the pane has no row to spare
+SPECIAL_VALUE_SYMBOLS = {OLD_KEYS: "v", OLD_GENERATION: "G", NEVER_SEEN: "?", NO_DATA: "╱", SELF: "\\"}
 
 
 # (generation, heartbeat, key version, report time). A plain tuple, because each frame makes n² comparisons.
 NewestState = tuple[int, int, int, int]
-_UNKNOWN = (-1, -1, 0)
+_UNKNOWN_HEARTBEAT = (-1, -1, 0)
+# Maps an observer and a subject to the lag in heartbeats, or to a special cell value.
+LagTable = dict[NodeId, dict[NodeId, int]]
+
+
+class LargestLag(NamedTuple):
+    """The pair whose copy is the most out of date. `heartbeats` is 0 if all nodes are up to date."""
+
+    heartbeats: int
+    observer: NodeId
+    subject: NodeId
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -61,30 +72,30 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if not nodes:
         return fit([[("No nodes yet.", "dim")]], width, height, ascii=ui.ascii)
     label = max(len(node) for node in nodes) + (5 if is_partitioned(view) else 3)
-    layout = columns(view, nodes, max(4, width - label))
-    head = heading(layout, label) if height >= 5 else []
+    layout = lay_out_columns(view, nodes, max(4, width - label))
+    head = render_column_headings(layout, label) if height >= 5 else []
     separator_rows = len(layout.groups) - 1 if height >= 12 else 0
     table = _lag_by_observer(view)
     free_rows = height - len(head) - separator_rows
     # Shrink the footer if that avoids pooling the matrix.
     spare = free_rows - len(nodes)
     footer_height = (
-        0 if height < 4 else min(FOOTER_ROWS_MAX, spare) if spare >= 1 else min(FOOTER_ROWS_POOLED, free_rows - 1)
+        0 if height < 4 else min(FOOTER_ROWS_MAX, spare) if spare >= 1 else min(FOOTER_ROWS_WHEN_FULL, free_rows - 1)
     )
-    groups = _row_groups(layout, max(1, free_rows - footer_height))
+    groups = _observers_by_row(layout, max(1, free_rows - footer_height))
     if footer_height:  # give the footer any rows that pooling has freed
         footer_height = max(footer_height, min(FOOTER_ROWS_MAX, free_rows - len(groups)))
     pooled_by = (max(len(group) for group in groups), layout.pool)
-    foot = _footer(view, table, layout, pooled_by, width, footer_height)
+    foot = _render_footer(view, table, layout, pooled_by, width, footer_height)
     body: list[list[Span]] = []
     for index, group in enumerate(groups):
         if separator_rows and index and view.nodes[group[0]].side != view.nodes[groups[index - 1][0]].side:
             body.append([(" " * label + "┄" * layout.width, "warn")])
-        body.append(_observer_row(view, ui, table, group, layout, label))
+        body.append(_render_observer_row(view, ui, table, group, layout, label))
     return fit([*head, *body, *foot], width, height, ascii=ui.ascii)
 
 
-def _row_groups(layout: Columns, free_rows: int) -> list[tuple[NodeId, ...]]:
+def _observers_by_row(layout: ColumnLayout, free_rows: int) -> list[tuple[NodeId, ...]]:
     """Return the observers of each row. A row never spans two sides."""
     pool = 1
     while True:
@@ -94,11 +105,11 @@ def _row_groups(layout: Columns, free_rows: int) -> list[tuple[NodeId, ...]]:
         pool += 1
 
 
-def _lag_by_observer(view: ClusterView) -> dict[NodeId, dict[NodeId, int]]:
-    """Map observer and subject to the lag in heartbeats, or to a key of `SYMBOLS`. Omit observers without data."""
+def _lag_by_observer(view: ClusterView) -> LagTable:
+    """Compute the lag of every pair of nodes. Omit the observers that have no current report."""
     newest = _newest_reports(view)
     interval = max(1, view.lab.gossip_interval_us) if view.lab is not None else 1
-    table: dict[NodeId, dict[NodeId, int]] = {}
+    table: LagTable = {}
     for name, node in view.nodes.items():
         state = node.state
         if state is None or node.process != "up" or view.now_us - state.at_us > STALE_OBSERVER_US:
@@ -108,7 +119,7 @@ def _lag_by_observer(view: ClusterView) -> dict[NodeId, dict[NodeId, int]]:
             subject = belief.node
             generation, heartbeat, version, at_us = newest[subject]
             if belief.generation != generation:
-                row[subject] = OLD_GENERATION if belief.generation else NEVER
+                row[subject] = OLD_GENERATION if belief.generation else NEVER_SEEN
                 continue
             behind = heartbeat - belief.heartbeat
             if behind and at_us > state.at_us:
@@ -122,9 +133,9 @@ def _newest_reports(view: ClusterView) -> dict[NodeId, NewestState]:
     """Map each subject to its newest reported state, with the time of the earliest report that has it."""
     reports = [node.state for node in view.nodes.values() if node.state is not None]
     nodes = tuple(view.nodes)
-    heartbeats = zip(*(_heartbeats(state, nodes) for state in reports), strict=True)
+    heartbeats = zip(*(_reported_heartbeats(state, nodes) for state in reports), strict=True)
     # Within a generation, the newest heartbeat and the newest keys may be in different reports.
-    versions = zip(*(_versions(state, nodes) for state in reports), strict=True)
+    versions = zip(*(_reported_key_versions(state, nodes) for state in reports), strict=True)
     maxima = zip(nodes, map(max, heartbeats), map(max, versions), strict=False)
     return {
         node: (generation, heartbeat, version, -at_us) for node, (generation, heartbeat, at_us), (_, version) in maxima
@@ -132,95 +143,100 @@ def _newest_reports(view: ClusterView) -> dict[NodeId, NewestState]:
 
 
 @memoize_last_per_node
-def _heartbeats(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[tuple[int, int, int], ...]:
+def _reported_heartbeats(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[tuple[int, int, int], ...]:
     """Return (generation, heartbeat, -report time) for each node. The negation makes `max` prefer earlier reports."""
     known = {belief.node: (belief.generation, belief.heartbeat, -state.at_us) for belief in state.beliefs}
-    return tuple([known.get(node, _UNKNOWN) for node in nodes])
+    return tuple([known.get(node, _UNKNOWN_HEARTBEAT) for node in nodes])
 
 
 @memoize_last_per_node
-def _versions(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[tuple[int, int], ...]:
+def _reported_key_versions(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[tuple[int, int], ...]:
+    """Return the generation and the key version that a node reports for each of `nodes`."""
     known = {belief.node: (belief.generation, belief.version) for belief in state.beliefs}
-    return tuple([known.get(node, _UNKNOWN[:2]) for node in nodes])
+    return tuple([known.get(node, _UNKNOWN_HEARTBEAT[:2]) for node in nodes])
 
 
-def _observer_row(
+def _render_observer_row(
     view: ClusterView,
     ui: UiState,
-    table: dict[NodeId, dict[NodeId, int]],
-    group: Sequence[NodeId],
-    layout: Columns,
-    label: int,
+    table: LagTable,
+    observers: Sequence[NodeId],
+    layout: ColumnLayout,
+    label_width: int,
 ) -> list[Span]:
-    is_selected = ui.of(LabState).cursor in group
-    name = group[0] if len(group) == 1 else f"{group[0]}+"
-    letter = side_letter(view.nodes[group[0]].side)
+    is_selected = ui.of(LabState).cursor in observers
+    name = observers[0] if len(observers) == 1 else f"{observers[0]}+"
+    letter = side_letter(view.nodes[observers[0]].side)
     spans: list[Span] = [("▸" if is_selected else " ", "cursor")]
     if is_partitioned(view):
         spans.append((letter + " ", f"side.{letter.lower()}"))
-    spans.append((name.ljust(label - 1 - (2 if is_partitioned(view) else 0)), "title" if is_selected else ""))
+    spans.append((name.ljust(label_width - 1 - (2 if is_partitioned(view) else 0)), "title" if is_selected else ""))
     cells: list[Span] = []
     for index, side in enumerate(nodes_by_column(layout)):
         if index:
             cells.append((SIDE_SEPARATOR, "warn"))
-        cells += [_cell(lag, layout.cells) for lag in _lags(table, group, side)]
+        cells += [_render_lag(lag, layout.cells) for lag in _worst_lags(table, observers, side)]
     return spans + merge_spans(cells)
 
 
-def _lags(
-    table: dict[NodeId, dict[NodeId, int]], group: Sequence[NodeId], side: Sequence[Sequence[NodeId]]
+def _worst_lags(
+    table: LagTable, observers: Sequence[NodeId], subjects_by_column: Sequence[Sequence[NodeId]]
 ) -> list[int]:
     """Return the worst lag in each column."""
-    known = [table[node] for node in group if node in table]
+    known = [table[node] for node in observers if node in table]
     if not known:
-        return [SELF if tuple(group) == tuple(subjects) else NO_DATA for subjects in side]
-    if len(known) == 1 and all(len(subjects) == 1 for subjects in side):
+        return [SELF if tuple(observers) == tuple(subjects) else NO_DATA for subjects in subjects_by_column]
+    if len(known) == 1 and all(len(subjects) == 1 for subjects in subjects_by_column):
         row = known[0]
-        return [row.get(subjects[0], SELF) for subjects in side]
-    return [max([row.get(subject, SELF) for row in known for subject in subjects]) for subjects in side]
+        return [row.get(subjects[0], SELF) for subjects in subjects_by_column]
+    return [max([row.get(subject, SELF) for row in known for subject in subjects]) for subjects in subjects_by_column]
 
 
 @lru_cache(maxsize=4096)
-def _cell(lag: int, cells: int) -> Span:
-    if lag in SYMBOLS:
-        style = {OLD_KEYS: "warn", OLD_GENERATION: "bad", NEVER: "warn", NO_DATA: "nodata", SELF: "dim"}[lag]
-        return (SYMBOLS[lag] * cells if lag == NO_DATA else cell_text(SYMBOLS[lag], cells)), style
+def _render_lag(lag: int, column_width: int) -> Span:
+    if lag in SPECIAL_VALUE_SYMBOLS:
+        style = {OLD_KEYS: "warn", OLD_GENERATION: "bad", NEVER_SEEN: "warn", NO_DATA: "nodata", SELF: "dim"}[lag]
+        return (
+            SPECIAL_VALUE_SYMBOLS[lag] * column_width
+            if lag == NO_DATA
+            else align_in_column(SPECIAL_VALUE_SYMBOLS[lag], column_width)
+        ), style
     style = "bad" if lag >= BAD_HEARTBEATS else "warn" if lag >= WARN_HEARTBEATS else "" if lag > 1 else "dim"
     text = "·" if lag <= 1 else str(lag)
-    return cell_text(text if len(text) < max(2, cells) else "+", cells), style
+    return align_in_column(text if len(text) < max(2, column_width) else "+", column_width), style
 
 
-def _footer(
+def _render_footer(
     view: ClusterView,
-    table: dict[NodeId, dict[NodeId, int]],
-    layout: Columns,
-    pooled_by: tuple[int, int],
+    table: LagTable,
+    layout: ColumnLayout,
+    nodes_per_cell: tuple[int, int],
     width: int,
     footer_height: int,
 ) -> list[Row]:
-    """Return up to `footer_height` rows: a note on pooling, the largest lag, and the legend.
+    """Return up to `footer_height` rows: a note on shared cells, the largest lag, and the legend.
 
-    `pooled_by` is the number of observers and the number of subjects that share one cell.
+    `nodes_per_cell` is the number of observers and the number of subjects that share one cell.
     """
     rows: list[Row] = []
-    if footer_height > 1 and max(pooled_by) > 1:
-        rows.append(((f"Each cell: worst of {pooled_by[0]}×{pooled_by[1]} pairs.", "dim"),))
+    if footer_height > 1 and max(nodes_per_cell) > 1:
+        rows.append(((f"Each cell: worst of {nodes_per_cell[0]}×{nodes_per_cell[1]} pairs.", "dim"),))
     remaining_rows = footer_height - len(rows)
     if remaining_rows > 0:
         text, style = _describe_largest_lag(view, table, width)
         rows += wrap_to_rows(text, width, style, lines_max=max(1, min(2, remaining_rows - 1)))
     remaining_rows = footer_height - len(rows)
     if remaining_rows > 0:
-        rows += [((line, "dim"),) for line in _legend(layout, width)[:remaining_rows]]
+        rows += [((line, "dim"),) for line in _format_legend(layout, width)[:remaining_rows]]
     return rows
 
 
-def largest_lag(view: ClusterView) -> tuple[int, NodeId, NodeId]:
-    """Return the largest lag in heartbeats, with its observer and subject. The lag is 0 if all nodes are up to date."""
-    return _largest_in_table(_lag_by_observer(view))
+def find_largest_lag(view: ClusterView) -> LargestLag:
+    """Return the largest lag between any two nodes."""
+    return _find_largest_in_table(_lag_by_observer(view))
 
 
-def _largest_in_table(table: dict[NodeId, dict[NodeId, int]]) -> tuple[int, NodeId, NodeId]:
+def _find_largest_in_table(table: LagTable) -> LargestLag:
     worst = 0
     observer = ""
     subject = ""
@@ -231,12 +247,12 @@ def _largest_in_table(table: dict[NodeId, dict[NodeId, int]]) -> tuple[int, Node
             worst = row_max
             observer = name
             subject = next(other for other, behind in row.items() if behind == row_max)
-    return worst, observer, subject
+    return LargestLag(worst, observer, subject)
 
 
-def _describe_largest_lag(view: ClusterView, table: dict[NodeId, dict[NodeId, int]], width: int) -> tuple[str, str]:
+def _describe_largest_lag(view: ClusterView, table: LagTable, width: int) -> tuple[str, str]:
     """Return a sentence about the largest lag, and its style."""
-    worst, observer, subject = _largest_in_table(table)
+    worst, observer, subject = _find_largest_in_table(table)
     if worst < WARN_HEARTBEATS:
         long_text = "All nodes are up to date, apart from reporting delay."
         return long_text if width >= len(long_text) else "All nodes are up to date.", "good"
@@ -252,7 +268,7 @@ def _describe_largest_lag(view: ClusterView, table: dict[NodeId, dict[NodeId, in
     return text, "bad" if worst >= BAD_HEARTBEATS else "warn"
 
 
-def _legend(layout: Columns, width: int) -> list[str]:
+def _format_legend(layout: ColumnLayout, width: int) -> list[str]:
     """Return the legend as lines that break only between entries."""
     entries = [
         "· up to date",

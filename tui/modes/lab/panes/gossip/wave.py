@@ -17,20 +17,20 @@ from cluster.telemetry.view import ClusterView, Rumour
 from tui.modes.lab.connectivity import is_partitioned, side_letter, sorted_by_side
 from tui.modes.lab.panes.gossip.columns import (
     SIDE_SEPARATOR,
-    Columns,
-    cell_text,
-    columns,
-    heading,
+    ColumnLayout,
+    align_in_column,
+    lay_out_columns,
     merge_spans,
     nodes_by_column,
+    render_column_headings,
 )
 from tui.modes.lab.panes.gossip.epidemic import expected_spread, min_push_rounds
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, draw_bar, duration, fit, join_names, wrap_to_rows
 
-ROUND_LABEL_CELLS = 7  # width of the round column, in cells
-# state of a cell -> (shape, ASCII shape, style)
+ROUND_LABEL_WIDTH = 7  # the column of round numbers
+# Maps a node's state in one round to (glyph, ASCII glyph, style).
 CELL_GLYPHS = {
     "origin": ("◉", "@", "leader"),
     "new": ("◐", "+", "candidate"),
@@ -47,13 +47,13 @@ PUSH_ONLY_WIDTH_MIN = 105
 STATE_PRIORITY = ("not", "cut", "paused", "dead", "new", "knows", "origin")
 
 
-class Wave(NamedTuple):
+class RumourSpread(NamedTuple):
     """The spread of one rumor.
 
     Attributes:
         interval_us: The gossip interval, which is the length of a round.
         fanout: The gossip fanout. Both settings are those in force when the rumor started.
-        learned: Maps each informed node to the round in which it received the rumor, and the sender.
+        receipts: Maps each informed node to the round in which it received the rumor, and the sender.
         partitioned_since_us: When the oldest active partition began, or a future time if there is none.
         last_round: The round in which the last node was reached, or the current round while the rumor is spreading.
     """
@@ -69,22 +69,22 @@ class Wave(NamedTuple):
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the selected rumor's spread, or a hint on how to start a rumor."""
     if view.lab is None or not view.rumours:
-        return fit(_no_rumour_rows(view, ui, width), width, height, ascii=ui.ascii)
-    wave = build_wave(view, view.rumours[-1 - min(max(0, ui.of(LabState).rumour), len(view.rumours) - 1)])
+        return fit(_render_no_rumour_hint(view, ui, width), width, height, ascii=ui.ascii)
+    wave = group_by_round(view, view.rumours[-1 - min(max(0, ui.of(LabState).rumour), len(view.rumours) - 1)])
     nodes = sorted_by_side(view, view.nodes)
     # Reserve room for the list of senders before widening the columns.
     tail = 56 if width >= 140 else 20 if width >= 70 else 8
-    layout = columns(view, nodes, max(4, width - ROUND_LABEL_CELLS - tail))
-    head = [_title(view, ui, wave, width)] if height >= 5 else []
-    head += _header(layout, wave, width) if height >= 4 else []
-    foot = _summary(view, wave, width) if height >= 4 else []
-    foot += [_legend(ui)] if height >= 10 else []
+    layout = lay_out_columns(view, nodes, max(4, width - ROUND_LABEL_WIDTH - tail))
+    head = [_render_title(view, ui, wave, width)] if height >= 5 else []
+    head += _render_header(layout, wave, width) if height >= 4 else []
+    foot = _render_summary(view, wave, width) if height >= 4 else []
+    foot += [_render_legend(ui)] if height >= 10 else []
     shown = _rounds_to_draw(wave, height - len(head) - len(foot))
-    body = [_round_row(view, ui, wave, layout, number, width) for number in shown]
+    body = [_render_round(view, ui, wave, layout, number, width) for number in shown]
     return fit([*head, *body, *foot], width, height, ascii=ui.ascii)
 
 
-def _no_rumour_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
+def _render_no_rumour_hint(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     hint: list[Span] = [(": press ", ""), ("n", "key"), (" to start one", "")] if not ui.observer else []
     lines: list[Row] = [(("No rumor yet", ""), *hint, (".", ""))]
     if view.lab is not None and len(view.nodes) > 1:
@@ -99,7 +99,7 @@ def _no_rumour_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     return lines
 
 
-def build_wave(view: ClusterView, rumour: Rumour) -> Wave:
+def group_by_round(view: ClusterView, rumour: Rumour) -> RumourSpread:
     """Group the nodes that received a rumor by gossip round."""
     assert view.lab is not None, "the lab has started"
     tuning = view.tuning_at(rumour.began_us)
@@ -115,23 +115,23 @@ def build_wave(view: ClusterView, rumour: Rumour) -> Wave:
     newest = max((number for number, _ in learned.values()), default=0)
     current_round = max(0, (view.now_us - rumour.began_us) // interval)
     last = newest if len(learned) >= len(view.nodes) else max(newest, current_round)
-    return Wave(rumour, interval, fanout, learned, min(began, default=view.now_us + 1), last)
+    return RumourSpread(rumour, interval, fanout, learned, min(began, default=view.now_us + 1), last)
 
 
-def _rounds_to_draw(wave: Wave, max_rows: int) -> list[int]:
+def _rounds_to_draw(spread: RumourSpread, max_rows: int) -> list[int]:
     """Return the rounds to draw: those that reached a new node, then the current one."""
-    newest = max((number for number, _ in wave.learned.values()), default=0)
-    after = [newest + 1] if wave.last_round > newest else []
-    after += [wave.last_round] if wave.last_round > newest + 1 else []
+    newest = max((number for number, _ in spread.learned.values()), default=0)
+    after = [newest + 1] if spread.last_round > newest else []
+    after += [spread.last_round] if spread.last_round > newest + 1 else []
     if newest + 1 + len(after) <= max_rows:
         return [*range(newest + 1), *after]
     # A node may receive the rumor days later, so never iterate over all elapsed rounds.
-    kept = sorted({number for number, _ in wave.learned.values()} | {*after[-1:]})
+    kept = sorted({number for number, _ in spread.learned.values()} | {*after[-1:]})
     return kept[-max_rows:] if max_rows > 0 else []
 
 
-def _title(view: ClusterView, ui: UiState, wave: Wave, width: int) -> list[Span]:
-    rumour = wave.rumour
+def _render_title(view: ClusterView, ui: UiState, spread: RumourSpread, width: int) -> list[Span]:
+    rumour = spread.rumour
     text = f"“{rumour.text}”" if rumour.text else rumour.key
     spans: list[Span] = [("rumor ", "dim"), (text[: max(8, width // 3)], "title")]
     spans.append((f" from {rumour.origin}, {duration(view.now_us - rumour.began_us)} old", "dim"))
@@ -145,91 +145,95 @@ def _title(view: ClusterView, ui: UiState, wave: Wave, width: int) -> list[Span]
     return spans
 
 
-def _header(layout: Columns, wave: Wave, width: int) -> list[list[Span]]:
-    lines = heading(layout, ROUND_LABEL_CELLS)
-    lines[-1][0] = ("round".ljust(ROUND_LABEL_CELLS), "axis")
+def _render_header(layout: ColumnLayout, spread: RumourSpread, width: int) -> list[list[Span]]:
+    lines = render_column_headings(layout, ROUND_LABEL_WIDTH)
+    lines[-1][0] = ("round".ljust(ROUND_LABEL_WIDTH), "axis")
     lines[-1].append(("  nodes", "axis"))
-    if width - ROUND_LABEL_CELLS - layout.width >= 20:
+    if width - ROUND_LABEL_WIDTH - layout.width >= 20:
         lines[-1].append(("   ┆ expected", "axis"))
     return lines
 
 
-def _round_row(view: ClusterView, ui: UiState, wave: Wave, layout: Columns, number: int, width: int) -> list[Span]:
-    end_us = wave.rumour.began_us + number * wave.interval_us
+def _render_round(
+    view: ClusterView, ui: UiState, spread: RumourSpread, layout: ColumnLayout, round_number: int, width: int
+) -> list[Span]:
+    end_us = spread.rumour.began_us + round_number * spread.interval_us
     cells: list[Span] = []
     for index, side in enumerate(nodes_by_column(layout)):
         if index:
             cells.append((SIDE_SEPARATOR, "warn"))
         for nodes in side:
-            states = {_cell(view, wave, node, number, end_us) for node in nodes}
+            states = {_state_in_round(view, spread, node, round_number, end_us) for node in nodes}
             shape, plain, style = CELL_GLYPHS[next(state for state in STATE_PRIORITY if state in states)]
-            cells.append((cell_text(plain if ui.ascii else shape, layout.cells), style))
-    informed = sum(arrival_round <= number for arrival_round, _ in wave.learned.values())
-    spans: list[Span] = [(f"{number:>4}".ljust(ROUND_LABEL_CELLS), "axis"), *merge_spans(cells)]
+            cells.append((align_in_column(plain if ui.ascii else shape, layout.cells), style))
+    informed = sum(arrival_round <= round_number for arrival_round, _ in spread.learned.values())
+    spans: list[Span] = [(f"{round_number:>4}".ljust(ROUND_LABEL_WIDTH), "axis"), *merge_spans(cells)]
     spans += [(f"  {informed:>2}/{len(view.nodes):<2}", "title")]
-    return spans + _bar_with_expectation(view, ui, wave, number, informed, width - ROUND_LABEL_CELLS - layout.width - 8)
+    return spans + _render_progress_bar(
+        view, ui, spread, round_number, informed, width - ROUND_LABEL_WIDTH - layout.width - 8
+    )
 
 
-def _cell(view: ClusterView, wave: Wave, name: NodeId, number: int, end_us: Micros) -> str:
-    """Return a node's state (a key of `CELL_GLYPHS`) in round `number`, which ends at `end_us`."""
-    if name == wave.rumour.origin:
+def _state_in_round(view: ClusterView, spread: RumourSpread, name: NodeId, round_number: int, end_us: Micros) -> str:
+    """Return a node's state (a key of `CELL_GLYPHS`) in round `round_number`, which ends at `end_us`."""
+    if name == spread.rumour.origin:
         return "origin"
-    learned = wave.learned.get(name)
-    if learned is not None and learned[0] <= number:
-        return "new" if learned[0] == number else "knows"
+    learned = spread.learned.get(name)
+    if learned is not None and learned[0] <= round_number:
+        return "new" if learned[0] == round_number else "knows"
     node = view.nodes[name]
-    origin = view.nodes.get(wave.rumour.origin)
+    origin = view.nodes.get(spread.rumour.origin)
     if node.process in ("paused", "down") and node.since_us <= end_us:
         return "dead" if node.process == "down" else "paused"
     is_other_side = origin is not None and node.side != origin.side
-    return "cut" if is_other_side and wave.partitioned_since_us <= end_us else "not"
+    return "cut" if is_other_side and spread.partitioned_since_us <= end_us else "not"
 
 
-def _bar_with_expectation(
-    view: ClusterView, ui: UiState, wave: Wave, number: int, informed: int, max_cells: int
+def _render_progress_bar(
+    view: ClusterView, ui: UiState, spread: RumourSpread, round_number: int, informed_count: int, max_width: int
 ) -> list[Span]:
     """Draw a bar of informed nodes with a mark at the expected count, followed by the senders."""
-    if max_cells < 8:
+    if max_width < 8:
         return []
     nodes = len(view.nodes)
-    curve = expected_spread(nodes, wave.fanout)
-    expected_count = curve[min(number, len(curve) - 1)]
-    cells = min(20, max_cells - 2)
-    text = draw_bar(informed / nodes, cells, ascii=ui.ascii)
+    curve = expected_spread(nodes, spread.fanout)
+    expected_count = curve[min(round_number, len(curve) - 1)]
+    cells = min(20, max_width - 2)
+    text = draw_bar(informed_count / nodes, cells, ascii=ui.ascii)
     mark = min(cells - 1, round(expected_count / nodes * cells))
-    style = "good" if informed >= int(expected_count) else "warn"
+    style = "good" if informed_count >= int(expected_count) else "warn"
     spans: list[Span] = [("  ", ""), (text[:mark], style)]
     # The mark is drawn over the bar too, to show how far the spread is ahead of the curve.
     spans.append(("|" if ui.ascii else "┆", "axis"))
     spans.append((text[mark + 1 :], style))
-    if max_cells - cells >= 12:
-        spans.append(("  " + _describe_transfers(wave, number, max_cells - cells - 4), "dim"))
+    if max_width - cells >= 12:
+        spans.append(("  " + _describe_transfers(spread, round_number, max_width - cells - 4), "dim"))
     return spans
 
 
-def _describe_transfers(wave: Wave, number: int, max_cells: int) -> str:
+def _describe_transfers(spread: RumourSpread, round_number: int, max_width: int) -> str:
     """List a round's senders and receivers, as in `n3→n1 n2, n5→n6`, or count the receivers if that is too long."""
     receivers_by_sender: dict[NodeId, list[NodeId]] = {}
-    for receiver, (arrival_round, sender) in wave.learned.items():
-        if arrival_round == number and receiver != wave.rumour.origin:
+    for receiver, (arrival_round, sender) in spread.learned.items():
+        if arrival_round == round_number and receiver != spread.rumour.origin:
             receivers_by_sender.setdefault(sender, []).append(receiver)
     if not receivers_by_sender:
-        return f"starts at {wave.rumour.origin}" if number == 0 else "no new nodes"
+        return f"starts at {spread.rumour.origin}" if round_number == 0 else "no new nodes"
     text = ", ".join(f"{sender}→{' '.join(receivers)}" for sender, receivers in receivers_by_sender.items())
-    return text if len(text) <= max_cells else f"+{count(sum(map(len, receivers_by_sender.values())), 'node')}"
+    return text if len(text) <= max_width else f"+{count(sum(map(len, receivers_by_sender.values())), 'node')}"
 
 
-def _summary(view: ClusterView, wave: Wave, width: int) -> list[list[Span]]:
+def _render_summary(view: ClusterView, spread: RumourSpread, width: int) -> list[list[Span]]:
     nodes = len(view.nodes)
-    informed = len(wave.learned)
-    fanout = wave.fanout
+    informed = len(spread.learned)
+    fanout = spread.fanout
     rounds = len(expected_spread(nodes, fanout)) - 1
     model = f"expected {count(rounds, 'round')}"
     if width >= PUSH_ONLY_WIDTH_MIN:
         model += f". Push-only gossip would need at least {count(min_push_rounds(nodes, fanout), 'round')}"
-    newest = max((number for number, _ in wave.learned.values()), default=0)
+    newest = max((number for number, _ in spread.learned.values()), default=0)
     if informed >= nodes:
-        elapsed_us = max(report.at_us for report in wave.rumour.learned) - wave.rumour.began_us
+        elapsed_us = max(report.at_us for report in spread.rumour.learned) - spread.rumour.began_us
         late = newest > rounds * 1.5
         return [
             [
@@ -239,17 +243,17 @@ def _summary(view: ClusterView, wave: Wave, width: int) -> list[list[Span]]:
                 )
             ]
         ]
-    missing = [node for node in sorted_by_side(view, view.nodes) if node not in wave.learned]
+    missing = [node for node in sorted_by_side(view, view.nodes) if node not in spread.learned]
     return [
-        [(f"Reached {informed} of {nodes} nodes in {count(wave.last_round, 'round')}; {model}.", "")],
-        [(f"Not reached: {_describe_unreached(view, wave, missing)}.", "warn")],
+        [(f"Reached {informed} of {nodes} nodes in {count(spread.last_round, 'round')}; {model}.", "")],
+        [(f"Not reached: {_describe_unreached(view, spread, missing)}.", "warn")],
     ]
 
 
-def _describe_unreached(view: ClusterView, wave: Wave, missing: list[NodeId]) -> str:
+def _describe_unreached(view: ClusterView, spread: RumourSpread, missing: list[NodeId]) -> str:
     """List the uninformed nodes, grouped by reason."""
     groups: dict[str, list[NodeId]] = {}
-    origin = view.nodes.get(wave.rumour.origin)
+    origin = view.nodes.get(spread.rumour.origin)
     for name in missing:
         node = view.nodes[name]
         if node.process in ("paused", "down"):
@@ -262,7 +266,7 @@ def _describe_unreached(view: ClusterView, wave: Wave, missing: list[NodeId]) ->
     return "; ".join(f"{join_names(names, 5)} ({reason})" for reason, names in groups.items())
 
 
-def _legend(ui: UiState) -> list[Span]:
+def _render_legend(ui: UiState) -> list[Span]:
     spans: list[Span] = []
     for state, (shape, plain, style) in CELL_GLYPHS.items():
         spans += [(plain if ui.ascii else shape, style), (f" {LEGEND_LABELS.get(state, state)}  ", "dim")]

@@ -1,5 +1,7 @@
 """The METRICS pane: sparklines, active faults and check results.
 
+A *sparkline* is a one-row bar chart of a metric over time. A *check* is an invariant that the lab's checkers verify.
+
 Invariants:
 - All sparklines cover the same period, and end at the current time.
 - Violated checks come before passing ones, and lost writes come first.
@@ -15,32 +17,32 @@ from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.view import ClusterView, FaultView, Sample
 from cluster.telemetry.violation_text import describe_check
-from tui.modes.lab.connectivity import remaining_us
-from tui.modes.lab.panes.pulse import phi_text
+from tui.modes.lab.connectivity import fault_remaining_us
+from tui.modes.lab.panes.pulse import format_phi
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
 from tui.widgets.drawing.spans import clip, count, duration, fit, pack_into_lines, wrap_to_rows
 
-LABEL_CELLS = 9
-VALUE_CELLS = 7
+LABEL_WIDTH = 9
+VALUE_WIDTH = 7
 # The number of sparklines kept when faults need the room. The last ones are dropped first.
 SPARKLINES_MIN = 4
 # A fault that expires within this time is highlighted.
-SOON_US = 3_000_000
+EXPIRES_SOON_US = 3_000_000
 _CLIENT_VISIBLE_CHECKS = ("acked", "linearizable")
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the sparklines, the active faults and the check results."""
-    checks = _check_rows(view, ui, width, height - SPARKLINES_MIN - (2 if view.faults else 1))
-    faults = _fault_rows(view, ui, width, max(2, height - SPARKLINES_MIN - len(checks)))
-    sparklines = _sparklines(view, ui, width)[: max(SPARKLINES_MIN, height - len(faults) - len(checks))]
+    checks = _render_check_rows(view, ui, width, height - SPARKLINES_MIN - (2 if view.faults else 1))
+    faults = _render_fault_rows(view, ui, width, max(2, height - SPARKLINES_MIN - len(checks)))
+    sparklines = _render_sparklines(view, ui, width)[: max(SPARKLINES_MIN, height - len(faults) - len(checks))]
     blank: list[Row] = [()] if height - len(sparklines) - len(faults) - len(checks) >= 2 else []
     return fit([*sparklines, *blank, *faults, *blank, *checks], width, height)
 
 
-def _sparklines(view: ClusterView, ui: UiState, width: int) -> list[Row]:
-    cells = max(4, width - LABEL_CELLS - VALUE_CELLS - 2)
+def _render_sparklines(view: ClusterView, ui: UiState, width: int) -> list[Row]:
+    cells = max(4, width - LABEL_WIDTH - VALUE_WIDTH - 2)
     series = view.series[-cells:]
     if not series:
         return [((" waiting for the first sample", "dim"),)]
@@ -49,31 +51,31 @@ def _sparklines(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     phi_label = "phi max" if ui.ascii else "φ max"
     phi_full_scale = max(1.25 * tenths, 1.0)
     return [
-        _sparkline(ui, "writes/s", series, lambda s: s.commit_per_s, f"{last.commit_per_s:.0f}", cells, "good"),
-        _sparkline(ui, "ops/s", series, lambda s: s.ops_per_s, f"{last.ops_per_s:.0f}", cells, "accent"),
-        _leader_line(view, ui, series, cells),
-        _sparkline(
+        _render_sparkline(ui, "writes/s", series, lambda s: s.commit_per_s, f"{last.commit_per_s:.0f}", cells, "good"),
+        _render_sparkline(ui, "ops/s", series, lambda s: s.ops_per_s, f"{last.ops_per_s:.0f}", cells, "accent"),
+        _render_leader_line(view, ui, series, cells),
+        _render_sparkline(
             ui,
             phi_label,
             series,
             lambda s: s.phi_max_tenths,
-            phi_text(last.phi_max_tenths),
+            format_phi(last.phi_max_tenths),
             cells,
             "warn",
             phi_full_scale,
         ),
-        _sparkline(ui, "drops/s", series, lambda s: s.dropped_per_s, f"{last.dropped_per_s:.0f}", cells, "bad"),
-        _sparkline(ui, "gossip/s", series, lambda s: s.gossip_per_s, f"{last.gossip_per_s:.0f}", cells, "dim"),
+        _render_sparkline(ui, "drops/s", series, lambda s: s.dropped_per_s, f"{last.dropped_per_s:.0f}", cells, "bad"),
+        _render_sparkline(ui, "gossip/s", series, lambda s: s.gossip_per_s, f"{last.gossip_per_s:.0f}", cells, "dim"),
     ]
 
 
-def _sparkline(
+def _render_sparkline(
     ui: UiState,
     label: str,
     series: Sequence[Sample],
     value_of: Callable[[Sample], float],
-    value: str,
-    cells: int,
+    value_text: str,
+    width: int,
     style: str,
     full_scale: float = 0.0,
 ) -> Row:
@@ -82,16 +84,16 @@ def _sparkline(
     values = [value_of(sample) for sample in series]
     scale = full_scale or max(*values, 1.0)
     text = "".join(bars[min(8, max(1 if v > 0 else 0, round(8 * v / scale)))] for v in values)
-    return ((f" {label:<{LABEL_CELLS}}", "dim"), (text.rjust(cells), style), (value.rjust(VALUE_CELLS), ""))
+    return ((f" {label:<{LABEL_WIDTH}}", "dim"), (text.rjust(width), style), (value_text.rjust(VALUE_WIDTH), ""))
 
 
-def _leader_line(view: ClusterView, ui: UiState, series: Sequence[Sample], cells: int) -> Row:
+def _render_leader_line(view: ClusterView, ui: UiState, series: Sequence[Sample], width: int) -> Row:
     """Draw a line that is solid while the cluster has a leader and broken while it has none."""
     leader_glyph, gap_glyph = ("=", " ") if ui.ascii else ("━", "╍")
     text = "".join(leader_glyph if sample.has_leader else gap_glyph for sample in series)
     leader_term = next((r for r in reversed(view.leader_terms) if not r.ended_us), None)
     value = f"{leader_term.node}/{leader_term.term}" if leader_term is not None else "none"
-    spans: list[Span] = [(f" {'leader':<{LABEL_CELLS}}", "dim"), (" " * (cells - len(text)), "")]
+    spans: list[Span] = [(f" {'leader':<{LABEL_WIDTH}}", "dim"), (" " * (width - len(text)), "")]
     run = ""
     for cell in text:
         if run and cell != run[-1]:
@@ -99,25 +101,25 @@ def _leader_line(view: ClusterView, ui: UiState, series: Sequence[Sample], cells
             run = ""
         run += cell
     spans.append((run, "leader" if run and run[0] == leader_glyph else "bad"))
-    return (*spans, (value.rjust(VALUE_CELLS), "" if leader_term is not None else "bad"))
+    return (*spans, (value.rjust(VALUE_WIDTH), "" if leader_term is not None else "bad"))
 
 
-def _fault_rows(view: ClusterView, ui: UiState, width: int, max_rows: int) -> list[Row]:
+def _render_fault_rows(view: ClusterView, ui: UiState, width: int, max_rows: int) -> list[Row]:
     active = sorted(view.faults.values(), key=lambda fault: fault.fault.id)
     if not active:
         return [((" no active faults", "dim"),)]
     keys = "  u undo last, H heal all" if width >= 42 else "  u undo, H heal all"
     head: Row = ((" FAULTS", "heading"), ("" if ui.observer else keys, "dim"))
     shown = active[-max(1, max_rows - 1) :]
-    lines = [clip(_fault_row(view, fault, width), width) for fault in shown]
+    lines = [clip(_render_fault_row(view, fault, width), width) for fault in shown]
     if len(shown) < len(active):
         lines[0] = ((f" and {len(active) - len(shown) + 1} more (press 6 to list)", "dim"),)
     return [head, *lines]
 
 
-def _fault_row(view: ClusterView, fault: FaultView, width: int) -> Row:
+def _render_fault_row(view: ClusterView, fault: FaultView, width: int) -> Row:
     began = fault.fault
-    left_us = remaining_us(view, began)
+    left_us = fault_remaining_us(view, began)
     number = f" #{began.id:<2} "
     text = display_command(began.text)
     time_text = f"{duration(left_us)} left" if began.until_us else f"for {duration(view.now_us - began.at_us)}"
@@ -130,18 +132,18 @@ def _fault_row(view: ClusterView, fault: FaultView, width: int) -> Row:
     return (
         (number, "dim"),
         (text.ljust(text_cells), "warn"),
-        (f" {time_text}", "bad" if began.until_us and left_us < SOON_US else "dim"),
+        (f" {time_text}", "bad" if began.until_us and left_us < EXPIRES_SOON_US else "dim"),
     )
 
 
-def _check_rows(view: ClusterView, ui: UiState, width: int, max_rows: int) -> list[Row]:
+def _render_check_rows(view: ClusterView, ui: UiState, width: int, max_rows: int) -> list[Row]:
     """Return violated and inconclusive checks with their evidence, then a summary of the passing ones."""
     marks = {"violated": ("x" if ui.ascii else "✖", "bad"), "unknown": ("?", "warn")}
     failing = [
-        check for state in marks for check in _client_visible_first(view.checks.values()) if check.state == state
+        check for state in marks for check in _sort_client_visible_first(view.checks.values()) if check.state == state
     ]
     if not failing:
-        return _passing_checks(view, ui, width, max(1, max_rows)) or [((" not checked yet", "dim"),)]
+        return _render_passing_checks(view, ui, width, max(1, max_rows)) or [((" not checked yet", "dim"),)]
     spare = max(0, max_rows - len(failing))
     lines: list[Row] = []
     for index, check in enumerate(failing):
@@ -156,10 +158,10 @@ def _check_rows(view: ClusterView, ui: UiState, width: int, max_rows: int) -> li
         rows = wrap_to_rows(detail, width - 1, style, f" {mark} ", style, lines_max=rows_max)
         spare -= len(rows) - 1
         lines += rows
-    return [*lines, *_passing_checks(view, ui, width, max_rows - len(lines))]
+    return [*lines, *_render_passing_checks(view, ui, width, max_rows - len(lines))]
 
 
-def _client_visible_first(checks: Iterable[CheckStatusChanged]) -> list[CheckStatusChanged]:
+def _sort_client_visible_first(checks: Iterable[CheckStatusChanged]) -> list[CheckStatusChanged]:
     """Sort client-visible checks first, and keep the others in reported order."""
     return sorted(
         checks,
@@ -169,7 +171,7 @@ def _client_visible_first(checks: Iterable[CheckStatusChanged]) -> list[CheckSta
     )
 
 
-def _passing_checks(view: ClusterView, ui: UiState, width: int, max_rows: int) -> list[Row]:
+def _render_passing_checks(view: ClusterView, ui: UiState, width: int, max_rows: int) -> list[Row]:
     """Return the number of passing checks, with a breakdown if it fits in `max_rows` rows."""
     passing = {check.check_name for check in view.checks.values() if check.state == "ok"}
     if not passing or max_rows < 1:

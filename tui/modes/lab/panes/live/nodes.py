@@ -14,9 +14,9 @@ from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.memoize import memoize_last_per_node
 from cluster.telemetry.quorum import current_leader, quorum_statuses, voters_of
 from cluster.telemetry.view import ClusterView, FaultView, NodeView
-from tui.modes.lab.connectivity import is_partitioned, remaining_us, side_letter, sorted_by_side
-from tui.modes.lab.panes.pulse import QUORUM_STYLES, phi_text, side_style
-from tui.modes.lab.panes.suspicion import NO_EVIDENCE, current_reports, phi_tenths
+from tui.modes.lab.connectivity import fault_remaining_us, is_partitioned, side_letter, sorted_by_side
+from tui.modes.lab.panes.pulse import QUORUM_STYLES, format_phi, side_style
+from tui.modes.lab.panes.suspicion import NO_EVIDENCE, current_reports, reported_phi_tenths
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import NODE_GLYPHS, display_states, node_glyph, state_name
@@ -32,14 +32,14 @@ COLUMNS = (
     ("cpu", 5, 7),
     ("side", 5, 8),
 )
-NAME_CELLS = 7
-ROLE_CELLS = 4  # width of the role column when roles are shown as letters
-ROLE_CELLS_SPELLED = 12  # its width when roles are spelled out, such as "follower"
-FAULT_CELLS = 14  # width reserved for the fault column when roles are shown as letters
-FAULT_CELLS_SPELLED = 16  # width reserved for it when roles are spelled out
+NAME_WIDTH = 7
+ROLE_LETTER_WIDTH = 4  # width of the role column when roles are shown as letters
+ROLE_NAME_WIDTH = 12  # its width when roles are spelled out, such as "follower"
+FAULT_WIDTH_BESIDE_LETTERS = 14  # width reserved for the fault column when roles are shown as letters
+FAULT_WIDTH_BESIDE_NAMES = 16  # width reserved for it when roles are spelled out
 # Roles are spelled out if that leaves room for the term and commit columns, and the cluster is small.
-SPELLED_WIDTH_MIN = 48
-SPELLED_NODES_MAX = 16
+ROLE_NAMES_PANE_WIDTH_MIN = 48
+ROLE_NAMES_NODES_MAX = 16
 # Names that do not fit the role column. The fault column says "stale leader" in full.
 SHORT_ROLES = {"stale leader": "leader?", "pre-candidate": "pre-cand."}
 # Labels for the fault column, by fault kind. Other kinds are shown by name.
@@ -55,13 +55,13 @@ FAULT_LABELS = {
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return a heading and the nodes that fit, including the selected one."""
-    shown = order(view, ui)
+    shown = nodes_in_display_order(view, ui)
     if not shown:
         return fit([[(" waiting for the first node …", "dim")]], width, height)
-    spell_roles = width >= SPELLED_WIDTH_MIN and len(view.nodes) <= SPELLED_NODES_MAX
-    columns = _columns(width, spell_roles=spell_roles)
-    heading = _heading(columns, ui, spell_roles=spell_roles)
-    body = _body(view, ui, shown, columns, width, spell_roles=spell_roles)
+    spell_roles = width >= ROLE_NAMES_PANE_WIDTH_MIN and len(view.nodes) <= ROLE_NAMES_NODES_MAX
+    columns = _columns_that_fit(width, spell_roles=spell_roles)
+    heading = _render_heading(columns, ui, spell_roles=spell_roles)
+    body = _render_node_rows(view, ui, shown, columns, width, spell_roles=spell_roles)
     focus = next((y for y, (node, _) in enumerate(body) if node == ui.of(LabState).cursor), 0)
     available = max(1, height - 1)
     if len(body) <= available or available == 1:
@@ -71,7 +71,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit([heading, *(row for _, row in visible), ((f"   … {hidden} more", "dim"),)], width, height)
 
 
-def order(view: ClusterView, ui: UiState) -> list[NodeId]:
+def nodes_in_display_order(view: ClusterView, ui: UiState) -> list[NodeId]:
     """Return the nodes that match the filter, in display order.
 
     If no node matches, return all nodes: the event log shares the filter, so the user is probably searching the log.
@@ -79,25 +79,33 @@ def order(view: ClusterView, ui: UiState) -> list[NodeId]:
     state = ui.of(LabState)
     all_nodes = sorted_by_number(view.nodes)
     matching = [
-        node for node in all_nodes if ui.filter in node or any(ui.filter in word for word in _filter_words(view, node))
+        node
+        for node in all_nodes
+        if ui.filter in node or any(ui.filter in word for word in _searchable_words(view, node))
     ] or all_nodes
     if state.order == "commit":
-        return sorted(matching, key=lambda node: -_commit(view.nodes[node]))
+        return sorted(matching, key=lambda node: -_commit_index(view.nodes[node]))
     return sorted_by_side(view, matching) if state.order == "side" else matching
 
 
-def _filter_words(view: ClusterView, node: NodeId) -> tuple[str, ...]:
+def _searchable_words(view: ClusterView, node: NodeId) -> tuple[str, ...]:
     node_view = view.nodes[node]
     return (node_view.process, node_view.state.role if node_view.state else "")
 
 
-def _commit(node: NodeView) -> int:
+def _commit_index(node: NodeView) -> int:
     return node.state.commit if node.state is not None else -1
 
 
-def _columns(width: int, *, spell_roles: bool) -> list[tuple[str, int]]:
+def _columns_that_fit(width: int, *, spell_roles: bool) -> list[tuple[str, int]]:
     available = (
-        width - NAME_CELLS - (ROLE_CELLS_SPELLED + FAULT_CELLS_SPELLED if spell_roles else ROLE_CELLS + FAULT_CELLS)
+        width
+        - NAME_WIDTH
+        - (
+            ROLE_NAME_WIDTH + FAULT_WIDTH_BESIDE_NAMES
+            if spell_roles
+            else ROLE_LETTER_WIDTH + FAULT_WIDTH_BESIDE_LETTERS
+        )
     )
     kept: list[str] = []
     for name, cells, _ in sorted(COLUMNS, key=lambda column: column[2]):
@@ -107,9 +115,9 @@ def _columns(width: int, *, spell_roles: bool) -> list[tuple[str, int]]:
     return [(name, cells) for name, cells, _ in COLUMNS if name in kept]
 
 
-def _heading(columns: Sequence[tuple[str, int]], ui: UiState, *, spell_roles: bool) -> list[Span]:
+def _render_heading(columns: Sequence[tuple[str, int]], ui: UiState, *, spell_roles: bool) -> list[Span]:
     names = "".join(("phi" if name == "φ" and ui.ascii else name).rjust(cells) for name, cells in columns)
-    role = "role".ljust(ROLE_CELLS_SPELLED - 1) if spell_roles else "st "
+    role = "role".ljust(ROLE_NAME_WIDTH - 1) if spell_roles else "st "
     return [(f"   {'node':<5}{role}", "axis"), (names, "axis"), ("  fault", "axis")]
 
 
@@ -118,10 +126,10 @@ class _RowInputs(NamedTuple):
 
     Attributes:
         phi_tenths: The highest suspicion level φ that any running node reports for this node, in tenths.
-        threshold: The φ at which a node is suspected, in tenths.
-        lag: The number of entries behind the highest commit index. None for the current leader, which appears to trail
-            only when its report is older than a follower's.
-        note: The content of the fault column.
+        threshold_tenths: The φ at which a node is suspected, in tenths.
+        commit_lag: The number of entries behind the highest commit index. None for the current leader, which appears
+            to trail only when its report is older than a follower's.
+        fault_column: The content of the fault column.
     """
 
     state: str
@@ -136,10 +144,10 @@ class _RowInputs(NamedTuple):
     note: tuple[Span, ...]
 
 
-def _body(
+def _render_node_rows(
     view: ClusterView,
     ui: UiState,
-    shown: list[NodeId],
+    nodes: list[NodeId],
     columns: Sequence[tuple[str, int]],
     width: int,
     *,
@@ -147,26 +155,26 @@ def _body(
 ) -> list[tuple[NodeId, Row]]:
     state = ui.of(LabState)
     states = display_states(view)
-    suspicion = suspicions(view)
-    highest_commit = max((_commit(node) for node in view.nodes.values()), default=0)
+    suspicion = highest_phi_by_node(view)
+    highest_commit = max((_commit_index(node) for node in view.nodes.values()), default=0)
     leader = current_leader(view)
     threshold = 10 * (view.lab.threshold if view.lab else 8.0)
     faults = _faults_by_node(view)
     body: list[tuple[NodeId, Row]] = []
     grouped = state.order == "side" and is_partitioned(view)
     side = -1
-    for name in shown:
+    for name in nodes:
         node = view.nodes[name]
         if grouped and node.side != side:
             side = node.side
-            body.append(("", _side_heading(view, ui, states, side, width)))
+            body.append(("", _render_side_heading(view, ui, states, side, width)))
         is_selected = name == state.cursor
         marked = name in state.marked
         style = (
             "cursor" if is_selected else "marked" if marked else side_style(node.side) if is_partitioned(view) else ""
         )
-        lag = None if leader is not None and leader.node == name else highest_commit - _commit(node)
-        note = tuple(_fault_column(view, ui, node, states[name], faults.get(name, ())))
+        lag = None if leader is not None and leader.node == name else highest_commit - _commit_index(node)
+        note = tuple(_render_fault_column(view, ui, node, states[name], faults.get(name, ())))
         inputs = _RowInputs(
             states[name],
             suspicion.get(name, NO_EVIDENCE),
@@ -179,11 +187,11 @@ def _body(
             spell_roles,
             note,
         )
-        body.append((name, _row(node, inputs, tuple(columns), width)))
+        body.append((name, _render_node_row(node, inputs, tuple(columns), width)))
     return body
 
 
-def _side_heading(view: ClusterView, ui: UiState, states: dict[NodeId, str], side: int, width: int) -> Row:
+def _render_side_heading(view: ClusterView, ui: UiState, states: dict[NodeId, str], side: int, width: int) -> Row:
     quorum = quorum_statuses(view)[side]
     line = "─" if not ui.ascii else "-"
     letter = side_letter(side)
@@ -198,26 +206,26 @@ def _side_heading(view: ClusterView, ui: UiState, states: dict[NodeId, str], sid
     return clip([*head, (" " + line * max(0, width - used - 2), "line")], width)
 
 
-def suspicions(view: ClusterView) -> dict[NodeId, int]:
+def highest_phi_by_node(view: ClusterView) -> dict[NodeId, int]:
     """Return the highest φ, in tenths, that any running node reports for each node."""
     nodes = tuple(view.nodes)
-    columns = zip(*(phi_tenths(state, nodes) for state in current_reports(view)), strict=True)
+    columns = zip(*(reported_phi_tenths(state, nodes) for state in current_reports(view)), strict=True)
     return {node: highest for node, highest in zip(nodes, map(max, columns), strict=False) if highest != NO_EVIDENCE}
 
 
-def _cells(node: NodeView, inputs: _RowInputs) -> dict[str, Span]:
+def _column_values(node: NodeView, inputs: _RowInputs) -> dict[str, Span]:
     state = node.state
     phi_style = (
         "bad" if inputs.phi_tenths >= inputs.threshold else "warn" if inputs.phi_tenths >= inputs.threshold / 2 else ""
     )
     cells = {
-        "φ": (phi_text(inputs.phi_tenths), phi_style),
+        "φ": (format_phi(inputs.phi_tenths), phi_style),
         "side": (side_letter(node.side), side_style(node.side)),
     }
     if state is None:
         return cells | dict.fromkeys(("term", "commit", "lag", "rtt", "cpu"), ("-", "faint"))
     if state.role == "observer":
-        return cells | dict.fromkeys(("term", "commit", "lag"), ("", "")) | _rtt_and_cpu(node)
+        return cells | dict.fromkeys(("term", "commit", "lag"), ("", "")) | _rtt_and_cpu_values(node)
     return (
         cells
         | {
@@ -227,11 +235,11 @@ def _cells(node: NodeView, inputs: _RowInputs) -> dict[str, Span]:
             if inputs.lag is None
             else (str(inputs.lag), "warn" if inputs.lag > 8 else "dim" if not inputs.lag else ""),
         }
-        | _rtt_and_cpu(node)
+        | _rtt_and_cpu_values(node)
     )
 
 
-def _rtt_and_cpu(node: NodeView) -> dict[str, Span]:
+def _rtt_and_cpu_values(node: NodeView) -> dict[str, Span]:
     assert node.state is not None
     times = sorted(rtt for _, rtt in node.state.rtt)
     median = times[len(times) // 2] / 1000 if times else None
@@ -243,11 +251,11 @@ def _rtt_and_cpu(node: NodeView) -> dict[str, Span]:
 
 
 @memoize_last_per_node
-def _row(node: NodeView, inputs: _RowInputs, columns: tuple[tuple[str, int], ...], width: int) -> Row:
+def _render_node_row(node: NodeView, inputs: _RowInputs, columns: tuple[tuple[str, int], ...], width: int) -> Row:
     pointer = (">" if inputs.ascii else "▸") if inputs.is_selected else " "
     mark = ("+" if inputs.ascii else "•") if inputs.marked else " "
     dimmed = node.process != "up"
-    cells = _cells(node, inputs)
+    cells = _column_values(node, inputs)
     glyph = node_glyph(inputs.state, inputs.ascii)
     full_name = state_name(node, inputs.state)
     role = (
@@ -259,7 +267,7 @@ def _row(node: NodeView, inputs: _RowInputs, columns: tuple[tuple[str, int], ...
         (pointer, "cursor" if inputs.is_selected else ""),
         (mark, "marked"),
         (f" {node.node:<4}", inputs.name_style),
-        (role.ljust(ROLE_CELLS_SPELLED if inputs.spell_roles else ROLE_CELLS), inputs.state),
+        (role.ljust(ROLE_NAME_WIDTH if inputs.spell_roles else ROLE_LETTER_WIDTH), inputs.state),
     ]
     for name, cells_wide in columns:
         text, style = cells[name]
@@ -268,15 +276,15 @@ def _row(node: NodeView, inputs: _RowInputs, columns: tuple[tuple[str, int], ...
     return clip([*spans, *_fit_parts(inputs.note, width - width_of(spans))], width)
 
 
-def _fit_parts(note: Sequence[Span], available: int) -> Row:
+def _fit_parts(parts: Sequence[Span], max_width: int) -> Row:
     """Keep the first part and as many further whole parts as fit, because a truncated duration would mislead."""
-    kept = [*note]
-    while len(kept) > 1 and width_of(kept) - 1 > available:  # ignore the trailing space
+    kept = [*parts]
+    while len(kept) > 1 and width_of(kept) - 1 > max_width:  # ignore the trailing space
         kept.pop()
     return (*kept[:-1], *((text.rstrip(), style) for text, style in kept[-1:]))
 
 
-def _fault_column(
+def _render_fault_column(
     view: ClusterView, ui: UiState, node: NodeView, state: str, faults: Sequence[FaultView]
 ) -> list[Span]:
     """Return the fault column of a node: stale leadership or a stuck disk, then its faults and membership change."""
@@ -287,18 +295,18 @@ def _fault_column(
         spans += [("disk stuck ", "warn"), (f"{duration(node.state.disk_busy_us)} ", "warn")]
     for fault_view in faults[:2]:
         fault = fault_view.fault
-        remaining = [(f"{duration(remaining_us(view, fault))} ", "warn")] if fault.until_us else []
+        remaining = [(f"{duration(fault_remaining_us(view, fault))} ", "warn")] if fault.until_us else []
         label = FAULT_LABELS.get(fault.kind, fault.kind)
         name = label.split()[-1] if ui.ascii else label
         spans += [(f"{name} ", "warn"), *remaining, (f"#{fault.id} ", "warn")]
     if node.process == "down" and not faults:
         spans.append((node.reason, "dead"))
-    if step := pending_membership_step(view, node.node):
+    if step := describe_pending_membership_change(view, node.node):
         spans.append((f"{step} ", "warn"))
     return spans
 
 
-def pending_membership_step(view: ClusterView, node: NodeId) -> str:
+def describe_pending_membership_change(view: ClusterView, node: NodeId) -> str:
     """Return the node's part in a pending membership change, or ""."""
     if view.group is None:
         return ""

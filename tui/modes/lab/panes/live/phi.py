@@ -10,7 +10,7 @@ Patterns of high values:
 
 Invariants:
 - An observer that is down or paused is hatched, never shown as zero.
-- A pooled cell (one shared by several nodes) shows the maximum, so a suspicion is never averaged away.
+- A cell that several nodes share shows the maximum, so a suspicion is never averaged away.
 """
 
 from __future__ import annotations
@@ -22,19 +22,19 @@ from cluster.telemetry.events import NodeState
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.memoize import memoize_last_per_node
 from cluster.telemetry.view import ClusterView, VerdictView
-from tui.modes.lab.connectivity import sorted_by_side, state_age_us
-from tui.modes.lab.panes.pulse import phi_text
-from tui.modes.lab.panes.suspicion import convicted_peers, current_reports, peers_near_conviction, phi_tenths
+from tui.modes.lab.connectivity import report_age_us, sorted_by_side
+from tui.modes.lab.panes.pulse import format_phi
+from tui.modes.lab.panes.suspicion import convicted_peers, current_reports, peers_near_conviction, reported_phi_tenths
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, duration, fit, width_of
 
-LEVELS = 10
-NO_DATA = -1
-SELF = -2
-LABEL_CELLS = 4
-UNPOOLED_NODES_MAX = 16
-NUMBER_CELLS_MIN, NUMBER_CELLS_MAX = 4, 6  # width of a column that shows φ as a number
+LEVEL_COUNT = 10
+NO_DATA = -1  # in place of a level: the observer has no current report
+SELF = -2  # in place of a level: the observer is the subject
+LABEL_WIDTH = 4
+FULL_MATRIX_NODES_MAX = 16
+NUMBER_WIDTH_MIN, NUMBER_WIDTH_MAX = 4, 6  # width of a column that shows φ as a number
 FOOTER_ROWS = 5  # legend, current suspicions and three verdicts
 # The glyph for each level, so that the matrix is readable without colour. Level 8 is the threshold.
 SHADES = ("  ", " ·", "··", "░░", "░░", "▒▒", "▒▒", "▓▓", "██", "██")
@@ -48,162 +48,176 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         return fit([[(" no nodes yet", "dim")]], width, height)
     below = min(6, max(2, height - 2 - len(order)))
     matrix_height = height - below
-    cells = min(NUMBER_CELLS_MAX, (width - LABEL_CELLS - max(0, len(view.sides) - 1)) // len(order))
-    one_row_each = len(order) <= UNPOOLED_NODES_MAX and len(order) + 1 <= matrix_height
-    numeric = one_row_each and cells >= NUMBER_CELLS_MIN
+    cells = min(NUMBER_WIDTH_MAX, (width - LABEL_WIDTH - max(0, len(view.sides) - 1)) // len(order))
+    one_row_each = len(order) <= FULL_MATRIX_NODES_MAX and len(order) + 1 <= matrix_height
+    numeric = one_row_each and cells >= NUMBER_WIDTH_MIN
     if numeric:
-        body = _number_matrix(view, ui, order, cells, spaced=2 * len(order) + 1 + FOOTER_ROWS <= height)
-    elif one_row_each and LABEL_CELLS + 2 * len(order) + len(view.sides) <= width:
-        body = _two_cell_matrix(view, ui, order)
+        body = _render_number_matrix(view, ui, order, cells, spaced=2 * len(order) + 1 + FOOTER_ROWS <= height)
+    elif one_row_each and LABEL_WIDTH + 2 * len(order) + len(view.sides) <= width:
+        body = _render_shaded_matrix(view, ui, order)
     else:
-        body = _half_block_matrix(view, ui, order, width, matrix_height)
+        body = _render_half_block_matrix(view, ui, order, width, matrix_height)
     return fit(
-        [*body, _legend(view, ui, width, numeric=numeric), *_suspicions_and_verdicts(view, ui, width)], width, height
+        [*body, _render_legend(view, ui, width, numeric=numeric), *_render_suspicions_and_verdicts(view, ui, width)],
+        width,
+        height,
     )
 
 
-def level(phi_tenths: int, threshold: float) -> int:
+def suspicion_level(phi_tenths: int, threshold: float) -> int:
     """Map φ to a level from 0 to 9, where 8 is the threshold."""
-    return int(min(LEVELS - 1, phi_tenths * 8 / (10 * threshold))) if phi_tenths > 0 else 0
+    return int(min(LEVEL_COUNT - 1, phi_tenths * 8 / (10 * threshold))) if phi_tenths > 0 else 0
 
 
-def matrix(view: ClusterView, order: list[NodeId], pool: int = 1) -> list[tuple[int, ...]]:
-    """Return levels (or `NO_DATA`, `SELF`) by observer and subject, taking the maximum of each `pool` subjects."""
+def level_matrix(view: ClusterView, nodes: list[NodeId], subjects_per_cell: int = 1) -> list[tuple[int, ...]]:
+    """Return the levels by observer and subject. A cell that covers several subjects has their maximum."""
     threshold = view.lab.threshold if view.lab else 8.0
-    subjects = tuple(order)
+    subjects = tuple(nodes)
     grid: list[tuple[int, ...]] = []
-    for observer in order:
+    for observer in nodes:
         node = view.nodes[observer]
         if node.process == "up" and node.state is not None:
-            grid.append(_levels(node.state, subjects, threshold, pool))
+            grid.append(_levels_of_observer(node.state, subjects, threshold, subjects_per_cell))
         else:
-            grid.append(_pool_columns([SELF if subject == observer else NO_DATA for subject in order], pool))
+            grid.append(
+                _merge_columns([SELF if subject == observer else NO_DATA for subject in nodes], subjects_per_cell)
+            )
     return grid
 
 
 @memoize_last_per_node
-def _levels(state: NodeState, subjects: tuple[NodeId, ...], threshold: float, pool: int) -> tuple[int, ...]:
-    levels = [NO_DATA if tenths < 0 else level(tenths, threshold) for tenths in phi_tenths(state, subjects)]
+def _levels_of_observer(
+    state: NodeState, subjects: tuple[NodeId, ...], threshold: float, subjects_per_cell: int
+) -> tuple[int, ...]:
+    levels = [
+        NO_DATA if tenths < 0 else suspicion_level(tenths, threshold) for tenths in reported_phi_tenths(state, subjects)
+    ]
     levels[subjects.index(state.node)] = SELF
-    return _pool_columns(levels, pool)
+    return _merge_columns(levels, subjects_per_cell)
 
 
-def _pool_columns(line: list[int], pool: int) -> tuple[int, ...]:
-    """Return the maximum of each `pool` adjacent values."""
-    return tuple(line if pool == 1 else [max(line[x : x + pool]) for x in range(0, len(line), pool)])
+def _merge_columns(levels: list[int], group_size: int) -> tuple[int, ...]:
+    """Return the maximum of each `group_size` adjacent values."""
+    return tuple(
+        levels if group_size == 1 else [max(levels[x : x + group_size]) for x in range(0, len(levels), group_size)]
+    )
 
 
-def _number_matrix(view: ClusterView, ui: UiState, order: list[NodeId], cells: int, *, spaced: bool) -> list[Row]:
-    """Draw φ as numbers in columns `cells` wide. `spaced` adds a blank row after each observer."""
-    sides = [view.nodes[node].side for node in order]
-    separators = [("|" if ui.ascii else "│") if x and sides[x] != sides[x - 1] else "" for x in range(len(order))]
+def _render_number_matrix(
+    view: ClusterView, ui: UiState, nodes: list[NodeId], column_width: int, *, spaced: bool
+) -> list[Row]:
+    """Draw φ as numbers in columns `column_width` wide. `spaced` adds a blank row after each observer."""
+    sides = [view.nodes[node].side for node in nodes]
+    separators = [("|" if ui.ascii else "│") if x and sides[x] != sides[x - 1] else "" for x in range(len(nodes))]
 
     def row(label: Span, columns: Sequence[Span]) -> Row:
-        spans: list[Span] = [(f"{label[0]:>{LABEL_CELLS - 1}}", label[1]), (" ", "")]
+        spans: list[Span] = [(f"{label[0]:>{LABEL_WIDTH - 1}}", label[1]), (" ", "")]
         for separator, (text, style) in zip(separators, columns, strict=True):
-            spans += [(separator, "bad"), (" " * (cells - 1 - len(text)), ""), (text, style), (" ", "")]
+            spans += [(separator, "bad"), (" " * (column_width - 1 - len(text)), ""), (text, style), (" ", "")]
         return tuple(spans)
 
-    names = [(node, "cursor" if node == ui.of(LabState).cursor else "axis") for node in order]
+    names = [(node, "cursor" if node == ui.of(LabState).cursor else "axis") for node in nodes]
     body = [row(("", ""), names)]
-    for name, observer in zip(names, order, strict=True):
-        body.append(row(name, _numbers(view, ui, observer, tuple(order))))
+    for name, observer in zip(names, nodes, strict=True):
+        body.append(row(name, _format_phi_values(view, ui, observer, tuple(nodes))))
         if spaced:
-            body.append(row(("", ""), [("", "")] * len(order)))
+            body.append(row(("", ""), [("", "")] * len(nodes)))
     return body
 
 
-def _numbers(view: ClusterView, ui: UiState, observer: NodeId, subjects: tuple[NodeId, ...]) -> list[Span]:
+def _format_phi_values(view: ClusterView, ui: UiState, observer: NodeId, subjects: tuple[NodeId, ...]) -> list[Span]:
     """Return the observer's φ for each subject as text and style."""
     threshold = view.lab.threshold if view.lab else 8.0
     node = view.nodes[observer]
     values = (
-        phi_tenths(node.state, subjects)
+        reported_phi_tenths(node.state, subjects)
         if node.process == "up" and node.state is not None
         else (NO_DATA,) * len(subjects)
     )
     spans: list[Span] = []
     for subject, tenths in zip(subjects, values, strict=True):
         if subject == observer or tenths < 0:
-            spans.append(_cell(SELF if subject == observer else NO_DATA, ui))
+            spans.append(_render_shade(SELF if subject == observer else NO_DATA, ui))
         else:
-            spans.append((phi_text(tenths).rjust(3), _number_style(tenths, threshold)))
+            spans.append((format_phi(tenths).rjust(3), _number_style(tenths, threshold)))
     return spans
 
 
-def _number_style(tenths: int, threshold: float) -> str:
-    if tenths >= 10 * threshold:
+def _number_style(phi_tenths: int, threshold: float) -> str:
+    if phi_tenths >= 10 * threshold:
         return "badge.bad"
-    if tenths >= 5 * threshold:
+    if phi_tenths >= 5 * threshold:
         return "warn"
-    return "" if tenths >= 10 else "dim"
+    return "" if phi_tenths >= 10 else "dim"
 
 
-def _two_cell_matrix(view: ClusterView, ui: UiState, order: list[NodeId]) -> list[Row]:
+def _render_shaded_matrix(view: ClusterView, ui: UiState, nodes: list[NodeId]) -> list[Row]:
     """Draw φ as shades, two cells per pair, with a line between sides."""
     state = ui.of(LabState)
-    sides = [view.nodes[node].side for node in order]
+    sides = [view.nodes[node].side for node in nodes]
     separator = "│" if not ui.ascii else "|"
-    head: list[Span] = [(" " * LABEL_CELLS, "")]
-    for x, node in enumerate(order):
+    head: list[Span] = [(" " * LABEL_WIDTH, "")]
+    for x, node in enumerate(nodes):
         head.append((separator if x and sides[x] != sides[x - 1] else "", "bad"))
         head.append((f"{node[1:]:>2}", "cursor" if node == state.cursor else "axis"))
     body: list[Row] = [tuple(head)]
-    for y, line in enumerate(matrix(view, order)):
-        label = (f"{order[y]:>{LABEL_CELLS - 1}} ", "cursor" if order[y] == state.cursor else "axis")
+    for y, line in enumerate(level_matrix(view, nodes)):
+        label = (f"{nodes[y]:>{LABEL_WIDTH - 1}} ", "cursor" if nodes[y] == state.cursor else "axis")
         spans: list[Span] = [label]
         for x, value in enumerate(line):
             if x and sides[x] != sides[x - 1]:
                 spans.append((separator, "bad"))
-            spans.append(_cell(value, ui))
+            spans.append(_render_shade(value, ui))
         body.append(tuple(spans))
     return body
 
 
-def _cell(value: int, ui: UiState) -> Span:
-    if value == SELF:
+def _render_shade(level: int, ui: UiState) -> Span:
+    if level == SELF:
         return ("\\ " if ui.ascii else "╲ ", "line")
-    if value == NO_DATA:
+    if level == NO_DATA:
         return ("//" if ui.ascii else "╱╱", "nodata")
-    return ((SHADES_ASCII if ui.ascii else SHADES)[value], f"phi.{value}")
+    return ((SHADES_ASCII if ui.ascii else SHADES)[level], f"phi.{level}")
 
 
-def _half_block_matrix(view: ClusterView, ui: UiState, order: list[NodeId], width: int, height: int) -> list[Row]:
-    """Draw φ as half blocks, two observers per row, pooling nodes if necessary."""
-    free_columns = width - LABEL_CELLS
+def _render_half_block_matrix(
+    view: ClusterView, ui: UiState, nodes: list[NodeId], width: int, height: int
+) -> list[Row]:
+    """Draw φ as half blocks, two observers per row, merging neighbouring nodes if necessary."""
+    free_columns = width - LABEL_WIDTH
     free_lines = max(1, height - 2)
-    pool = max(-(-len(order) // max(1, free_columns)), -(-len(order) // (2 * free_lines)), 1)
-    grid = _pool_rows(matrix(view, order, pool), pool)
-    pool_heads = order[::pool]
-    blank = " " * LABEL_CELLS
+    pool = max(-(-len(nodes) // max(1, free_columns)), -(-len(nodes) // (2 * free_lines)), 1)
+    grid = _merge_rows(level_matrix(view, nodes, pool), pool)
+    pool_heads = nodes[::pool]
+    blank = " " * LABEL_WIDTH
     tens = "".join(node[1:].rjust(2)[0] for node in pool_heads)
     body: list[Row] = [((blank + tens, "axis"),)] if any(len(node) > 2 for node in pool_heads) else []
     body.append(((blank + "".join(node[-1] for node in pool_heads), "axis"),))
     for y in range(0, len(grid), 2):
         upper = grid[y]
         lower = grid[y + 1] if y + 1 < len(grid) else (SELF,) * len(upper)
-        body.append(((f"{pool_heads[y]:>{LABEL_CELLS - 1}} ", "axis"), *_half_row(upper, lower, ui)))
+        body.append(((f"{pool_heads[y]:>{LABEL_WIDTH - 1}} ", "axis"), *_render_half_block_row(upper, lower, ui)))
     if pool > 1:
         body.append(((f" each cell: max of {pool}×{pool}", "dim"),))
     return body
 
 
-def _pool_rows(grid: list[tuple[int, ...]], pool: int) -> list[tuple[int, ...]]:
-    """Return the maximum of each `pool` adjacent rows."""
+def _merge_rows(grid: list[tuple[int, ...]], group_size: int) -> list[tuple[int, ...]]:
+    """Return the maximum of each `group_size` adjacent rows."""
     return (
         grid
-        if pool == 1
-        else [tuple(map(max, zip(*grid[y : y + pool], strict=True))) for y in range(0, len(grid), pool)]
+        if group_size == 1
+        else [tuple(map(max, zip(*grid[y : y + group_size], strict=True))) for y in range(0, len(grid), group_size)]
     )
 
 
-def _half_row(upper: Sequence[int], lower: Sequence[int], ui: UiState) -> list[Span]:
+def _render_half_block_row(upper: Sequence[int], lower: Sequence[int], ui: UiState) -> list[Span]:
     """Draw two observers in one row, merging adjacent cells of the same style."""
     spans: list[Span] = []
     text = ""
     style = ""
     for above, below in zip(upper, lower, strict=True):
-        glyph, glyph_style = _half_block_cell(above, below, ui)
+        glyph, glyph_style = _render_half_block(above, below, ui)
         if glyph_style == style:
             text += glyph
         else:
@@ -214,20 +228,20 @@ def _half_row(upper: Sequence[int], lower: Sequence[int], ui: UiState) -> list[S
     return [*spans, (text, style)]
 
 
-def _half_block_cell(above: int, below: int, ui: UiState) -> Span:
+def _render_half_block(upper_level: int, lower_level: int, ui: UiState) -> Span:
     if not ui.colour or ui.ascii:
-        highest = max(above, below)
-        return (str(highest) if highest >= 0 else "/" if NO_DATA in (above, below) else "\\", "")
-    if above >= 0 and below >= 0:
-        return ("▀", f"phi.{above}/{below}")
-    if above >= 0:
-        return ("▀", f"phi.{above}")
-    if below >= 0:
-        return ("▄", f"phi.{below}")
-    return ("╱", "nodata") if NO_DATA in (above, below) else ("╲", "line")
+        highest = max(upper_level, lower_level)
+        return (str(highest) if highest >= 0 else "/" if NO_DATA in (upper_level, lower_level) else "\\", "")
+    if upper_level >= 0 and lower_level >= 0:
+        return ("▀", f"phi.{upper_level}/{lower_level}")
+    if upper_level >= 0:
+        return ("▀", f"phi.{upper_level}")
+    if lower_level >= 0:
+        return ("▄", f"phi.{lower_level}")
+    return ("╱", "nodata") if NO_DATA in (upper_level, lower_level) else ("╲", "line")
 
 
-def _suspicions_and_verdicts(view: ClusterView, ui: UiState, width: int) -> list[Row]:
+def _render_suspicions_and_verdicts(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     """Return the current suspicions, the next expected one, and the latest verdicts with their accuracy."""
     lines: list[Row] = [
         row for row in (_describe_suspects(view, width), _describe_next_conviction(view, ui, width)) if row
@@ -236,7 +250,7 @@ def _suspicions_and_verdicts(view: ClusterView, ui: UiState, width: int) -> list
     return lines
 
 
-def _legend(view: ClusterView, ui: UiState, width: int, *, numeric: bool) -> Row:
+def _render_legend(view: ClusterView, ui: UiState, width: int, *, numeric: bool) -> Row:
     """Return the scale and as many explanations as fit."""
     threshold = view.lab.threshold if view.lab else 8.0
     detector = view.lab.detector if view.lab else ""
@@ -297,7 +311,7 @@ def _describe_next_conviction(view: ClusterView, ui: UiState, width: int) -> Row
     soonest: tuple[int, int, NodeId, NodeId] | None = None
     suspects = _suspects_by_observer(view)
     for state in current_reports(view):
-        age = state_age_us(view, state)
+        age = report_age_us(view, state)
         for belief in peers_near_conviction(state):
             if belief.node in suspects[state.node]:
                 continue
@@ -306,7 +320,7 @@ def _describe_next_conviction(view: ClusterView, ui: UiState, width: int) -> Row
     if soonest is None:
         return ()
     remaining_us, tenths, observer, subject = soonest
-    phi = f"{'phi' if ui.ascii else 'φ'} {phi_text(tenths)}"
+    phi = f"{'phi' if ui.ascii else 'φ'} {format_phi(tenths)}"
     when = f"in {duration(remaining_us)}" if remaining_us >= MS else "shortly"
     row: Row = ((f" {observer} will suspect {subject} {when}", "warn"), (f" ({phi})", "dim"))
     return row if width_of(row) <= width else row[:1]
@@ -318,7 +332,7 @@ def _describe_verdict(view: ClusterView, verdict: VerdictView) -> list[Span]:
     if not verdict.convicted:
         return [(f" {verdict.observer} cleared {verdict.subject} {ago}", "dim")]
     accuracy = "correct" if verdict.truth == "true" else "false"
-    if not _still_holds(view, verdict):
+    if not _is_still_suspected(view, verdict):
         return [
             (f" {verdict.observer} suspected {verdict.subject} {ago}", "dim"),
             (": false" if accuracy == "false" else "", "dim"),
@@ -331,7 +345,7 @@ def _describe_verdict(view: ClusterView, verdict: VerdictView) -> list[Span]:
     ]
 
 
-def _still_holds(view: ClusterView, verdict: VerdictView) -> bool:
+def _is_still_suspected(view: ClusterView, verdict: VerdictView) -> bool:
     """Return whether the observer still suspects the subject. Its last report may predate the verdict."""
     observer = view.nodes.get(verdict.observer)
     state = observer.state if observer is not None else None

@@ -1,4 +1,7 @@
-"""The TOPOLOGY pane: a ring or grid of nodes per partition side, the leader's working links, and dropped messages."""
+"""The TOPOLOGY pane: a ring or grid of nodes per partition side, the leader's working links, and dropped messages.
+
+A *side* is a group of nodes that a network partition leaves connected. Without a partition, there is one side.
+"""
 
 from __future__ import annotations
 
@@ -18,31 +21,31 @@ from tui.widgets.drawing.node_glyphs import display_states, node_glyph
 from tui.widgets.drawing.spans import fit, pack_into_lines
 
 LINKED_NODES_MAX = 16  # with more nodes, the link lines would hide them
-ONE_WAY_MAX = 3
-MARGIN_CELLS = 3
+ONE_WAY_LINKS_LISTED_MAX = 3
+MARGIN_WIDTH = 3
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the diagram, a caption under each side, and notes on dropped messages."""
     if not view.nodes or height < 3 or width < 12:
         return fit([[(" no nodes yet", "dim")]], width, height)
-    notes = _notes(view, ui, width)[: max(0, height - 4)]
+    notes = _render_drop_notes(view, ui, width)[: max(0, height - 4)]
     canvas = Canvas(width, height - 1 - len(notes))
     sides = [side for side in view.sides if side] or [tuple(view.nodes)]
     states = display_states(view)
     positions = _place_nodes(ui, sides, canvas)
     _draw_links(view, ui, canvas, positions, states)
     for number in range(1, len(sides)):
-        _draw_partition(ui, canvas, _left_edge(number, sides, width))
+        _draw_partition_boundary(ui, canvas, _left_edge(number, sides, width))
     for node, (x, y) in positions.items():
         _draw_node(view, ui, canvas, node, states[node], (x, y), numbers_only=len(view.nodes) > 24)
-    return fit([*canvas.rows(), _captions(view, sides, width), *notes], width, height)
+    return fit([*canvas.rows(), _render_side_captions(view, sides, width), *notes], width, height)
 
 
-def _left_edge(number: int, sides: Sequence[tuple[NodeId, ...]], width: int) -> int:
-    """Return the first column of side `number`. Larger sides get more room."""
+def _left_edge(side_index: int, sides: Sequence[tuple[NodeId, ...]], width: int) -> int:
+    """Return the first column of side `side_index`. Larger sides get more room."""
     weights = [max(2.0, math.sqrt(len(side)) * 2) for side in sides]
-    return round(width * sum(weights[:number]) / sum(weights))
+    return round(width * sum(weights[:side_index]) / sum(weights))
 
 
 def _place_nodes(ui: UiState, sides: Sequence[tuple[NodeId, ...]], canvas: Canvas) -> dict[NodeId, Point]:
@@ -63,7 +66,7 @@ def _place_on_ring(side: tuple[NodeId, ...], left: int, width: int, height: int)
     """Place the nodes clockwise on a ring, starting at the top."""
     middle_x = left + (width - 1) / 2
     middle_y = (height - 1) / 2
-    radius_x = max(0.0, width / 2 - MARGIN_CELLS)
+    radius_x = max(0.0, width / 2 - MARGIN_WIDTH)
     radius_y = max(0.0, height / 2 - 1)
     positions: dict[NodeId, Point] = {}
     for number, node in enumerate(side):
@@ -112,7 +115,7 @@ def _draw_links(
             canvas.line(positions[leader], position, tilde if is_degraded else dot, "warn" if is_degraded else "line")
 
 
-def _draw_partition(ui: UiState, canvas: Canvas, x: int) -> None:
+def _draw_partition_boundary(ui: UiState, canvas: Canvas, x: int) -> None:
     for y in range(canvas.height):
         cross = y % 4 == 2
         canvas.put(x, y, ("X" if cross else "|") if ui.ascii else ("╳" if cross else "╎"), "bad" if cross else "line")
@@ -134,7 +137,7 @@ def _draw_node(
     canvas.put(x + 1, position[1], node[1:] if numbers_only else node, style)
 
 
-def _captions(view: ClusterView, sides: Sequence[tuple[NodeId, ...]], width: int) -> Row:
+def _render_side_captions(view: ClusterView, sides: Sequence[tuple[NodeId, ...]], width: int) -> Row:
     """Return a row with each side's letter, voter count and quorum status."""
     canvas = Canvas(width, 1)
     free = 0  # the first unused column
@@ -163,7 +166,7 @@ def _captions(view: ClusterView, sides: Sequence[tuple[NodeId, ...]], width: int
     return canvas.rows()[0]
 
 
-def _notes(view: ClusterView, ui: UiState, width: int) -> list[Row]:
+def _render_drop_notes(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     """Return the counts of messages dropped between sides, and the links that are blocked one way."""
     arrow, cross = (">", "X") if ui.ascii else ("→", "╳")
     notes: list[Row] = []
@@ -175,7 +178,7 @@ def _notes(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     blocked = blocked_links(view)
     one_way = [(a, b) for a, b in blocked if (b, a) not in blocked]
     if one_way:
-        labels = [f"{a} {cross}{arrow} {b}" for a, b in one_way[:ONE_WAY_MAX]]
-        more = f" and {len(one_way) - ONE_WAY_MAX} more" if len(one_way) > ONE_WAY_MAX else ""
+        labels = [f"{a} {cross}{arrow} {b}" for a, b in one_way[:ONE_WAY_LINKS_LISTED_MAX]]
+        more = f" and {len(one_way) - ONE_WAY_LINKS_LISTED_MAX} more" if len(one_way) > ONE_WAY_LINKS_LISTED_MAX else ""
         notes.append(((" one-way  ", "dim"), ("  ".join(labels) + more, "bad")))
     return notes

@@ -16,23 +16,26 @@ from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.events import NodeState, PeerProgress
 from cluster.telemetry.quorum import current_leader, is_running, leader_of_side, quorum_size, voters_of
 from cluster.telemetry.view import ClusterView, NodeView
-from tui.modes.lab.connectivity import highest_term, is_partitioned, side_letter, time_in_process_state
+from tui.modes.lab.connectivity import highest_term, is_partitioned, side_letter, time_in_process_state_us
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states, node_glyph
 from tui.widgets.drawing.spans import count, duration, fit, width_of, window_around
 from tui.widgets.log_cells import COMMIT_MARK, first_overwritten_index, render_entries, term_style
 
-AXIS_STEP = 10
+AXIS_TICK_ENTRIES = 10
 VISIBLE_ENTRIES_MIN = 4  # a lane with fewer visible entries, none committed, shows its tail instead
-TAIL_CELLS = 8  # entries shown of a lane that ends before the window
+TAIL_ENTRIES = 8  # entries shown of a lane that ends before the window
 # The columns to the right of the lanes: key, width, and the minimum pane width at which each is shown.
-COLUMNS = (("next", 6, 100), ("match", 6, 48), ("vote", 5, 70), ("timer", 14, 48))
+STATUS_COLUMNS = (("next", 6, 100), ("match", 6, 48), ("vote", 5, 70), ("timer", 14, 48))
 HEADINGS = {"next": "next", "match": "match", "vote": "vote", "timer": "lease / timer"}
 
 
 class _Layout(NamedTuple):
-    """The layout of one frame: `left` cells of labels, then `cells` entries starting at log index `first`."""
+    """The layout of one frame. Each lane has a label, up to `entry_count` entries, and the status columns.
+
+    `status_columns` holds the key and the width of each column that fits.
+    """
 
     left: int
     cells: int
@@ -50,33 +53,35 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if not voters:
         return fit([[("No voters yet: the cluster is starting.", "dim")]], width, height, ascii=ui.ascii)
     layout = _lay_out(view, ui, voters, width)
-    axis = _axis(layout)[: 2 if height >= 7 else 1]
-    legend = _legend(view, width, ascii=ui.ascii) if height >= 4 else []
+    axis = _render_axis(layout)[: 2 if height >= 7 else 1]
+    legend = _render_legend(view, width, ascii=ui.ascii) if height >= 4 else []
     free_rows = height - len(axis) - len(legend)
     lines = _lanes_in_order(view, ui, voters)
     focus = lines.index(state.cursor) if state.cursor in lines else 0
     shown = window_around(len(lines), focus, free_rows)
-    lane_rows = [_line(view, ui, lines[index], layout) for index in shown]
+    lane_rows = [_render_lane_or_separator(view, ui, lines[index], layout) for index in shown]
     if len(shown) < len(lines) and legend:
         hidden = sum(isinstance(line, str) for line in lines) - sum(isinstance(lines[p], str) for p in shown)
-        short = _legend(view, 0, ascii=ui.ascii)
+        short = _render_legend(view, 0, ascii=ui.ascii)
         legend[0] = [(f"{count(hidden, 'voter')} not shown (↑ ↓ to scroll) · ", "warn"), *short[0]]
     return fit([*axis, *lane_rows, *legend], width, height, ascii=ui.ascii)
 
 
 def _lay_out(view: ClusterView, ui: UiState, voters: Sequence[NodeId], width: int) -> _Layout:
     left = 2 + (2 if is_partitioned(view) else 0) + max(len(v) for v in voters) + 3
-    columns = tuple((name, cells) for name, cells, min_width in COLUMNS if width >= min_width)
+    columns = tuple((name, cells) for name, cells, min_width in STATUS_COLUMNS if width >= min_width)
     cells = max(1, width - left - (2 if columns else 0) - sum(cells for _, cells in columns))
     states = [view.nodes[v].state for v in voters]
     newest = max((state.last_index for state in states if state is not None), default=0)
     last = max(newest - ui.scroll, min(newest, cells - 1))
     needed = last + 2 - cells  # one cell more for the commit mark
-    first = 1 if needed <= 1 else -(-(needed - 1) // AXIS_STEP) * AXIS_STEP + 1
-    return _Layout(left, cells, first, columns, display_states(view), current_leader(view), _progress(view, voters))
+    first = 1 if needed <= 1 else -(-(needed - 1) // AXIS_TICK_ENTRIES) * AXIS_TICK_ENTRIES + 1
+    return _Layout(
+        left, cells, first, columns, display_states(view), current_leader(view), _progress_by_voter(view, voters)
+    )
 
 
-def _progress(view: ClusterView, voters: Sequence[NodeId]) -> dict[NodeId, PeerProgress]:
+def _progress_by_voter(view: ClusterView, voters: Sequence[NodeId]) -> dict[NodeId, PeerProgress]:
     """Return each voter's progress as tracked by the leader of its side, which may be stale."""
     by_node: dict[NodeId, PeerProgress] = {}
     for side in sorted({view.nodes[v].side for v in voters}):
@@ -86,11 +91,13 @@ def _progress(view: ClusterView, voters: Sequence[NodeId]) -> dict[NodeId, PeerP
     return by_node
 
 
-def _axis(layout: _Layout) -> list[list[Span]]:
+def _render_axis(layout: _Layout) -> list[list[Span]]:
     """Return the rows of log indexes and tick marks above the lanes."""
     numbers = [" "] * layout.cells
     ticks = [" "] * layout.cells
-    for index in range(-(-layout.first // AXIS_STEP) * AXIS_STEP, layout.first + layout.cells, AXIS_STEP):
+    for index in range(
+        -(-layout.first // AXIS_TICK_ENTRIES) * AXIS_TICK_ENTRIES, layout.first + layout.cells, AXIS_TICK_ENTRIES
+    ):
         text = str(index)
         column = index - layout.first
         start = column - len(text) + 1
@@ -134,11 +141,17 @@ def _lanes_in_order(view: ClusterView, ui: UiState, voters: Sequence[NodeId]) ->
     return lines
 
 
-def _line(view: ClusterView, ui: UiState, line: NodeId | int, layout: _Layout) -> list[Span]:
-    return _side_separator(view, line, layout) if isinstance(line, int) else _lane(view, ui, line, layout)
+def _render_lane_or_separator(
+    view: ClusterView, ui: UiState, node_or_side: NodeId | int, layout: _Layout
+) -> list[Span]:
+    return (
+        _render_side_separator(view, node_or_side, layout)
+        if isinstance(node_or_side, int)
+        else _render_lane(view, ui, node_or_side, layout)
+    )
 
 
-def _side_separator(view: ClusterView, side: int, layout: _Layout) -> list[Span]:
+def _render_side_separator(view: ClusterView, side: int, layout: _Layout) -> list[Span]:
     """Draw the separator above a side, with its quorum status."""
     side_voters = [v for v in voters_of(view) if view.nodes[v].side == side]
     alive = [v for v in side_voters if is_running(view.nodes[v])]
@@ -148,16 +161,16 @@ def _side_separator(view: ClusterView, side: int, layout: _Layout) -> list[Span]
     return [(line[: layout.left + layout.cells], "warn"), *([("│", "axis")] if layout.columns else [])]
 
 
-def _lane(view: ClusterView, ui: UiState, name: NodeId, layout: _Layout) -> list[Span]:
+def _render_lane(view: ClusterView, ui: UiState, name: NodeId, layout: _Layout) -> list[Span]:
     node = view.nodes[name]
-    spans = _lane_label(view, ui, node, layout)
+    spans = _render_lane_label(view, ui, node, layout)
     state = node.state
     if state is None:
         spans.append(("no report yet"[: layout.cells], "dim"))
     elif state.last_index < layout.first or (
         state.commit < layout.first and state.last_index < layout.first + VISIBLE_ENTRIES_MIN
     ):
-        spans += _log_tail(state, layout, ascii=ui.ascii)
+        spans += _render_log_tail(state, layout, ascii=ui.ascii)
     else:
         overwritten_from = first_overwritten_index(state, layout.leader)
         used = width_of(spans)
@@ -167,28 +180,28 @@ def _lane(view: ClusterView, ui: UiState, name: NodeId, layout: _Layout) -> list
     if layout.columns:
         spans.append((" " * max(0, layout.left + layout.cells - width_of(spans)), ""))
         spans.append(("│ ", "axis"))
-        texts = _status_columns(view, node, layout)
-        spans += [(_cell(texts[name][0], cells), texts[name][1]) for name, cells in layout.columns]
+        texts = _status_column_values(view, node, layout)
+        spans += [(_pad_to_column(texts[name][0], cells), texts[name][1]) for name, cells in layout.columns]
     return spans
 
 
-def _log_tail(state: NodeState, layout: _Layout, *, ascii: bool) -> list[Span]:
+def _render_log_tail(state: NodeState, layout: _Layout, *, ascii: bool) -> list[Span]:
     """Draw the last entries of a log that ends before the visible window."""
     if not state.last_index:
         return [("empty log"[: layout.cells], "dim")]
     where = f" ends at {state.last_index}"
-    if layout.cells < TAIL_CELLS + len(where) + 3:
+    if layout.cells < TAIL_ENTRIES + len(where) + 3:
         return [(f"←{where}"[: layout.cells], "dim")]
-    first = max(1, state.last_index - TAIL_CELLS + 1)
-    entries = render_entries(state, first, TAIL_CELLS + 1, first_overwritten_index(state, layout.leader), ascii=ascii)
+    first = max(1, state.last_index - TAIL_ENTRIES + 1)
+    entries = render_entries(state, first, TAIL_ENTRIES + 1, first_overwritten_index(state, layout.leader), ascii=ascii)
     return [("← ", "dim"), *entries, (where, "dim")]
 
 
-def _cell(text: str, cells: int) -> str:
-    return text[: cells - 1].ljust(cells)
+def _pad_to_column(text: str, column_width: int) -> str:
+    return text[: column_width - 1].ljust(column_width)
 
 
-def _lane_label(view: ClusterView, ui: UiState, node: NodeView, layout: _Layout) -> list[Span]:
+def _render_lane_label(view: ClusterView, ui: UiState, node: NodeView, layout: _Layout) -> list[Span]:
     lab_state = ui.of(LabState)
     state = layout.states[node.node]
     is_selected = node.node == lab_state.cursor
@@ -204,7 +217,7 @@ def _lane_label(view: ClusterView, ui: UiState, node: NodeView, layout: _Layout)
     return spans
 
 
-def _status_columns(view: ClusterView, node: NodeView, layout: _Layout) -> dict[str, Span]:
+def _status_column_values(view: ClusterView, node: NodeView, layout: _Layout) -> dict[str, Span]:
     """Return the text and style of each column on the right, by key."""
     state = node.state
     progress = layout.progress.get(node.node)
@@ -213,11 +226,11 @@ def _status_columns(view: ClusterView, node: NodeView, layout: _Layout) -> dict[
         "next": (str(progress.next_index) if progress else "–", ""),
         "match": (str(progress.match_index) if progress else "–", ""),
         "vote": (vote or "–", ""),
-        "timer": _timer(view, node, state),
+        "timer": _describe_timer(view, node, state),
     }
 
 
-def _timer(view: ClusterView, node: NodeView, state: NodeState | None) -> Span:
+def _describe_timer(view: ClusterView, node: NodeView, state: NodeState | None) -> Span:
     """Return the text of the timer column.
 
     - Leader: the time since a quorum last responded.
@@ -225,9 +238,9 @@ def _timer(view: ClusterView, node: NodeView, state: NodeState | None) -> Span:
     - Stopped node: the time since it stopped.
     """
     if node.process == "paused":
-        return f"paused {duration(time_in_process_state(view, node))}", "paused"
+        return f"paused {duration(time_in_process_state_us(view, node))}", "paused"
     if node.process == "down":
-        return f"down {duration(time_in_process_state(view, node))}", "dead"
+        return f"down {duration(time_in_process_state_us(view, node))}", "dead"
     if state is None:
         return "starting", "dim"
     if state.role == "leader":
@@ -241,7 +254,7 @@ def _timer(view: ClusterView, node: NodeView, state: NodeState | None) -> Span:
     return (f"fires {duration(state.election_in_us)}", "dim") if state.election_in_us >= 0 else ("–", "dim")
 
 
-def _legend(view: ClusterView, width: int, *, ascii: bool) -> list[list[Span]]:
+def _render_legend(view: ClusterView, width: int, *, ascii: bool) -> list[list[Span]]:
     """Return the legend. If there is room, add the number of gossip-only nodes (observers), which have no log."""
     leader = current_leader(view)
     term = leader.term if leader is not None else max(1, highest_term(view))

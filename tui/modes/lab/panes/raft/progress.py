@@ -13,16 +13,16 @@ from cluster.telemetry.events import NodeState, PeerProgress
 from cluster.telemetry.quorum import current_leader, quorum_size, voters_of
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import faulty_links, has_quorum_contact
-from tui.modes.lab.panes.causes import lag_cause
+from tui.modes.lab.panes.causes import explain_follower_lag
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states, node_glyph
 from tui.widgets.drawing.spans import count, draw_bar, duration, fit, window_around
 
-BAR_CELLS_MAX = 24
-FIXED_CELLS = 52  # width of all columns except the lag bar and the cause
-CAUSE_CELLS = 22  # width reserved for the cause of a lag
-FULL_TABLE_WIDTH_MIN = FIXED_CELLS + CAUSE_CELLS  # narrower panes omit the next index and the state
+BAR_WIDTH_MAX = 24
+FIXED_WIDTH = 52  # width of all columns except the lag bar and the cause
+CAUSE_WIDTH = 22  # width reserved for the cause of a lag
+FULL_TABLE_WIDTH_MIN = FIXED_WIDTH + CAUSE_WIDTH  # narrower panes omit the next index and the state
 # The minimum scale of the lag bars, so that a lag of three entries does not fill one.
 LAG_SCALE_MIN = 20
 
@@ -32,20 +32,20 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     leader = current_leader(view)
     if leader is None:
         return fit([[("No leader: replication stopped.", "warn")]], width, height, ascii=ui.ascii)
-    table_rows = _table(view, ui, leader, width, height)
+    table_rows = _render_table(view, ui, leader, width, height)
     for name, node in view.nodes.items():
         state = node.state
         if state is None or state.role != "leader" or name == leader.node or node.process == "down":
             continue
         if height - len(table_rows) >= 4:
-            table_rows += [[("", "")], *_table(view, ui, state, width, height - len(table_rows) - 1)]
+            table_rows += [[("", "")], *_render_table(view, ui, state, width, height - len(table_rows) - 1)]
     return fit(table_rows, width, height, ascii=ui.ascii)
 
 
-def _table(view: ClusterView, ui: UiState, leader: NodeState, width: int, height: int) -> list[list[Span]]:
+def _render_table(view: ClusterView, ui: UiState, leader: NodeState, width: int, height: int) -> list[list[Span]]:
     peers = sorted(leader.progress, key=lambda peer: node_number(peer.node))
-    cells = min(BAR_CELLS_MAX, max(0, width - FIXED_CELLS - CAUSE_CELLS))
-    lines: list[list[Span]] = [_title(view, leader, width)]
+    cells = min(BAR_WIDTH_MAX, max(0, width - FIXED_WIDTH - CAUSE_WIDTH))
+    lines: list[list[Span]] = [_render_title(view, leader, width)]
     if height >= 4:
         bar_head = f" {'lag'.ljust(cells)}" if cells >= 6 else ""
         next_head, state_head = (f"{'next':>8}", f"{'state':<10}") if width >= FULL_TABLE_WIDTH_MIN else ("", "")
@@ -55,25 +55,25 @@ def _table(view: ClusterView, ui: UiState, leader: NodeState, width: int, height
     free_rows = height - len(lines)
     focus = next((index for index, peer in enumerate(peers) if peer.node == ui.of(LabState).cursor), 0)
     shown = window_around(len(peers), focus, free_rows)
-    worst = max((_lag(leader, peer) or 0 for peer in peers), default=0)
+    worst = max((_lag_in_entries(leader, peer) or 0 for peer in peers), default=0)
     scale = max(LAG_SCALE_MIN, worst)
     states = display_states(view)
     links = faulty_links(view)
     for index in shown:
         peer = peers[index]
-        spans = _follower_spans(view, ui, leader, peer, states.get(peer.node, "starting"))
+        spans = _render_follower(view, ui, leader, peer, states.get(peer.node, "starting"))
         if width >= FULL_TABLE_WIDTH_MIN:
             spans.insert(-2, (f"{peer.next_index:>8}", ""))
             spans.append((f"{peer.state:<10}", "warn" if peer.state == "probe" else "dim"))
         if cells >= 6:
-            lag = _lag(leader, peer) or 0
+            lag = _lag_in_entries(leader, peer) or 0
             spans.append((" " + draw_bar(lag / scale, cells, ascii=ui.ascii), "warn" if lag > 0 else "dim"))
-        spans.append((" " + lag_cause(view, links, leader, peer), "dim"))
+        spans.append((" " + explain_follower_lag(view, links, leader, peer), "dim"))
         lines.append(spans)
     return lines
 
 
-def _title(view: ClusterView, leader: NodeState, width: int) -> list[Span]:
+def _render_title(view: ClusterView, leader: NodeState, width: int) -> list[Span]:
     holders = 1 + sum(peer.match_index >= leader.commit for peer in leader.progress)
     voters = len(voters_of(view))
     quorum = quorum_size(view)
@@ -97,20 +97,22 @@ def _title(view: ClusterView, leader: NodeState, width: int) -> list[Span]:
     return spans
 
 
-def _lag(leader: NodeState, peer: PeerProgress) -> int | None:
+def _lag_in_entries(leader: NodeState, peer: PeerProgress) -> int | None:
     """Return a follower's lag in entries, or None if the leader does not know its match index yet."""
     return None if leader.last_index and not peer.match_index else leader.last_index - peer.match_index
 
 
-def _follower_spans(view: ClusterView, ui: UiState, leader: NodeState, peer: PeerProgress, state: str) -> list[Span]:
-    lag = _lag(leader, peer)
+def _render_follower(
+    view: ClusterView, ui: UiState, leader: NodeState, peer: PeerProgress, display_state: str
+) -> list[Span]:
+    lag = _lag_in_entries(leader, peer)
     has_all_committed = peer.match_index >= leader.commit
     is_selected = peer.node == ui.of(LabState).cursor
     is_overdue = view.lab is not None and peer.ack_age_us > view.lab.election_min_us
     return [
         ("▸" if is_selected else " ", "cursor"),
         (f"{peer.node:<4}", "title" if is_selected else ""),
-        (node_glyph(state, ui.ascii), state),
+        (node_glyph(display_state, ui.ascii), display_state),
         (" ✓" if has_all_committed and not ui.ascii else " y" if has_all_committed else "  ", "good"),
         (f"{'?' if lag is None else peer.match_index:>8}", ""),
         (f"{'?' if lag is None else lag:>6}", "warn" if lag else "dim"),

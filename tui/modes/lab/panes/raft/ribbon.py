@@ -1,4 +1,4 @@
-"""The LEADERS pane: a timeline of leader terms and the gaps between them.
+"""The LEADERS pane: a timeline of leader terms, and of the periods without a leader (*gaps*) between them.
 
 A gap is never rounded away: it takes at least one cell.
 """
@@ -22,7 +22,7 @@ WINDOW_MAX_US = 600 * SECOND_US
 TERMS_SHOWN = 6
 
 
-class Gap(NamedTuple):
+class LeaderlessPeriod(NamedTuple):
     """A period without a leader.
 
     Attributes:
@@ -39,38 +39,38 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the timeline, then its axis, a summary and the newest leader terms if they fit."""
     if view.lab is None:
         return fit([[("The lab is starting.", "dim")]], width, height, ascii=ui.ascii)
-    gaps = find_gaps(view)
-    lines: list[list[Span]] = [_ribbon(view, gaps, width, ascii=ui.ascii)]
+    gaps = find_leaderless_periods(view)
+    lines: list[list[Span]] = [_render_timeline(view, gaps, width, ascii=ui.ascii)]
     if height >= 3:
-        lines.append(_axis(view, width))
+        lines.append(_render_axis(view, width))
     if height >= 4:
-        lines.append(_summary(view, gaps))
+        lines.append(_render_summary(view, gaps))
     available = height - len(lines)
     if height >= 3 and available > 0:
-        lines += [_term_row(view, leader_term, gaps) for leader_term in reversed(view.leader_terms[-available:])]
+        lines += [_render_term_row(view, leader_term, gaps) for leader_term in reversed(view.leader_terms[-available:])]
     return fit(lines, width, height, ascii=ui.ascii)
 
 
-def find_gaps(view: ClusterView) -> list[Gap]:
+def find_leaderless_periods(view: ClusterView) -> list[LeaderlessPeriod]:
     """Return the periods without a leader since the lab started, or since the oldest retained term."""
     zero_us = view.lab.at_us if view.lab is not None else 0
     leader_terms = view.leader_terms
     if not leader_terms:
-        return [Gap(zero_us, 0, 0)]
+        return [LeaderlessPeriod(zero_us, 0, 0)]
     # The history is bounded, so the gap before the oldest term is known only if no term was dropped.
     oldest_known = len(leader_terms) < LEADER_TERMS_MAX and zero_us < leader_terms[0].began_us
-    gaps = [Gap(zero_us, leader_terms[0].began_us, leader_terms[0].term)] if oldest_known else []
+    gaps = [LeaderlessPeriod(zero_us, leader_terms[0].began_us, leader_terms[0].term)] if oldest_known else []
     gaps += [
-        Gap(earlier.ended_us, later.began_us, later.term)
+        LeaderlessPeriod(earlier.ended_us, later.began_us, later.term)
         for earlier, later in pairwise(leader_terms)
         if earlier.ended_us < later.began_us
     ]
     if leader_terms[-1].ended_us and not view.closed:
-        gaps.append(Gap(leader_terms[-1].ended_us, 0, 0))
+        gaps.append(LeaderlessPeriod(leader_terms[-1].ended_us, 0, 0))
     return gaps
 
 
-def _window_us(view: ClusterView) -> Micros:
+def _visible_duration_us(view: ClusterView) -> Micros:
     """Return the timeline's duration, rounded up to 10 s so that the scale does not change every frame."""
     zero_us = view.lab.at_us if view.lab is not None else 0
     uptime_us = view.now_us - zero_us
@@ -84,14 +84,14 @@ def _window_us(view: ClusterView) -> Micros:
     return max(SECOND_US, min(stepped, uptime_us))
 
 
-def _ribbon(view: ClusterView, gaps: list[Gap], width: int, *, ascii: bool) -> list[Span]:
+def _render_timeline(view: ClusterView, gaps: list[LeaderlessPeriod], width: int, *, ascii: bool) -> list[Span]:
     """Draw the timeline row: a bar for each leader term, labelled with its term and node, and the gaps."""
     head = "leader "
     tail = "▶ now" if not view.closed else " end"
     if ascii:
         tail = "> now"
     cells = max(1, width - len(head) - len(tail))
-    span = _window_us(view)
+    span = _visible_duration_us(view)
     first = view.now_us - span
     cell_spans: list[tuple[str, str]] = [(" ", "")] * cells
 
@@ -123,42 +123,52 @@ def _ribbon(view: ClusterView, gaps: list[Gap], width: int, *, ascii: bool) -> l
 
 
 def _paint_term(
-    view: ClusterView, leader_term: LeaderTerm, cell_spans: list[Span], start: int, stop: int, *, ascii: bool
+    view: ClusterView,
+    leader_term: LeaderTerm,
+    cell_spans: list[Span],
+    start_column: int,
+    end_column: int,
+    *,
+    ascii: bool,
 ) -> None:
     style = term_style(leader_term.term)
     node = view.nodes.get(leader_term.node)
-    for cell in range(start, stop):
+    for cell in range(start_column, end_column):
         cell_spans[cell] = ("=" if ascii else "━", style)
     if not leader_term.ended_us and node is not None and not is_running(node):
         # The node still has the leader role, but its process is not running.
         share = max(
             1,
             min(
-                stop - start,
-                (stop - start) * (view.now_us - node.since_us) // max(1, view.now_us - leader_term.began_us),
+                end_column - start_column,
+                (end_column - start_column)
+                * (view.now_us - node.since_us)
+                // max(1, view.now_us - leader_term.began_us),
             ),
         )
-        for cell in range(stop - share, stop):
+        for cell in range(end_column - share, end_column):
             cell_spans[cell] = ("-" if ascii else "╍", "paused")
 
 
-def _paint_label(leader_term: LeaderTerm, cell_spans: list[Span], start: int, stop: int) -> None:
+def _paint_label(leader_term: LeaderTerm, cell_spans: list[Span], start_column: int, end_column: int) -> None:
     style = term_style(leader_term.term)
     label = f"{leader_term.term} {leader_term.node} "
-    free = [cell for cell in range(start, stop) if cell_spans[cell][1] == style]
+    free = [cell for cell in range(start_column, end_column) if cell_spans[cell][1] == style]
     if len(free) > len(label):
         for cell, letter in zip(free, label, strict=False):
             cell_spans[cell] = (letter, style)
 
 
-def _paint_gap(gap: Gap, end_us: Micros, cell_spans: list[Span], start: int, stop: int, *, ascii: bool) -> None:
-    start = min(start, len(cell_spans) - 1)
-    stop = max(stop, start + 1)
-    for cell in range(start, stop):
+def _paint_gap(
+    gap: LeaderlessPeriod, end_us: Micros, cell_spans: list[Span], start_column: int, end_column: int, *, ascii: bool
+) -> None:
+    start_column = min(start_column, len(cell_spans) - 1)
+    end_column = max(end_column, start_column + 1)
+    for cell in range(start_column, end_column):
         cell_spans[cell] = ("%" if ascii else "▒", "bad")
     label = duration(end_us - gap.began_us)
-    if stop - start >= len(label) + 2:
-        left = start + (stop - start - len(label)) // 2
+    if end_column - start_column >= len(label) + 2:
+        left = start_column + (end_column - start_column - len(label)) // 2
         for offset, letter in enumerate(label):
             cell_spans[left + offset] = (letter, "bad")
 
@@ -173,9 +183,9 @@ def _merge_spans(cell_spans: list[Span]) -> list[Span]:
     return spans
 
 
-def _axis(view: ClusterView, width: int) -> list[Span]:
+def _render_axis(view: ClusterView, width: int) -> list[Span]:
     assert view.lab is not None, "the lab has started"
-    span = _window_us(view)
+    span = _visible_duration_us(view)
     begin = format_clock(view.now_us - span, view.lab.at_us)
     end = format_clock(view.now_us, view.lab.at_us)
     middle = f"last {duration(span)}" if span < view.now_us - view.lab.at_us else "since start"
@@ -183,7 +193,7 @@ def _axis(view: ClusterView, width: int) -> list[Span]:
     return [(f"       {begin}{middle.center(available)[:available]}{end}", "axis")]
 
 
-def _summary(view: ClusterView, gaps: list[Gap]) -> list[Span]:
+def _render_summary(view: ClusterView, gaps: list[LeaderlessPeriod]) -> list[Span]:
     """Summarize the number of leader terms and the time without a leader."""
     gap_lengths = [(gap.ended_us or view.now_us) - gap.began_us for gap in gaps]
     leaders = count(len(view.leader_terms), "leader term")
@@ -200,7 +210,7 @@ def _summary(view: ClusterView, gaps: list[Gap]) -> list[Span]:
     return [(totals, "dim")]
 
 
-def _term_row(view: ClusterView, leader_term: LeaderTerm, gaps: list[Gap]) -> list[Span]:
+def _render_term_row(view: ClusterView, leader_term: LeaderTerm, gaps: list[LeaderlessPeriod]) -> list[Span]:
     preceding_gap = next((gap for gap in gaps if gap.next_term == leader_term.term), None)
     lasted = duration((leader_term.ended_us or view.now_us) - leader_term.began_us)
     spans: list[Span] = [

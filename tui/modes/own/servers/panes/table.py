@@ -5,7 +5,7 @@ from __future__ import annotations
 from cluster.telemetry.servers import UNRESPONSIVE, ServerInfo
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned, side_letter
-from tui.modes.lab.panes.live.nodes import order
+from tui.modes.lab.panes.live.nodes import nodes_in_display_order
 from tui.modes.lab.state import LabState
 from tui.modes.own.panes.nodes import COLUMNS, Column, columns_that_fit
 from tui.modes.own.servers.view import UNRESPONSIVE_GLYPH, describe_server_state, server_state
@@ -29,7 +29,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     longest = max([len("server"), *(len(server.name) for server in view.servers)])
     name_width = max(1, min(longest, width - _FIXED_WIDTH))
     columns = columns_that_fit(_COLUMNS, width - _FIXED_WIDTH - name_width)
-    nodes = [node for node in order(view, ui) if node in servers]
+    nodes = [node for node in nodes_in_display_order(view, ui) if node in servers]
     cursor = ui.of(LabState).cursor
     shown = window_around(len(nodes), nodes.index(cursor) if cursor in nodes else 0, height - 1)
     title = f"{len(shown)} of {len(nodes)}" if len(shown) < len(nodes) else "server"

@@ -36,7 +36,7 @@ _CAUSES = {
 
 
 def selected_message(view: DebugView, ui: UiState) -> ObservedMessage | None:
-    traced = view.branch.trace.message(selection.message(view, ui))
+    traced = view.branch.trace.message(selection.selected_message(view, ui))
     return None if traced is None else latest_form(traced)
 
 
@@ -53,7 +53,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     if row is None or row.kind in (FAULT, FOLD):
         return debugger_message.rows(view, ui, width, height)
     trace = view.branch.trace
-    traced = trace.message(selection.message(view, ui))
+    traced = trace.message(selection.selected_message(view, ui))
     if traced is not None:
         lines = [*_message_rows(trace, traced, width, height)]
     else:

@@ -21,7 +21,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     if notice or view.busy or row is None:
         text = notice or (f"{view.busy} …" if view.busy else "No messages yet.")
     else:
-        text, next_step = _explain_row(view.branch.trace, row, selection.message(view, ui))
+        text, next_step = _explain_row(view.branch.trace, row, selection.selected_message(view, ui))
     if row is not None and row.kind == HELD and ui.observer:
         next_step = ""
     lines = wrap_to_rows(text, width - 1, "warn" if notice else "text", " ", lines_max=max(1, height - bool(next_step)))
@@ -30,10 +30,15 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def _explain_row(trace: RunTrace, row: DiagramRow, number: int) -> tuple[str, str]:
     if is_violation_row(row):
-        return labels.faults_and_changes(row.events), "Press w for the witness, or / to search for one of its values."
+        return labels.describe_external_events(
+            row.events
+        ), "Press w for the witness, or / to search for one of its values."
     if row.kind == FAULT:
         begins = any(isinstance(each.event, FaultBegan) for each in row.events)
-        return f"{labels.faults_and_changes(row.events)}.", "Press e for the first message this fault dropped." * begins
+        return (
+            f"{labels.describe_external_events(row.events)}.",
+            "Press e for the first message this fault dropped." * begins,
+        )
     if row.kind == FOLD:
         summary = labels.fold_labels(row, is_observed=True)[0]
         return f"Routine traffic: {summary}.", "Press enter to expand, or / to search for a value or type."

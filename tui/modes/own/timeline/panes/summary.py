@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster.causes.diagram import HELD
 from tui.modes.debugger.panes import lifelines, selection
-from tui.modes.debugger.panes.cluster_state import violation_spans
+from tui.modes.debugger.panes.cluster_state import render_violation
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit
@@ -12,7 +12,7 @@ from tui.widgets.drawing.spans import count, fit
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     branch = view.branch
-    step = selection.step(view, ui)
+    step = selection.selected_step(view, ui)
     parts: list[Span] = []
     for node in branch.nodes:
         state = lifelines.node_at_step(branch.trace, node, step)
@@ -22,6 +22,6 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
             parts.append((f"{node} is a stale leader", "stale"))
     if waiting := sum(len(row.messages) for row in branch.rows if row.kind == HELD):
         parts.append((f"‖ {count(waiting, 'message')} waiting", "warn"))
-    parts += violation_spans(branch, step) or [("no violation" if branch.over else "no violation so far", "good")]
+    parts += render_violation(branch, step) or [("no violation" if branch.over else "no violation so far", "good")]
     spans = [span for part in parts for span in ((" · ", "line"), part)]
     return fit([[(" ", ""), *spans[1:]]], width, height, ascii=ui.ascii)

@@ -14,7 +14,7 @@ from tui.modes.lab.panes.detector.plot import TimeAxis, compute_columns
 from tui.modes.lab.panes.detector.silences import build_history
 
 UI = ui_state(cursor="n2", observer_node="n1")
-WIDTH = chart.LABEL_CELLS + 80 + chart.VALUE_CELLS  # 100 ms per column
+WIDTH = chart.LABEL_WIDTH + 80 + chart.VALUE_WIDTH  # 100 ms per column
 
 
 def paused_peer(nodes: int = 3):
@@ -26,8 +26,8 @@ def paused_peer(nodes: int = 3):
 @pytest.mark.parametrize(("nodes", "height"), [(3, 16), (50, 28), (3, 42)])
 def test_bars_start_at_each_conviction_and_at_the_pause(nodes: int, height: int) -> None:
     rows = lines(chart.rows(paused_peer(nodes), UI, WIDTH, height))
-    lanes = {row[: chart.LABEL_CELLS].strip(): row for row in rows}
-    now_column = chart.LABEL_CELLS + 79
+    lanes = {row[: chart.LABEL_WIDTH].strip(): row for row in rows}
+    now_column = chart.LABEL_WIDTH + 79
     columns_ago = {
         name: now_column - lanes[name].index("█") for name in ("n2 state", "▸akka", "normal", "timeout", "cassandra")
     }
@@ -39,7 +39,7 @@ def test_curve_crosses_the_threshold_line_where_its_bar_starts() -> None:
     threshold_row = next(row for row in rows if any(text == "threshold" for text, _ in row))
     styles = [style for text, style in threshold_row for _ in text]
     for detector in ("timeout", "cassandra"):
-        lane = next(line for line in lines(rows) if line[: chart.LABEL_CELLS].strip() == detector)
+        lane = next(line for line in lines(rows) if line[: chart.LABEL_WIDTH].strip() == detector)
         assert styles.index(f"detector.{detector}+shaded") == lane.index("█")
 
 
@@ -56,7 +56,7 @@ def test_threshold_line_steps_where_the_threshold_changed() -> None:
     raised = replace(DEFAULTS, threshold=16.0)
     view = view_of([report(ms, 0, [0], tuning=DEFAULTS if ms < 3000 else raised) for ms in range(1000, 4001, 100)])
     new, old = [line for line in lines(chart.rows(view, UI, WIDTH, 28)) if "╍" in line]
-    assert new.index("╍") == old.rindex("╍") + 1 == chart.LABEL_CELLS + 70  # the column after the one that has both
+    assert new.index("╍") == old.rindex("╍") + 1 == chart.LABEL_WIDTH + 70  # the column after the one that has both
     assert new.split()[0] == "16"
 
 

@@ -37,7 +37,7 @@ def test_the_time_left_is_a_bar_when_there_is_room() -> None:
     view = sample.split_brain()
     half = replace(view, now_us=sample.ZERO + 163_301 * sample.MS)
     bar = line_with(fault_list.rows(half, UiState(), 118, 20), "#18")
-    assert bar.count("█") == fault_list.BAR_CELLS // 2
+    assert bar.count("█") == fault_list.PROGRESS_BAR_WIDTH // 2
     assert "█" not in joined_text(fault_list.rows(half, UiState(), 80, 20))
 
 

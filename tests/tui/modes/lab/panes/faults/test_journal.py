@@ -47,7 +47,7 @@ def test_all_words_of_the_filter_must_occur_in_any_order_and_case() -> None:
 
 def test_selected_entry_is_centred_and_newer_entries_are_counted() -> None:
     view = sample.split_brain()
-    for back in range(1, len(log_lines.filtered_lines(view, UiState())) + 1):
+    for back in range(1, len(log_lines.filtered_groups(view, UiState())) + 1):
         ui = chosen(view, -back)
         for width, height in ((60, 6), (118, 12)):
             rows = journal.rows(view, ui, width, height)

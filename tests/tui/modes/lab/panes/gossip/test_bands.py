@@ -9,7 +9,7 @@ from tui.state import UiState
 
 
 def test_bands_are_sorted_by_size() -> None:
-    first, second = bands.bands(sample.split_brain())
+    first, second = bands.group_by_live_set(sample.split_brain())
     assert first.members == sample.SIDE_A
     assert second.members == ("n4", "n9", "n10")
     assert second.live == ("n4", "n9", "n10", "n11", "n12")

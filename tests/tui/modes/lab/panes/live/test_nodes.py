@@ -12,7 +12,7 @@ from tests.tui import sample_views as views
 from tests.tui.builders import ui_state
 from tests.tui.row_text import line_with, lines
 from tests.tui.sample_raft_gossip import fifty, healthy
-from tui.modes.lab.panes.live.nodes import order, pending_membership_step, rows
+from tui.modes.lab.panes.live.nodes import describe_pending_membership_change, nodes_in_display_order, rows
 from tui.state import UiState
 
 
@@ -29,17 +29,17 @@ from tui.state import UiState
 )
 def test_pending_membership_change_is_shown(group: Membership, committed: bool, steps: tuple[str, str]) -> None:
     view = replace(EMPTY, group=MembershipReported("n1", 1, 5, 1, group, committed))
-    assert (pending_membership_step(view, "n1"), pending_membership_step(view, "n2")) == steps
+    assert (describe_pending_membership_change(view, "n1"), describe_pending_membership_change(view, "n2")) == steps
 
 
 def test_nothing_is_pending_without_membership_report() -> None:
-    assert pending_membership_step(EMPTY, "n1") == ""
+    assert describe_pending_membership_change(EMPTY, "n1") == ""
 
 
 def test_filter_matching_no_node_shows_all_nodes() -> None:
     view = healthy()
-    assert order(view, UiState(filter="n3")) == ["n3"]
-    assert order(view, UiState(filter="RESIGN")) == order(view, UiState())
+    assert nodes_in_display_order(view, UiState(filter="n3")) == ["n3"]
+    assert nodes_in_display_order(view, UiState(filter="RESIGN")) == nodes_in_display_order(view, UiState())
 
 
 @pytest.mark.parametrize(("width", "said"), [(44, "disk stuck"), (50, "disk stuck 1.9 s")])

@@ -33,7 +33,7 @@ def test_unknown_match_index_is_not_lag() -> None:
 def test_the_worst_lag_has_the_longest_bar() -> None:
     rows = progress.rows(sample.split_brain(), UiState(), 118, 12)
     cells = {node: line_with(rows, f"{node} ").count("█") for node in ("n4", "n7", "n5")}
-    assert cells["n4"] == progress.BAR_CELLS_MAX
+    assert cells["n4"] == progress.BAR_WIDTH_MAX
     assert cells["n4"] > cells["n7"] > cells["n5"]
 
 

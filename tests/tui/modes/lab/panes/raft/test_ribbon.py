@@ -24,7 +24,7 @@ def reigned(*spans: tuple[str, int, int]) -> ClusterView:
 
 def test_gaps_are_found_before_between_and_after_terms() -> None:
     view = reigned(("n1", 400, 10_000), ("n2", 11_500, 30_000))
-    gaps = ribbon.find_gaps(view)
+    gaps = ribbon.find_leaderless_periods(view)
     spans = [(gap.began_us - ZERO, gap.ended_us and gap.ended_us - ZERO, gap.next_term) for gap in gaps]
     assert spans == [(0, 400 * MS, 1), (10 * SECOND, 11_500 * MS, 2), (30 * SECOND, 0, 0)]
 
