@@ -318,7 +318,7 @@ class DebuggerController(Controller):
 
     def _enclosing_fold(self) -> int | None:
         """Return the first step of the expanded fold that contains the selected row, or None."""
-        row = selection.row(self._view, self._store.ui)
+        row = selection.selected_row(self._view, self._store.ui)
         folds = (
             fold for fold in self._view.branch.rows if fold.kind == FOLD and fold.step in self._state.expanded_folds
         )
@@ -328,7 +328,7 @@ class DebuggerController(Controller):
         """Select the next (`by` = 1) or previous (-1) message. At the end of a row, move to the adjacent row."""
         view = self._view
         ui = self._store.ui
-        row = selection.row(view, ui)
+        row = selection.selected_row(view, ui)
         if row is None:
             return
         position = row.messages.index(selection.selected_message(view, ui)) + by if row.messages else -1
@@ -344,7 +344,7 @@ class DebuggerController(Controller):
         """Handle enter: jump to the selected WHY entry, expand the selected fold, or zoom the MESSAGE pane."""
         view = self._view
         ui = self._store.ui
-        row = selection.row(view, ui)
+        row = selection.selected_row(view, ui)
         why_focused = self._dashboard.focused_pane() == "reasons"
         if why_focused and (view.command or row is None or row.kind != FOLD):
             if reasons := related.why_entries(view, ui):
@@ -382,7 +382,7 @@ class DebuggerController(Controller):
 
         A fold has no single cause, so select the message inside it that caused a later row.
         """
-        row = selection.row(self._view, self._store.ui)
+        row = selection.selected_row(self._view, self._store.ui)
         if row is not None and row.kind == FOLD:
             cause = related.find_cause_inside_fold(self._view, self._store.ui)
             if cause is None:
@@ -400,7 +400,7 @@ class DebuggerController(Controller):
         """Select the first direct effect of the selected row, or explain why there is none."""
         view = self._view
         ui = self._store.ui
-        row = selection.row(self._view, self._store.ui)
+        row = selection.selected_row(self._view, self._store.ui)
         effect_rows = related.effect_row_indexes(view, ui) - {selection.selected_index(view, ui)}
         if effect_rows:
             self._select(row=min(effect_rows), message=0)
@@ -419,7 +419,7 @@ class DebuggerController(Controller):
         - Otherwise, show the selected row's causes. If it has none, show a notice and leave the focus unchanged.
         """
         branch = self._view.branch
-        row = selection.row(self._view, self._store.ui)
+        row = selection.selected_row(self._view, self._store.ui)
         if self._view.command and self._dashboard.focused_pane() != "reasons":
             pass
         elif row is not None and is_violation_row(row):
@@ -487,7 +487,7 @@ class DebuggerController(Controller):
     def _drop(self) -> None:
         """Drop the selected message, or explain why that is not possible."""
         number = selection.selected_message(self._view, self._store.ui)
-        row = selection.row(self._view, self._store.ui)
+        row = selection.selected_row(self._view, self._store.ui)
         if row is not None and row.kind == "loss":
             self.show_notice(f"cannot drop message m{number}: it is already lost")
         elif number:

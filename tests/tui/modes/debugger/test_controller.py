@@ -49,7 +49,7 @@ class Driver:
 
     @property
     def row(self) -> selection.DiagramRow:
-        row = selection.row(self.store.get(DebugView), self.store.ui)
+        row = selection.selected_row(self.store.get(DebugView), self.store.ui)
         assert row is not None
         return row
 
@@ -97,7 +97,7 @@ def driver() -> Iterator[Driver]:
 
 
 def leader_of(driver: Driver) -> str:
-    turn = selection.turn(driver.row, 0)
+    turn = selection.main_turn(driver.row, 0)
     role = turn.change("role") if turn is not None else None
     return turn.node if turn is not None and role is not None and role.after == "leader" else ""
 
@@ -118,10 +118,10 @@ def test_keys_jump_between_elections_and_along_causes(driver: Driver) -> None:
 
 def test_cause_of_vote_is_its_request(driver: Driver) -> None:
     driver.press("n", "n", "n")
-    won = selection.turn(driver.row, selection.selected_message(driver.store.get(DebugView), driver.store.ui))
+    won = selection.main_turn(driver.row, selection.selected_message(driver.store.get(DebugView), driver.store.ui))
     assert won is not None
     driver.press("c")
-    request = selection.turn(driver.row, selection.selected_message(driver.store.get(DebugView), driver.store.ui))
+    request = selection.main_turn(driver.row, selection.selected_message(driver.store.get(DebugView), driver.store.ui))
     assert request is not None
     assert (request.node, request.input_kind, request.sender) == (won.sender, "RequestVote", won.node)
 

@@ -94,11 +94,9 @@ def row_index_at_line(view: DebugView, ui: UiState, height: int, line: int) -> i
 def render_comparison_side(
     view: DebugView, ui: UiState, branches: tuple[Branch, Branch], branch_index: int, width: int, height: int
 ) -> list[Row]:
-    """Render the older (`branch_index` 0) or newer (`branch_index` 1) of two compared branches, aligned with the other
-    one.
-    """
+    """Render one of two compared branches, aligned with the other. `branch_index` 0 is the older one."""
     branch = branches[branch_index]
-    row = selection.row(view, ui)
+    row = selection.selected_row(view, ui)
     if row is None:
         return fit([(("starting the run …", "dim"),)], width, height, ascii=ui.ascii)
     pairs = aligned.align_rows(*branches, selection.debugger_state(ui).expanded_folds)

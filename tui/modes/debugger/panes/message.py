@@ -49,7 +49,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _render_message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[Row]:
-    row = selection.row(view, ui)
+    row = selection.selected_row(view, ui)
     trace = view.branch.trace
     if row is None:
         return
@@ -67,7 +67,7 @@ def _render_message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[R
         return
     number = selection.selected_message(view, ui)
     message_record = trace.message(number)
-    turn = selection.turn(row, number)
+    turn = selection.main_turn(row, number)
     if message_record is not None:
         yield from _render_delivery_rows(trace, message_record, width)
     elif turn is not None:

@@ -46,7 +46,7 @@ _INTRODUCTION: Final = " Each row is one event; press ↓ for the next. Symbols:
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the notice, the running command or the explanation, wrapped and truncated to fit."""
-    row = selection.row(view, ui)
+    row = selection.selected_row(view, ui)
     notice = selection.debugger_state(ui).notice
     if view.busy:
         text = f"{view.busy} …{'  esc to cancel' * view.is_cancelable}"

@@ -41,7 +41,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def explain_missing_causes(view: DebugView, ui: UiState) -> str:
     """Explain why the selected row has no causes, and what to press next."""
-    row = selection.row(view, ui)
+    row = selection.selected_row(view, ui)
     if row is not None and row.kind == FOLD:
         return "Collapsed messages. Press enter to expand the row, then w to explain one message."
     if row is not None and is_violation_row(row):

@@ -29,7 +29,7 @@ _WRITE_SEARCH_STEPS_MAX = 400  # steps of one node to search for the completion 
 
 def causal_chain(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
     """Return the causal chain of the selected message or event, starting with the event itself."""
-    row = selection.row(view, ui)
+    row = selection.selected_row(view, ui)
     return () if row is None else _chain_of_row(view.branch, row, selection.selected_message(view, ui))
 
 
@@ -48,7 +48,7 @@ def _chain_of_message(trace: RunTrace, message: int, step: int, node: str) -> tu
 def _chain_of_row(branch: Branch, row: DiagramRow, message: int) -> tuple[Reason, ...]:
     if row.kind in (FAULT, FOLD):
         return ()  # a fault has no cause inside the cluster
-    turn = selection.turn(row, message)
+    turn = selection.main_turn(row, message)
     if row.kind == LOSS or turn is None:
         return _chain_of_message(branch.trace, message, row.step, "")  # the step is part of the cache key
     return _chain_of_message(branch.trace, message, turn.step, turn.node)
@@ -60,12 +60,12 @@ def find_cause_inside_fold(view: DebugView, ui: UiState) -> Reason | None:
     Use the first of the next `_EFFECT_SEARCH_ROWS_MAX` rows that has a cause in the fold, and its latest such cause.
     Return None if there is no such row.
     """
-    fold = selection.row(view, ui)
+    fold = selection.selected_row(view, ui)
     fold_index = selection.selected_index(view, ui)
     assert fold is not None, "a fold is selected"
     folded_messages = {number for one in fold.inside for number in one.messages}
     for row in selection.visible_rows(view, ui)[fold_index + 1 : fold_index + 1 + _EFFECT_SEARCH_ROWS_MAX]:
-        turn = selection.turn(row, 0)
+        turn = selection.main_turn(row, 0)
         if turn is not None:
             message = turn.trigger
         else:
@@ -79,11 +79,11 @@ def find_cause_inside_fold(view: DebugView, ui: UiState) -> Reason | None:
 
 def find_direct_cause(view: DebugView, ui: UiState) -> Reason | None:
     """Return the direct cause of the selection. For a vote this is its request, even if WHY lists other votes first."""
-    row = selection.row(view, ui)
+    row = selection.selected_row(view, ui)
     turn = (
         None
         if row is None or row.kind in (FAULT, FOLD, LOSS)
-        else selection.turn(row, selection.selected_message(view, ui))
+        else selection.main_turn(row, selection.selected_message(view, ui))
     )
     if turn is not None:
         claim = one_step_back(view.branch.trace, turn)
@@ -126,12 +126,12 @@ def effect_row_indexes(view: DebugView, ui: UiState) -> frozenset[int]:
     These are the deliveries and losses of the messages sent in response. For a fault, they are the elections and
     step-downs that it caused.
     """
-    row = selection.row(view, ui)
+    row = selection.selected_row(view, ui)
     if row is not None and row.kind == FAULT:
         return _effects_of_fault(
             view.branch, selection.debugger_state(ui).expanded_folds, selection.selected_index(view, ui)
         )
-    turn = None if row is None or row.kind == FOLD else selection.turn(row, selection.selected_message(view, ui))
+    turn = None if row is None or row.kind == FOLD else selection.main_turn(row, selection.selected_message(view, ui))
     if turn is None:
         return frozenset()
     indexes = [

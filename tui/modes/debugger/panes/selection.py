@@ -107,16 +107,14 @@ def selected_index(view: DebugView, ui: UiState) -> int:
     return min(max(0, debugger_state(ui).row), max(0, len(visible_rows(view, ui)) - 1))
 
 
-def row(view: DebugView, ui: UiState) -> DiagramRow | None:
+def selected_row(view: DebugView, ui: UiState) -> DiagramRow | None:
     """Return the selected row, or None if the run has no rows yet."""
     rows = visible_rows(view, ui)
     return rows[selected_index(view, ui)] if rows else None
 
 
-def turn(diagram_row: DiagramRow, message: int) -> Turn | None:
-    """Return the turn (one node's handling of one input) that received `selected_message`, else the row's most
-    important one.
-    """
+def main_turn(diagram_row: DiagramRow, message: int) -> Turn | None:
+    """Return the turn (one node's handling of one input) that received `message`, else the row's most important one."""
     if message in diagram_row.messages and diagram_row.turns:
         return diagram_row.turns[diagram_row.messages.index(message)]
     return max(diagram_row.turns, key=_importance_of_turn, default=None)
@@ -132,22 +130,22 @@ def _importance_of_turn(turn: Turn) -> int:
 
 def selected_message(view: DebugView, ui: UiState) -> int:
     """Return the number of the selected message, or 0 if the row has no visible messages."""
-    selected_row = row(view, ui)
-    if selected_row is None or not selected_row.messages:
+    diagram_row = selected_row(view, ui)
+    if diagram_row is None or not diagram_row.messages:
         return 0
-    if debugger_state(ui).message in selected_row.messages:
+    if debugger_state(ui).message in diagram_row.messages:
         return debugger_state(ui).message
-    main_turn = turn(selected_row, 0)
-    return selected_row.messages[0] if main_turn is None else main_turn.trigger
+    shown_turn = main_turn(diagram_row, 0)
+    return diagram_row.messages[0] if shown_turn is None else shown_turn.trigger
 
 
 def selected_step(view: DebugView, ui: UiState) -> int:
     """Return the number of the selected step. The screen shows the state after that step."""
-    selected_row = row(view, ui)
-    if selected_row is None or debugger_state(ui).step:
+    diagram_row = selected_row(view, ui)
+    if diagram_row is None or debugger_state(ui).step:
         return debugger_state(ui).step
-    main_turn = turn(selected_row, selected_message(view, ui))
-    return selected_row.last if main_turn is None or selected_row.kind == FOLD else main_turn.step
+    shown_turn = main_turn(diagram_row, selected_message(view, ui))
+    return diagram_row.last if shown_turn is None or diagram_row.kind == FOLD else shown_turn.step
 
 
 def selected_time_us(view: DebugView, ui: UiState) -> Micros:

@@ -78,7 +78,7 @@ def _style_of_value(curve: Curve, value: float) -> str:
     return "bad" if evaluate_test(curve.bad, value) else "accent"
 
 
-def _resample(run: RunView, cells: Sequence[Cell], width: int, duration_ns: int) -> list[float]:
+def _resample(run: RunView, samples: Sequence[Cell], width: int, duration_ns: int) -> list[float]:
     """Convert samples to one value per terminal column, where `width` columns cover the duration `duration_ns`.
 
     A column takes the maximum of its samples. The result stops at the run's end, or at its current time.
@@ -89,12 +89,12 @@ def _resample(run: RunView, cells: Sequence[Cell], width: int, duration_ns: int)
     last = 0.0
     index = 0
     for begin_ns in range(run.workload_start_ns, now_ns, cell_ns):
-        samples = list[float]()
-        while index < len(cells) and cells[index].at_ns < begin_ns + cell_ns:
-            samples.append(float(cells[index].value))
+        column_values = list[float]()
+        while index < len(samples) and samples[index].at_ns < begin_ns + cell_ns:
+            column_values.append(float(samples[index].value))
             index += 1
-        values.append(max(samples, default=last))
-        last = samples[-1] if samples else last
+        values.append(max(column_values, default=last))
+        last = column_values[-1] if column_values else last
     return values[:width]
 
 

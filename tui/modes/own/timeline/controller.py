@@ -55,7 +55,7 @@ class OwnTimelineController(DebuggerController):
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         ui = super().reconcile(before, ui)
-        row = selection.row(self._view, ui) if ui.screen == "time" else None
+        row = selection.selected_row(self._view, ui) if ui.screen == "time" else None
         return ui.changed(InterceptionState, is_waiting_selected=row is not None and row.kind == HELD)
 
     def row_text(self) -> str:
@@ -74,7 +74,7 @@ class OwnTimelineController(DebuggerController):
 
     def _to_effect(self) -> None:
         """Select the selected row's first direct effect. For a fault, select the first message that it dropped."""
-        row = selection.row(self._view, self._store.ui)
+        row = selection.selected_row(self._view, self._store.ui)
         if row is None or row.kind != FAULT:
             super()._to_effect()
             return

@@ -81,7 +81,7 @@ class OwnTimelineTab(TimelineTab):
         state = super()._selection_after(new)
         if new.branch is old.branch:
             return state
-        row = selection.row(old, ui)
+        row = selection.selected_row(old, ui)
         was_waiting = row is not None and row.kind == HELD
         rows = selection.expand_folds(new.branch, state.expanded_folds)
         if not was_waiting and (state.step != new.branch.steps or state.match_number):

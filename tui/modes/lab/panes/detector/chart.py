@@ -19,7 +19,7 @@ from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample
 from cluster.telemetry.outages import Outage
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, explain_missing_data, is_long
+from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, explain_missing_data, is_long_silence
 from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
 from tui.modes.lab.panes.detector.plot import Plot, TimeAxis, compute_columns
 from tui.modes.lab.panes.detector.silences import PairHistory, build_history
@@ -165,7 +165,7 @@ def _draw_lane(
     label = f"▸{detector}" if detector == sample.tuning.detector else detector
     limit_us = sample.silence_limits_us[DETECTORS.index(detector)]
     _draw_labels(canvas, axis, y, (label, f"{style}+bold"), (duration(limit_us), style))
-    long_silences = [silence for silence in history.silences if is_long(history, silence)]
+    long_silences = [silence for silence in history.silences if is_long_silence(history, silence)]
     for silence in long_silences:
         for column in axis.columns_between(silence.start_us, silence.end_us):
             canvas.put(axis.left + column, y, "┄", style)

@@ -38,7 +38,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     return narrator.rows(view, ui, width, height)
 
 
-def is_long(history: PairHistory, silence: Silence) -> bool:
+def is_long_silence(history: PairHistory, silence: Silence) -> bool:
     """Return whether a silence is worth showing: a detector convicted the peer, or the peer had an outage."""
     if silence.convictions:
         return True
@@ -50,7 +50,7 @@ def is_long(history: PairHistory, silence: Silence) -> bool:
 def latest_long_silence(history: PairHistory, since_us: Micros = 0) -> Silence | None:
     """Return the newest long silence that ended after `since_us`, if any."""
     recent = (silence for silence in reversed(history.silences) if silence.end_us >= since_us)
-    return next((silence for silence in recent if is_long(history, silence)), None)
+    return next((silence for silence in recent if is_long_silence(history, silence)), None)
 
 
 def describe_silence(history: PairHistory, pair: NodePair, silence: Silence) -> str:

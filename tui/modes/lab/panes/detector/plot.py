@@ -15,7 +15,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from cluster.core.types import Micros
-from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, is_long
+from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, is_long_silence
 from tui.modes.lab.panes.detector.silences import PairHistory, SilenceSegment
 from tui.widgets.drawing.canvas import Canvas
 
@@ -60,13 +60,13 @@ def compute_columns(history: PairHistory, axis: TimeAxis) -> list[PlotColumn | N
     """Return the values of each column, or None where there is no data."""
     longest: dict[int, tuple[Micros, SilenceSegment, bool]] = {}
     for silence in history.silences:
-        is_long_silence = is_long(history, silence)
+        is_notable = is_long_silence(history, silence)
         for segment in silence.segments:
             for column in axis.columns_between(segment.start_us, segment.end_us):
                 column_end_us = axis.start_us + (column + 1) * axis.column_us - 1
                 silence_us = min(segment.end_us, column_end_us) - segment.silent_since_us
                 if column not in longest or silence_us >= longest[column][0]:
-                    longest[column] = (silence_us, segment, is_long_silence)
+                    longest[column] = (silence_us, segment, is_notable)
     return [_evaluate_detectors(*longest[column]) if column in longest else None for column in range(axis.columns)]
 
 

@@ -11,7 +11,7 @@ from tui.modes.own.panes.nodes import COLUMNS, Column, columns_that_fit
 from tui.modes.own.servers.view import UNRESPONSIVE_GLYPH, describe_server_state, server_state
 from tui.modes.own.view import traffic_of
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.node_glyphs import shape
+from tui.widgets.drawing.node_glyphs import node_glyph
 from tui.widgets.drawing.spans import fit, window_around
 
 _STATE_WIDTH = 14
@@ -44,7 +44,7 @@ def _server_row(view: ClusterView, ui: UiState, server: ServerInfo, name_width: 
     selection = ui.of(LabState)
     is_selected = server.node == selection.cursor
     state = server_state(view, server.node)
-    glyph, state_style = (UNRESPONSIVE_GLYPH, "warn") if state == UNRESPONSIVE else (shape(state, ui.ascii), state)
+    glyph, state_style = (UNRESPONSIVE_GLYPH, "warn") if state == UNRESPONSIVE else (node_glyph(state, ui.ascii), state)
     # The instances of a server differ only at the end of their names.
     name = server.name if len(server.name) <= name_width else f"…{server.name[-name_width:][1:]}"
     spans: list[Span] = [

@@ -49,7 +49,7 @@ def latest_form(traced: TracedMessage) -> ObservedMessage:
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    row = selection.row(view, ui)
+    row = selection.selected_row(view, ui)
     if row is None or row.kind in (FAULT, FOLD):
         return debugger_message.rows(view, ui, width, height)
     trace = view.branch.trace

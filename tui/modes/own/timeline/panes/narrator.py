@@ -15,7 +15,7 @@ from tui.widgets.drawing.spans import count, fit, wrap_to_rows
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the notice, the running command, or a description followed by the next step in a row of its own."""
-    row = selection.row(view, ui)
+    row = selection.selected_row(view, ui)
     notice = selection.debugger_state(ui).notice
     next_step = ""
     if notice or view.busy or row is None:
