@@ -150,6 +150,9 @@ class FaultlineApp(App[None]):
             self.show_toast(warning, bad=True)
         if self._options.on_start is not None:
             self._options.on_start(self)
+        for mode in self.modes.modes:
+            if not mode.screens:  # it never becomes the current mode, which is when other controllers are created
+                self.context.controller_of(mode)
         self.context.start()
 
     def on_unmount(self) -> None:
@@ -376,6 +379,10 @@ class FaultlineApp(App[None]):
     def copy(self, what: str) -> None:
         """Copy the selected "row", the focused "pane" or the "screen" to the clipboard."""
         self._copying.copy(what)
+
+    def copy_secret(self, text: str, name: str) -> None:
+        """Copy `text` to the clipboard without saving it to a file. The toast refers to it as `name`."""
+        self._system_clipboard.copy(text, secret_name=name)
 
     def row_panes(self, name: str = "") -> list[RowPane]:
         """Return the visible panes of the top screen, optionally only the one called `name`."""

@@ -12,10 +12,10 @@ import importlib
 import os
 import signal
 import sys
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
@@ -31,6 +31,7 @@ from tui.cli.idle_gc import collect_when_idle
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.metrics_option import export_lab_metrics
 from tui.cli.script_player import Steps, derive_interactive_verdict, run_script_when_ready
+from tui.cli.share_options import mirror_modes
 from tui.cli.splash import Splash
 from tui.cli.user_paths import config_file, runs_home, state_home
 from tui.modes.incidents.mode import IncidentsMode
@@ -40,6 +41,8 @@ from tui.state import UiState
 
 if TYPE_CHECKING:
     from tui.app import DashboardOptions, FaultlineApp
+    from tui.shell.mode import Mode
+    from tui.web.settings import ShareSettings
 
 # Textual paints changes on its next tick and reads the tick rate at import. Frames are rare, so a high rate is cheap;
 # it makes the average wait half of an 8 ms tick.
@@ -68,7 +71,9 @@ def require_terminal() -> None:
         )
 
 
-def run_dashboard(spec: LabSpec, steps: Steps, *, theme: str, ascii_only: bool, reads_stdin: bool) -> int:
+def run_dashboard(
+    spec: LabSpec, steps: Steps, *, theme: str, ascii_only: bool, reads_stdin: bool, share: ShareSettings | None = None
+) -> int:
     """Start a lab, run the script `steps` on it, and show it in the dashboard. Return the exit code.
 
     Set `reads_stdin` if the script came from standard input. The dashboard then reopens the terminal for its keys.
@@ -79,7 +84,12 @@ def run_dashboard(spec: LabSpec, steps: Steps, *, theme: str, ascii_only: bool, 
         except OSError as error:
             raise EnvironmentFailed(f"cannot open the terminal: {error.strerror}") from error
     require_terminal()
-    return asyncio.run(_open_and_show(spec, steps, theme, ascii_only))
+
+    async def run() -> int:
+        async with mirror_modes(share) as modes:
+            return await _open_and_show(spec, steps, theme, ascii_only, modes)
+
+    return asyncio.run(run())
 
 
 def run_attached(run_dir: str, *, observe: bool, theme: str, ascii_only: bool) -> int:
@@ -92,12 +102,19 @@ def stop_lab(run_dir: str) -> int:
     return asyncio.run(_stop_lab(run_dir))
 
 
-def show_session(session: Session, initial: ClusterView, ui: UiState, theme: str) -> int:
+def show_session(
+    session: Session, initial: ClusterView, ui: UiState, theme: str, share: ShareSettings | None = None
+) -> int:
     """Show a session in the dashboard until the user quits. Return the exit code."""
-    return asyncio.run(_show(session, initial, ui, theme))
+
+    async def run() -> int:
+        async with mirror_modes(share) as modes:
+            return await _show(session, initial, ui, theme, modes=modes)
+
+    return asyncio.run(run())
 
 
-async def _open_and_show(spec: LabSpec, steps: Steps, theme: str, ascii_only: bool) -> int:
+async def _open_and_show(spec: LabSpec, steps: Steps, theme: str, ascii_only: bool, modes: Sequence[Mode[Any]]) -> int:
     # Importing Textual takes as long as starting a lab, so do both concurrently.
     gc.disable()  # startup creates no garbage; `run_app` schedules collection
     sys.setswitchinterval(SWITCH_INTERVAL_S)
@@ -109,12 +126,12 @@ async def _open_and_show(spec: LabSpec, steps: Steps, theme: str, ascii_only: bo
     script = ScriptTracker(steps, session.name)
     if session.initial.is_own:
         await loading
-        code = await _show(session, session.initial, ui, theme, script)
+        code = await _show(session, session.initial, ui, theme, script, modes=modes)
     else:
         with Splash(session.initial, replace(ui, ascii=_uses_ascii(ui), tabs=load_modes().tabs)) as splash:
             session.peek(splash.feed)
             await loading
-            code = await _show(session, session.initial, ui, theme, script, splash, is_traced=spec.turns)
+            code = await _show(session, session.initial, ui, theme, script, splash, is_traced=spec.turns, modes=modes)
     _report_if_still_running(session)
     if spec.record:
         _print_notice(f"to replay this run: faultline replay {quote_path(spec.record)}")
@@ -144,14 +161,18 @@ async def _show(
     splash: Splash | None = None,
     *,
     is_traced: bool = False,
+    modes: Sequence[Mode[Any]] = (),
 ) -> int:
-    """Run the dashboard on an open session, print the exit summary and return the exit code."""
+    """Run the dashboard on an open session, print the exit summary and return the exit code.
+
+    `modes` are added to the built-in ones.
+    """
     from tui.app import DashboardOptions
 
     script = script or ScriptTracker()
     if initial.is_own:
-        return await _show_own(session, initial, ui, theme, script)
-    options = DashboardOptions([IncidentsMode(runs_home())], on_start=_collect_trace if is_traced else None)
+        return await _show_own(session, initial, ui, theme, script, modes)
+    options = DashboardOptions([IncidentsMode(runs_home()), *modes], on_start=_collect_trace if is_traced else None)
     app = build_app(session, initial, ui, theme, options)
     export_lab_metrics(lambda: app.store.view)
     signalled = await run_app(app, session, script, splash)
@@ -169,7 +190,9 @@ async def _show(
     return GOOD if ui.mode == "REPLAY" else int(derive_interactive_verdict(app.store.view, script).code)
 
 
-async def _show_own(session: Session, initial: ClusterView, ui: UiState, theme: str, script: ScriptTracker) -> int:
+async def _show_own(
+    session: Session, initial: ClusterView, ui: UiState, theme: str, script: ScriptTracker, modes: Sequence[Mode[Any]]
+) -> int:
     """Run the dashboard on user-supplied nodes, then the final checks. Print the verdict and return its exit code."""
     from tui.app import DashboardOptions
     from tui.cli.output_files import write_atomically
@@ -179,7 +202,7 @@ async def _show_own(session: Session, initial: ClusterView, ui: UiState, theme: 
     from tui.shell.store import Store
 
     timeline = OwnTimelineMode(write=lambda name, data: write_atomically(Path(name), data))
-    app = build_app(session, initial, ui, theme, DashboardOptions([timeline]))
+    app = build_app(session, initial, ui, theme, DashboardOptions([timeline, *modes]))
     store = app.store
     export_lab_metrics(lambda: store.view)
     is_interrupted = False

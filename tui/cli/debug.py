@@ -24,11 +24,13 @@ from tui.cli.debug_live import run_live_commands
 from tui.cli.debug_screen import has_screen, show_debugger, show_live_debugger
 from tui.cli.debug_text import render_svg, run_and_report
 from tui.cli.exits import GOOD, print_error
+from tui.cli.share_options import NETWORK_PARAMETERS, reject_share, share_options
 from tui.option_types import Duration, set_option
 
 if TYPE_CHECKING:
     from cluster.causes.debugger import ReadOnlyDebugger
     from cluster.session.recording import Recording
+    from tui.web.settings import ShareSettings
 
 _DISPLAY_NAMES = {stored: alias for alias, stored in FAULT_ALIASES.items()}
 _FAULT_NAMES = tuple(_DISPLAY_NAMES.get(name, name) for name in FAULTS)
@@ -134,6 +136,7 @@ HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
     help="Run a debugger command (repeatable). Use '-' to read commands from standard input.",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print all command output as one JSON document.")
+@share_options()
 @click.pass_context
 def command(
     ctx: click.Context,
@@ -152,15 +155,19 @@ def command(
     rerun: bool,
     commands: tuple[str, ...],
     as_json: bool,
+    share: ShareSettings | None,
 ) -> int:
     """Step through a run, ask why an event happened, and try alternatives.
 
     Opens a simulator seed, a repro or a recording. With --live, it starts a real cluster and stops it at breakpoints.
     """
+    is_interactive = not commands and not as_json and has_screen()
+    if not is_interactive:
+        reject_share(share, "--do or --json")
     if live:
         _reject_options(ctx, "cannot be used with --live", allowed=("live", "for_us", "nodes", "bugs", "tuning"))
-        if not commands and not as_json and has_screen():
-            return show_live_debugger(_build_lab_spec(target, nodes, bugs, tuning), _write, for_us)
+        if is_interactive:
+            return show_live_debugger(_build_lab_spec(target, nodes, bugs, tuning), _write, for_us, share)
         return run_live_commands(
             _build_lab_spec(target, nodes, bugs, tuning),
             for_us,
@@ -204,8 +211,8 @@ def command(
         source = target
         debugger, warning = _open_repro(target, rerun=rerun)
     debugger.formats["svg"] = render_svg
-    if not commands and not as_json and has_screen():
-        return show_debugger(debugger, source, warning)
+    if is_interactive:
+        return show_debugger(debugger, source, warning, share)
     return run_and_report(
         debugger, _require_commands(commands), target, HELP, as_json=as_json, divergence_warning=warning
     )
@@ -309,7 +316,7 @@ def _reject_options(ctx: click.Context, reason: str, allowed: tuple[str, ...] = 
     given = [
         next(name for name in parameter.opts if name.startswith("--"))
         for parameter in ctx.command.params
-        if parameter.name not in ("target", "commands", "as_json", *allowed)
+        if parameter.name not in ("target", "commands", "as_json", "share", *NETWORK_PARAMETERS, *allowed)
         and ctx.get_parameter_source(parameter.name or "") is _FROM_COMMAND_LINE
     ]
     if given:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from tui.cli.debug_text import render_svg
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
+from tui.cli.share_options import mirror_modes
 
 if TYPE_CHECKING:
     from cluster.causes.debugger import ReadOnlyDebugger, WriteFile
@@ -16,6 +17,7 @@ if TYPE_CHECKING:
     from cluster.telemetry.control import LabSpec
     from cluster.telemetry.events import LabOpened
     from tui.modes.debugger.controller import DebuggedRun
+    from tui.web.settings import ShareSettings
 
 
 def has_screen() -> bool:
@@ -25,7 +27,9 @@ def has_screen() -> bool:
     return sys.stdin.isatty() and sys.stdout.isatty() and os.environ.get("TERM") not in DUMB_TERMINALS
 
 
-def show_debugger(debugger: ReadOnlyDebugger[Any], source: str, divergence_warning: str) -> int:
+def show_debugger(
+    debugger: ReadOnlyDebugger[Any], source: str, divergence_warning: str, share: ShareSettings | None = None
+) -> int:
     """Show the debugger until the user quits, and return the same exit code as `--do` would.
 
     `divergence_warning` is a warning that the run differs from the recorded one, or "".
@@ -38,35 +42,37 @@ def show_debugger(debugger: ReadOnlyDebugger[Any], source: str, divergence_warni
     require_terminal()
     run = DebugRun(debugger, source, divergence_warning)
     own_lab = debugger.run.opened if isinstance(debugger.run, ObservedRun) else None
-    asyncio.run(_run_debugger_screen(run, "" if isinstance(debugger, Debugger) else "recorded", own_lab))
+    asyncio.run(_run_debugger_screen(run, "" if isinstance(debugger, Debugger) else "recorded", share, own_lab))
     if divergence_warning:
         return print_error(divergence_warning, UNKNOWN)
     return GOOD if debugger.run.violation is None else VIOLATION
 
 
-def show_live_debugger(spec: LabSpec, write: WriteFile, for_us: Micros) -> int:
+def show_live_debugger(spec: LabSpec, write: WriteFile, for_us: Micros, share: ShareSettings | None = None) -> int:
     """Start a lab and debug it until the user quits. Return the exit code."""
     from tui.cli.dashboard import require_terminal
 
     require_terminal()
     print_error(f"starting {spec.nodes} nodes …", GOOD)
-    return asyncio.run(_debug_live_lab(spec, write, for_us))
+    return asyncio.run(_debug_live_lab(spec, write, for_us, share))
 
 
-async def _debug_live_lab(spec: LabSpec, write: WriteFile, for_us: Micros) -> int:
+async def _debug_live_lab(spec: LabSpec, write: WriteFile, for_us: Micros, share: ShareSettings | None) -> int:
     from cluster.session.live_debugger import open_live_debugger
     from tui.modes.debugger.live_run import LiveDebugRun
 
     async with open_live_debugger(spec, write, for_us) as debugger:
         debugger.formats["svg"] = render_svg
-        await _run_debugger_screen(LiveDebugRun(debugger), "living")
+        await _run_debugger_screen(LiveDebugRun(debugger), "living", share)
         lost = debugger.lost  # read before the normal shutdown closes the connection
     if lost:
         return print_error(lost, ENVIRONMENT)
     return GOOD if debugger.run.violation is None else VIOLATION
 
 
-async def _run_debugger_screen(run: DebuggedRun, source: str, own_lab: LabOpened | None = None) -> None:
+async def _run_debugger_screen(
+    run: DebuggedRun, source: str, share: ShareSettings | None, own_lab: LabOpened | None = None
+) -> None:
     """Show `run` without a session. `own_lab` describes the lab of a run of user-supplied nodes."""
     from cluster.session.idle import IdleSession
     from cluster.telemetry.view import ClusterView
@@ -83,5 +89,6 @@ async def _run_debugger_screen(run: DebuggedRun, source: str, own_lab: LabOpened
     session = IdleSession()
     ui = UiState(screen="time", has_lab=False).updated(DebuggerState(source=source))
     mode = DebuggerMode(run) if own_lab is None else OwnTimelineMode(run)
-    app = build_app(session, ClusterView(lab=own_lab), ui, "", DashboardOptions([mode], begin))
-    await run_app(app, session)
+    async with mirror_modes(share) as modes:
+        app = build_app(session, ClusterView(lab=own_lab), ui, "", DashboardOptions([mode, *modes], begin))
+        await run_app(app, session)

@@ -17,10 +17,12 @@ from cluster.core.errors import UsageError
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, USAGE, VIOLATION, print_error
 from tui.cli.incident_options import RUNS_OPTION, complete_incident, ensure_runs_dir, print_progress
 from tui.cli.launcher_name import with_launcher_name
+from tui.cli.share_options import mirror_modes, reject_share, share_options
 
 if TYPE_CHECKING:
     from scenarios.spec.model import IncidentSpec
     from tui.state import UiState
+    from tui.web.settings import ShareSettings
 
 MINUTES_EACH = 4  # default presentation time per incident
 # In presentation order, from the simplest incident to the one with fifty processes.
@@ -85,6 +87,7 @@ def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> t
 @click.option("--theme", default="", help="Color theme: deuteranopia, tritanopia or any Textual theme.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Use only ASCII symbols.")
 @RUNS_OPTION
+@share_options()
 def command(
     list_only: bool,
     only: tuple[str, ...],
@@ -95,6 +98,7 @@ def command(
     theme: str,
     ascii_only: bool,
     runs: str,
+    share: ShareSettings | None,
 ) -> int:
     """Present incidents to an audience.
 
@@ -108,6 +112,8 @@ def command(
     slugs, incident_duration_s = build_playlist(only, minutes)
     if start_at > len(slugs):
         raise UsageError(f"--at {start_at} is out of range: the playlist ends at position {len(slugs)}")
+    if list_only or rehearse:
+        reject_share(share, "--list or --rehearse")
     if list_only:
         _print_playlist(slugs, incident_duration_s, ensure_runs_dir(runs))
         return GOOD
@@ -126,7 +132,7 @@ def command(
     require_terminal()
     return asyncio.run(
         _run_presentation(
-            UiState(screen="demo", ascii=ascii_only, has_lab=False).updated(demo), ensure_runs_dir(runs), theme
+            UiState(screen="demo", ascii=ascii_only, has_lab=False).updated(demo), ensure_runs_dir(runs), theme, share
         )
     )
 
@@ -228,7 +234,7 @@ def _require_recorded_pairs(slugs: Iterable[str], runs: Path) -> None:
         raise UsageError(f"no recorded runs of {', '.join(missing)}: run faultline demo --rehearse --only {only}")
 
 
-async def _run_presentation(ui: UiState, runs: Path, theme: str) -> int:
+async def _run_presentation(ui: UiState, runs: Path, theme: str, share: ShareSettings | None) -> int:
     from cluster.session.idle import IdleSession
     from cluster.telemetry.view import EMPTY
     from tui.app import DashboardOptions
@@ -237,6 +243,7 @@ async def _run_presentation(ui: UiState, runs: Path, theme: str) -> int:
     from tui.modes.incidents.mode import IncidentsMode
 
     session = IdleSession()
-    options = DashboardOptions([IncidentsMode(runs)], lambda app: app.context.controller(DemoMode).enter())
-    app = build_app(session, EMPTY, ui, theme, options)
-    return INTERRUPTED if await run_app(app, session) else GOOD
+    async with mirror_modes(share) as modes:
+        options = DashboardOptions([IncidentsMode(runs), *modes], lambda app: app.context.controller(DemoMode).enter())
+        app = build_app(session, EMPTY, ui, theme, options)
+        return INTERRUPTED if await run_app(app, session) else GOOD

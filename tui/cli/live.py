@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
@@ -20,8 +21,12 @@ from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.damaged_log import describe_log_damage
 from tui.cli.exits import GOOD, print_error
 from tui.cli.metrics_option import METRICS_OPTION
+from tui.cli.share_options import reject_share, share_options
 from tui.cli.wrapping import wrap_words
 from tui.option_types import Duration, OperationsPerSecond, corrected_spelling, set_option
+
+if TYPE_CHECKING:
+    from tui.web.settings import ShareSettings
 
 _NO_BREAK = "\0"  # placeholder for a non-breaking space
 
@@ -164,6 +169,7 @@ def _complete_bug_names(ctx: click.Context, param: click.Parameter, incomplete: 
 @METRICS_OPTION
 @click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
+@share_options()
 def command(
     nodes: int | None,
     voters: int | None,
@@ -185,6 +191,7 @@ def command(
     as_json: bool,
     theme: str,
     ascii_only: bool,
+    share: ShareSettings | None,
 ) -> int:
     """Start a cluster and its dashboard.
 
@@ -198,6 +205,8 @@ def command(
         headless = True
         script = script or "-"
     _check_report(headless=headless, lines=lines, as_json=as_json, for_us=for_us)
+    if headless or lines:
+        reject_share(share, "--headless or --lines")
     if damaged and not data:
         raise UsageError("--damaged requires --data")
     if messages and not record and (headless or lines):
@@ -234,7 +243,7 @@ def command(
         from tui.cli.lines import run_lines
 
         return run_lines(spec, steps)
-    return run_dashboard(spec, steps, theme=theme, ascii_only=ascii_only, reads_stdin=script == "-")
+    return run_dashboard(spec, steps, theme=theme, ascii_only=ascii_only, reads_stdin=script == "-", share=share)
 
 
 def _check_report(*, headless: bool, lines: bool, as_json: bool, for_us: Micros | None) -> None:

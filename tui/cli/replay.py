@@ -13,9 +13,11 @@ from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
 from cluster.text.input_files import read_input, starts_with
 from cluster.text.plaintext import TextDecodeError, decode_text
+from tui.cli.share_options import reject_share, share_options
 
 if TYPE_CHECKING:
     from cluster.session.playback import Playback
+    from tui.web.settings import ShareSettings
 
 
 @click.command("replay")
@@ -27,7 +29,10 @@ if TYPE_CHECKING:
     "--lines", is_flag=True, help="Print the whole recording as plain text, for screen readers and braille displays."
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the chapter list as JSON. Requires --chapters.")
-def command(file: str, theme: str, ascii_only: bool, chapters: bool, lines: bool, as_json: bool) -> int:
+@share_options()
+def command(
+    file: str, theme: str, ascii_only: bool, chapters: bool, lines: bool, as_json: bool, share: ShareSettings | None
+) -> int:
     """Replay a recording, or a repro file saved by `sim`.
 
     If FILE is the directory of an incident run, the final state of that run is shown.
@@ -42,15 +47,17 @@ def command(file: str, theme: str, ascii_only: bool, chapters: bool, lines: bool
     if as_json and not chapters:
         raise UsageError("--json requires --chapters (to get all events as JSON, use faultline export)")
     if chapters:
+        reject_share(share, "--chapters")
         return _list_chapters(file, as_json)
     if Path(file).is_dir():
         from tui.cli.watch import show_finished_run
 
-        return show_finished_run(Path(file).absolute(), theme=theme, ascii_only=ascii_only)
+        return show_finished_run(Path(file).absolute(), theme=theme, ascii_only=ascii_only, share=share)
     from tui.cli.dashboard import is_dumb_terminal, require_terminal, show_session
     from tui.state import StatusText, UiState
 
     if lines or is_dumb_terminal():
+        reject_share(share, "--lines")
         return _print_as_text(file)
     playback = open_playback(file)
     require_terminal()
@@ -63,7 +70,7 @@ def command(file: str, theme: str, ascii_only: bool, chapters: bool, lines: bool
         ascii=ascii_only,
         status=StatusText(playback.note.removeprefix(f"{file}: ")),
     )
-    return show_session(playback, playback.initial, ui, theme)
+    return show_session(playback, playback.initial, ui, theme, share)
 
 
 def _print_as_text(file: str) -> int:

@@ -1,10 +1,11 @@
-"""The `--share` options, which all commands that can be shared in a browser have in common."""
+"""The `--share` options of all commands that can be shared in a browser, and the start of a dashboard's mirror."""
 
 from __future__ import annotations
 
 import functools
 import importlib.util
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
@@ -13,9 +14,12 @@ import click
 from cluster.core.errors import EnvironmentFailed, UsageError
 
 if TYPE_CHECKING:
+    from tui.shell.mode import Mode
     from tui.web.settings import ShareSettings
 
 MIRROR_HELP: Final = "Mirror the dashboard to browsers through a read-only link."
+# The parameter names of the options other than `--share`.
+NETWORK_PARAMETERS: Final = ("share_port", "share_bind", "share_cert", "share_key", "public_url")
 _Result = TypeVar("_Result")
 _PEM_FILE: Final = click.Path(exists=True, dir_okay=False, path_type=Path)
 _NETWORK_OPTIONS: Final = (
@@ -42,8 +46,7 @@ def share_options(help_text: str = MIRROR_HELP) -> Callable[[Callable[..., _Resu
     def decorate(command: Callable[..., _Result]) -> Callable[..., _Result]:
         @functools.wraps(command)
         def run(*arguments: Any, share: bool, **options: Any) -> _Result:
-            names = ("share_port", "share_bind", "share_cert", "share_key", "public_url")
-            given = {name: value for name in names if (value := options.pop(name)) is not None}
+            given = {name: value for name in NETWORK_PARAMETERS if (value := options.pop(name)) is not None}
             if given and not share:
                 raise UsageError(f"--{next(iter(given)).replace('_', '-')} needs --share")
             return command(*arguments, share=_build_settings(**given) if share else None, **options)
@@ -53,6 +56,30 @@ def share_options(help_text: str = MIRROR_HELP) -> Callable[[Callable[..., _Resu
         return run
 
     return decorate
+
+
+def reject_share(share: ShareSettings | None, alternatives: str) -> None:
+    """Raise `UsageError` if `--share` was given for a run without a dashboard. `alternatives` names such options."""
+    if share is not None:
+        raise UsageError(f"--share mirrors the dashboard: it needs a terminal, and cannot be used with {alternatives}")
+
+
+@asynccontextmanager
+async def mirror_modes(share: ShareSettings | None) -> AsyncIterator[list[Mode[Any]]]:
+    """Run the sharing server during the block, and print its link. Yield the modes to add to the dashboard.
+
+    If `share` is None, yield no modes and import nothing. Standard output must be the presenter's terminal.
+    """
+    if share is None:
+        yield []
+        return
+    from tui.web.host.mode import MirrorMode
+    from tui.web.server import serve
+
+    async with serve(share) as links:
+        mode = MirrorMode(links)
+        print(f"read-only link: {mode.link.url}", flush=True)  # not to standard error, which may be a log file
+        yield [mode]
 
 
 def _build_settings(

@@ -19,6 +19,7 @@ from tui.state import UiState
 
 if TYPE_CHECKING:
     from tui.app import FaultlineApp
+    from tui.web.settings import ShareSettings
 
 
 def watch_run(slug: str, options: RunOptions, runs_dir: Path, *, theme: str, ascii_only: bool) -> int:
@@ -32,7 +33,7 @@ def watch_run(slug: str, options: RunOptions, runs_dir: Path, *, theme: str, asc
     return asyncio.run(_watch(slug, options, runs_dir, theme, ui))
 
 
-def show_finished_run(run_dir: Path, *, theme: str, ascii_only: bool) -> int:
+def show_finished_run(run_dir: Path, *, theme: str, ascii_only: bool, share: ShareSettings | None = None) -> int:
     """Open a finished run from its records. Raise `UsageError`, before the UI starts, if it is not a run directory."""
     from scenarios.records import Records, RecordsDamaged
     from tui.cli.dashboard import require_terminal
@@ -45,18 +46,26 @@ def show_finished_run(run_dir: Path, *, theme: str, ascii_only: bool) -> int:
     ui = UiState(screen="run", ascii=ascii_only, has_lab=False).updated(IncidentState(slug=slug))
     return asyncio.run(
         _run_dashboard(
-            ui, theme, run_dir.parent, lambda app: app.context.controller(IncidentsMode).open_finished_run(run_dir)
+            ui,
+            theme,
+            run_dir.parent,
+            lambda app: app.context.controller(IncidentsMode).open_finished_run(run_dir),
+            share,
         )
     )
 
 
-async def _run_dashboard(ui: UiState, theme: str, runs_dir: Path, begin: Callable[[FaultlineApp], None]) -> int:
+async def _run_dashboard(
+    ui: UiState, theme: str, runs_dir: Path, begin: Callable[[FaultlineApp], None], share: ShareSettings | None
+) -> int:
     from tui.app import DashboardOptions
     from tui.cli.dashboard import build_app, run_app
+    from tui.cli.share_options import mirror_modes
 
     session = IdleSession()
-    app = build_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs_dir)], begin))
-    return INTERRUPTED if await run_app(app, session) else GOOD
+    async with mirror_modes(share) as modes:
+        app = build_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs_dir), *modes], begin))
+        return INTERRUPTED if await run_app(app, session) else GOOD
 
 
 async def _watch(slug: str, options: RunOptions, runs_dir: Path, theme: str, ui: UiState) -> int:

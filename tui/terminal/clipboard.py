@@ -39,39 +39,45 @@ class Clipboard:
         self._state_dir = home
         self._command = command
 
-    def copy(self, text: str) -> None:
-        """Copy the text and report the result. Escape control characters, since it may be pasted into a terminal."""
+    def copy(self, text: str, *, secret_name: str = "") -> None:
+        """Copy the text and report the result. Escape control characters, since it may be pasted into a terminal.
+
+        If the text is a secret, give the `secret_name` that the report uses instead. A secret is not saved to a file.
+        """
         text = escape_controls(text)
         if not text.strip():
             self._dashboard.show_toast("nothing to copy", bad=True)
             return
+        description = secret_name or describe_length(text)
+        saved_path = "" if secret_name else self._save_copy(text)
+        saved = f"; saved to {saved_path}" if saved_path else ""
         if self._command is not None:
-            self._dashboard.run_in_background(self._send_to_clipboard_command(self._command, text), "copy")
+            sending = self._send_to_clipboard_command(self._command, text, description, saved)
+            self._dashboard.run_in_background(sending, "copy")
             return
         fits = len(base64.b64encode(text.encode(errors="replace"))) <= CLIPBOARD_BYTES_MAX
-        saved_path = self._save_copy(text)
-        saved = f"; saved to {saved_path}" if saved_path else ""
         if fits:
             self._dashboard.copy_to_clipboard(text)
             # OSC 52 has no reply, and some terminals ignore it.
-            self._dashboard.show_toast(f"sent {describe_length(text)} to the terminal's clipboard (unconfirmed){saved}")
+            self._dashboard.show_toast(f"sent {description} to the terminal's clipboard (unconfirmed){saved}")
         else:
             self._dashboard.show_toast(
-                f"cannot copy {describe_length(text)}: too large for the terminal's clipboard{saved}",
+                f"cannot copy {description}: too large for the terminal's clipboard{saved}",
                 bad=not saved_path,
             )
 
-    async def _send_to_clipboard_command(self, command: str, text: str) -> None:
-        """Pipe the text to the user's clipboard command. Raise `EnvironmentFailed` if the command fails."""
-        saved_path = self._save_copy(text)
-        saved = f"; saved to {saved_path}" if saved_path else ""
+    async def _send_to_clipboard_command(self, command: str, text: str, description: str, saved: str) -> None:
+        """Pipe the text to the user's clipboard command. Raise `EnvironmentFailed` if the command fails.
+
+        The report names the text by `description`, and ends with the note `saved`.
+        """
         try:
             failure = await _clipboard_command_error(shlex.split(command), text)
         except (OSError, ValueError) as error:
             failure = str(error)
         if failure:
             raise EnvironmentFailed(f"clipboard command {command!r} failed: {failure}{saved}")
-        self._dashboard.show_toast(f"copied {describe_length(text)}{saved}")
+        self._dashboard.show_toast(f"copied {description}{saved}")
 
     def _save_copy(self, text: str) -> str:
         """Write the text to a file. Return the path for display, or "" if no file was written."""

@@ -38,6 +38,11 @@ class CompleteFrames(Screen[Any]):
         """Whether every visible pane has rows for its current size."""
         return all(pane.is_up_to_date or not pane.region.area for pane in self.panes)
 
+    @property
+    def is_frame_delayed(self) -> bool:
+        """Whether an incomplete frame is being withheld from the terminal."""
+        return bool(self._delayed_since_s) and not self.is_complete
+
     def _compositor_refresh(self) -> None:
         if self.is_current and not self.is_complete:
             now_s = time.monotonic()

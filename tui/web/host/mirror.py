@@ -1,0 +1,41 @@
+"""`Mirror`: broadcasts the screen of a Textual app to read-only viewers."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from textual.app import App
+
+from tui.terminal.screen_capture import capture_screen, on_display
+from tui.web.channel import Channel
+from tui.web.frames import Frame
+from tui.web.viewer import Handler, Viewer
+
+
+class Mirror:
+    """Shows what an app displays, except its private screens. Viewers may connect before `attach`."""
+
+    def __init__(self) -> None:
+        self._app: App[Any] | None = None
+        self._channel = Channel(self._render)
+
+    def attach(self, app: App[Any]) -> None:
+        """Start mirroring `app`, which need not be running yet."""
+        self._app = app
+        on_display(app, self._channel.invalidate)
+
+    def connect(self, viewer: Viewer) -> Handler:
+        """Show the mirror to a new viewer. This is the `Connect` function of a read-only link."""
+        viewer.show(self._channel)
+        return Handler()
+
+    def _render(self) -> Frame | None:
+        capture = capture_screen(self._app) if self._app is not None else None
+        if capture is None:
+            return None
+        return Frame(
+            capture.columns,
+            capture.lines,
+            foreground=int.from_bytes(capture.foreground.rgb),
+            background=int.from_bytes(capture.background.rgb),
+        )

@@ -1,0 +1,85 @@
+"""The dashboard modes of a sharing host. They have a key and a dialog, but no screen."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import cast
+
+from tui.app import FaultlineApp
+from tui.shell.action import Action
+from tui.shell.controller import Context, Controller
+from tui.shell.mode import Footer, Mode
+from tui.state import ModeState, UiState
+from tui.web.host.mirror import Mirror
+from tui.web.links import LinkTable
+from tui.widgets.drawing.spans import count
+
+SHARE_ACTION = Action(
+    name="share",
+    scope="global",
+    keys=("ctrl+l",),
+    key_label="ctrl+l",
+    group="tool",
+    label="Links",
+    description="Show, copy or revoke the browser links. Viewers do not see this dialog.",
+    keywords="share viewers",
+)
+
+
+class ShareState(ModeState, frozen=True):
+    """The number of connected viewers, over all links."""
+
+    viewers: int = 0
+
+
+class ShareController(Controller):
+    """Opens the links dialog, and keeps the viewer count up to date."""
+
+    def __init__(self, context: Context, links: LinkTable) -> None:
+        super().__init__(context)
+        self._links = links
+
+    def start(self) -> None:
+        self._links.listen(self._refresh)
+        self._refresh()
+        self.do(SHARE_ACTION)
+
+    def do(self, action: Action, key: str = "") -> None:
+        self._dashboard.open("share", self._links)
+
+    def _refresh(self) -> None:
+        ui = self._store.ui.updated(ShareState(len(self._links.viewers)))
+        self._store.set_ui_fields(records=ui.records)
+        self._dashboard.request_frame()  # the dialog reads the links directly
+
+
+class ShareMode(Mode[ShareController]):
+    """Lets the host see, copy, revoke and renew `links`. The dialog opens when the dashboard starts."""
+
+    name = "share"
+    screens = {}
+    overlays = {"share": "tui.web.host.dialog:LinksDialog"}
+    stylesheet = Path(__file__).with_name("styles.tcss")
+    actions = (SHARE_ACTION,)
+
+    def __init__(self, links: LinkTable) -> None:
+        self._links = links
+
+    def create_controller(self, context: Context) -> ShareController:
+        return ShareController(context, self._links)
+
+    def footer(self, ui: UiState) -> Footer:
+        return Footer(({"share": 1},), labels={"share": (count(ui.of(ShareState).viewers, "viewer"),)})
+
+
+class MirrorMode(ShareMode):
+    """A `ShareMode` that adds one read-only link, which mirrors the dashboard."""
+
+    def __init__(self, links: LinkTable) -> None:
+        super().__init__(links)
+        self._mirror = Mirror()
+        self.link = links.add("viewers", self._mirror.connect)
+
+    def create_controller(self, context: Context) -> ShareController:
+        self._mirror.attach(cast("FaultlineApp", context.dashboard))
+        return super().create_controller(context)
