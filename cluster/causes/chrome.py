@@ -30,46 +30,47 @@ from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded
 from cluster.telemetry.turns import START, SentMessage, Turn
 from cluster.text.escaping import escape_controls
 
-Event = dict[str, Any]
+ChromeEvent = dict[str, Any]
 _SLICE_SEPARATION_US: Final = 0.001  # separates two inputs of one node in the same microsecond
 _SLICE_MAX_US: Final = 100.0
-_PID: Final = 1_000  # not a node number: a track with the id of its process would be labelled as the main thread
-_FAULT_TRACK: Final = _PID + 1  # the id of the first fault track
-_N0_TRACK: Final = _PID - 1  # Perfetto reserves the thread id 0
-_PHASE_ORDER: Final = ("X", "s", "f", "i")  # for events with the same timestamp
+_PROCESS_ID: Final = 1_000  # not a node number: a track with the id of its process would be labelled as the main thread
+_FIRST_FAULT_TRACK: Final = _PROCESS_ID + 1  # the id of the first fault track
+_N0_TRACK: Final = _PROCESS_ID - 1  # Perfetto reserves the thread id 0
+# The order of events with the same timestamp, by Chrome's phase code: slice, arrow start, arrow end, marker.
+_PHASE_ORDER: Final = ("X", "s", "f", "i")
 
 
-class _Slice(msgspec.Struct, frozen=True, gc=False):
+class _SliceBounds(msgspec.Struct, frozen=True, gc=False):
     begin: float
     end: float
 
 
-def export_chrome(trace: RunTrace, first: int, last: int) -> Export:
-    """Export steps `first` to `last` as one JSON document."""
-    turns = [turn for turn in trace.turns if first <= turn.step <= last]
-    slices = _slices_of(turns)
-    faults = list(_faults(trace, turns[0].at_us, turns[-1].at_us)) if turns else []
+def export_chrome(trace: RunTrace, first_step: int, last_step: int) -> Export:
+    """Export steps `first_step` to `last_step` as one JSON document."""
+    turns = [turn for turn in trace.turns if first_step <= turn.step <= last_step]
+    slices = _compute_slice_bounds(turns)
+    faults = list(_fault_events(trace, turns[0].at_us, turns[-1].at_us)) if turns else []
     events = [
         *faults,
-        *_leader_terms(turns, slices, trace),
-        *_turns(turns, slices, trace),
-        *_arrows(trace, turns, slices),
-        *_losses(turns, trace),
+        *_leader_term_events(turns, slices, trace),
+        *_turn_events(turns, slices, trace),
+        *_arrow_events(trace, turns, slices),
+        *_loss_events(turns, trace),
     ]
     # The sort is stable, so a leader term stays ahead of the slices that it contains.
     events.sort(key=lambda event: (float(event["ts"]), _PHASE_ORDER.index(event["ph"])))
-    tracks = {_track_of(turn.node): turn.node for turn in turns} | {int(fault["tid"]): "faults" for fault in faults}
+    tracks = {_track_id(turn.node): turn.node for turn in turns} | {int(fault["tid"]): "faults" for fault in faults}
     document = json.dumps(
-        {"traceEvents": [*_track_names(tracks), *events], "displayTimeUnit": "ms"}, ensure_ascii=False
+        {"traceEvents": [*_track_name_events(tracks), *events], "displayTimeUnit": "ms"}, ensure_ascii=False
     )
     return Export(escape_controls(document))
 
 
-def _track_of(participant: str) -> int:
+def _track_id(participant: str) -> int:
     return participant_number(participant) or _N0_TRACK
 
 
-def _slices_of(turns: list[Turn]) -> list[_Slice]:
+def _compute_slice_bounds(turns: list[Turn]) -> list[_SliceBounds]:
     """Compute a slice for each turn, such that the slices of one node never overlap."""
     positions_by_node: dict[NodeId, list[int]] = {}
     begins: list[float] = []
@@ -82,30 +83,36 @@ def _slices_of(turns: list[Turn]) -> list[_Slice]:
     for node_positions in positions_by_node.values():
         for position, following in pairwise(node_positions):
             ends[position] = min(ends[position], begins[following])
-    return [_Slice(begin, end) for begin, end in zip(begins, ends, strict=True)]
+    return [_SliceBounds(begin, end) for begin, end in zip(begins, ends, strict=True)]
 
 
-def _track_names(tracks: dict[int, str]) -> Iterator[Event]:
-    yield {"ph": "M", "name": "process_name", "pid": _PID, "args": {"name": "faultline"}}
+def _track_name_events(tracks: dict[int, str]) -> Iterator[ChromeEvent]:
+    yield {"ph": "M", "name": "process_name", "pid": _PROCESS_ID, "args": {"name": "faultline"}}
     for number, name in sorted(tracks.items()):
-        yield {"ph": "M", "name": "thread_name", "pid": _PID, "tid": number, "args": {"name": name}}
+        yield {"ph": "M", "name": "thread_name", "pid": _PROCESS_ID, "tid": number, "args": {"name": name}}
         position = 0 if number == _N0_TRACK else number
-        yield {"ph": "M", "name": "thread_sort_index", "pid": _PID, "tid": number, "args": {"sort_index": position}}
+        yield {
+            "ph": "M",
+            "name": "thread_sort_index",
+            "pid": _PROCESS_ID,
+            "tid": number,
+            "args": {"sort_index": position},
+        }
 
 
-def _slice(track: int, begin: float, end: float, name: str, kind: str) -> Event:
+def _slice_event(track: int, begin_us: float, end_us: float, name: str, category: str) -> ChromeEvent:
     return {
         "ph": "X",
         "name": name,
-        "cat": kind,
-        "ts": begin,
-        "dur": round(end - begin, 3),
-        "pid": _PID,
+        "cat": category,
+        "ts": begin_us,
+        "dur": round(end_us - begin_us, 3),
+        "pid": _PROCESS_ID,
         "tid": track,
     }
 
 
-def _turns(turns: list[Turn], slices: list[_Slice], trace: RunTrace) -> Iterator[Event]:
+def _turn_events(turns: list[Turn], slices: list[_SliceBounds], trace: RunTrace) -> Iterator[ChromeEvent]:
     for turn, bounds in zip(turns, slices, strict=True):
         delivery = trace.message(turn.trigger)
         changed = {changed.field: [changed.before, changed.after] for changed in turn.changed}
@@ -118,23 +125,25 @@ def _turns(turns: list[Turn], slices: list[_Slice], trace: RunTrace) -> Iterator
         # Perfetto counts time from the first event of a file, which may be a part of a run.
         args = {"step": turn.step, "at": format_seconds(turn.at_us), "told": sentence, **transit, **changed}
         yield {
-            **_slice(_track_of(turn.node), bounds.begin, bounds.end, turn.input_kind, turn.input_kind),
+            **_slice_event(_track_id(turn.node), bounds.begin, bounds.end, turn.input_kind, turn.input_kind),
             "args": args,
         }
 
 
-def _leader_terms(turns: list[Turn], slices: list[_Slice], trace: RunTrace) -> Iterator[Event]:
+def _leader_term_events(turns: list[Turn], slices: list[_SliceBounds], trace: RunTrace) -> Iterator[ChromeEvent]:
     """Yield a slice for each leader term. It ends when the leader steps down, or at its last input before a crash."""
-    spans: dict[NodeId, tuple[int, _Slice]] = {}  # node -> the term that it leads (0 if none), and the slice so far
+    spans: dict[
+        NodeId, tuple[int, _SliceBounds]
+    ] = {}  # node -> the term that it leads (0 if none), and the slice so far
     for turn, bounds in zip(turns, slices, strict=True):
-        term = _term_led(trace, turn)
+        term = _term_as_leader(trace, turn)
         led, span = spans.get(turn.node, (0, bounds))
         if led == term:
-            spans[turn.node] = (led, _Slice(span.begin, bounds.end))
+            spans[turn.node] = (led, _SliceBounds(span.begin, bounds.end))
             continue
         if led:
-            yield _slice(
-                _track_of(turn.node),
+            yield _slice_event(
+                _track_id(turn.node),
                 span.begin,
                 span.end if turn.input_kind == START else bounds.begin,
                 f"leader of term {led}",
@@ -143,17 +152,17 @@ def _leader_terms(turns: list[Turn], slices: list[_Slice], trace: RunTrace) -> I
         spans[turn.node] = (term, bounds)
     for node, (led, span) in spans.items():
         if led:
-            yield _slice(_track_of(node), span.begin, span.end, f"leader of term {led}", "leader")
+            yield _slice_event(_track_id(node), span.begin, span.end, f"leader of term {led}", "leader")
 
 
-def _term_led(trace: RunTrace, turn: Turn) -> int:
+def _term_as_leader(trace: RunTrace, turn: Turn) -> int:
     """Return the term that the node leads after this step, or 0 if it is not the leader."""
     term = trace.value(turn.node, "term", turn.step) if trace.value(turn.node, "role", turn.step) == "leader" else 0
     assert isinstance(term, int)
     return term
 
 
-def _arrows(trace: RunTrace, turns: list[Turn], slices: list[_Slice]) -> Iterator[Event]:
+def _arrow_events(trace: RunTrace, turns: list[Turn], slices: list[_SliceBounds]) -> Iterator[ChromeEvent]:
     """Yield the start and end events of an arrow for each received message, except background traffic."""
     received_slices = {
         turn.trigger: bounds
@@ -163,18 +172,18 @@ def _arrows(trace: RunTrace, turns: list[Turn], slices: list[_Slice]) -> Iterato
     for turn, bounds in zip(turns, slices, strict=True):
         for sent in turn.sent:
             if sent.number in received_slices and trace.sender_of(sent.number) is turn:  # an edit resends
-                common: Event = {"cat": "message", "name": sent.kind, "id": sent.number, "pid": _PID}
-                yield {**common, "ph": "s", "ts": bounds.begin, "tid": _track_of(sent.sender)}
+                common: ChromeEvent = {"cat": "message", "name": sent.kind, "id": sent.number, "pid": _PROCESS_ID}
+                yield {**common, "ph": "s", "ts": bounds.begin, "tid": _track_id(sent.sender)}
                 yield {
                     **common,
                     "ph": "f",
                     "bp": "e",
                     "ts": received_slices[sent.number].begin,
-                    "tid": _track_of(sent.receiver),
+                    "tid": _track_id(sent.receiver),
                 }
 
 
-def _losses(turns: list[Turn], trace: RunTrace) -> Iterator[Event]:
+def _loss_events(turns: list[Turn], trace: RunTrace) -> Iterator[ChromeEvent]:
     """Yield one marker for all messages that a node loses at the same time, since a crash can lose hundreds."""
     lost: dict[tuple[NodeId, Micros, str], list[SentMessage]] = {}
     for turn in turns:
@@ -196,10 +205,10 @@ def _losses(turns: list[Turn], trace: RunTrace) -> Iterator[Event]:
         )
         mark = {"ph": "i", "s": "t", "cat": "message", "name": f"{what} lost: {why}"}
         args = {"messages": [f"m{sent.number}, {sent.kind} from {sent.sender}" for sent in messages]}
-        yield {**mark, "ts": float(at_us), "pid": _PID, "tid": _track_of(node), "args": args}
+        yield {**mark, "ts": float(at_us), "pid": _PROCESS_ID, "tid": _track_id(node), "args": args}
 
 
-def _faults(trace: RunTrace, begin_us: Micros, end_us: Micros) -> Iterator[Event]:
+def _fault_events(trace: RunTrace, begin_us: Micros, end_us: Micros) -> Iterator[ChromeEvent]:
     """Yield slices for the faults active in a time range, packed into few tracks, and markers for violations."""
     ends = {record.event.id: record.event.at_us for record in trace.events if isinstance(record.event, FaultEnded)}
     free_from: list[Micros] = []  # for each track, the time at which it becomes free
@@ -212,7 +221,7 @@ def _faults(trace: RunTrace, begin_us: Micros, end_us: Micros) -> Iterator[Event
                 "name": f"'{display_check(record.event.check_name)}' violated",
                 "args": {"told": record.event.evidence},
             }
-            yield {**marker, "ts": float(record.event.at_us), "pid": _PID, "tid": _FAULT_TRACK}
+            yield {**marker, "ts": float(record.event.at_us), "pid": _PROCESS_ID, "tid": _FIRST_FAULT_TRACK}
         if not isinstance(record.event, FaultBegan):
             continue
         began = max(record.event.at_us, begin_us)
@@ -221,8 +230,8 @@ def _faults(trace: RunTrace, begin_us: Micros, end_us: Micros) -> Iterator[Event
             continue
         track = next((track for track, free in enumerate(free_from) if free <= began), len(free_from))
         free_from[track:] = [ended, *free_from[track + 1 :]]
-        yield _slice(
-            _FAULT_TRACK + track,
+        yield _slice_event(
+            _FIRST_FAULT_TRACK + track,
             float(began),
             float(ended),
             f"fault #{record.event.id}: {display_command(record.event.text)}",

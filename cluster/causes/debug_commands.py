@@ -16,7 +16,7 @@ from typing import Final
 import msgspec
 
 from cluster.causes.explainer import ProtocolSet
-from cluster.causes.pattern_parser import NUMBER, WordReader, read_pattern, read_targets
+from cluster.causes.pattern_parser import NUMBER_PATTERN, WordReader, read_pattern, read_targets
 from cluster.causes.patterns import Pattern, Targets
 from cluster.commands import Command, parse
 from cluster.commands.grammar import UnknownVerb
@@ -25,7 +25,7 @@ from cluster.commands.words import Word, did_you_mean, incomplete_command, inval
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 
-FORMATS: Final = ("shiviz", "chrome", "mermaid", "svg")
+EXPORT_FORMATS: Final = ("shiviz", "chrome", "mermaid", "svg")
 ALIASES: Final = {
     "go": "continue",
     "future": "branch",
@@ -58,7 +58,7 @@ class GoTo(msgspec.Struct, frozen=True):
     position: RunPosition
 
 
-class Move(msgspec.Struct, frozen=True):
+class MoveBySteps(msgspec.Struct, frozen=True):
     """Move forward by `steps`, or back if it is negative."""
 
     steps: int
@@ -144,7 +144,7 @@ class Blame(msgspec.Struct, frozen=True):
     """Find the step at which an injected bug causes the violation."""
 
 
-class Export(msgspec.Struct, frozen=True):
+class ExportSteps(msgspec.Struct, frozen=True):
     """Export steps `first` to `last`. A `last` of 0 means the end of the run."""
 
     format: str
@@ -155,7 +155,7 @@ class Export(msgspec.Struct, frozen=True):
 
 DebuggerCommand = (
     GoTo
-    | Move
+    | MoveBySteps
     | Continue
     | Break
     | Find
@@ -169,7 +169,7 @@ DebuggerCommand = (
     | Compare
     | Save
     | Blame
-    | Export
+    | ExportSteps
 )
 
 
@@ -179,10 +179,10 @@ def parse_command(text: str, protocols: ProtocolSet) -> DebuggerCommand:
     if not words:
         raise incomplete_command(text, "a command such as 'why'")
     parser = _PARSERS.get(command_name(text))
-    if parser is None and (NUMBER.match(words[0].text) or _MESSAGE_ID.match(words[0].text)):
+    if parser is None and (NUMBER_PATTERN.match(words[0].text) or _MESSAGE_ID.match(words[0].text)):
         return GoTo(read_position(WordReader(text, words), protocols))
     if parser is None:
-        return _lab_command(text, words[0])
+        return _parse_lab_command(text, words[0])
     line = WordReader(text, words[1:])
     command = parser(line, protocols)
     line.end()
@@ -208,22 +208,22 @@ def parse_pattern_line(text: str, protocols: ProtocolSet) -> Pattern:
     return pattern
 
 
-def _lab_command(text: str, first: Word) -> LabCommand:
+def _parse_lab_command(text: str, first_word: Word) -> LabCommand:
     """Parse a line as a lab command. If the verb is unknown, suggest a debugger or lab command."""
     try:
         return LabCommand(parse(text))
     except UnknownVerb as error:
         hint = (
-            f" (did you mean {_OTHER_NAMES[first.key]!r}?)"
-            if first.key in _OTHER_NAMES
-            else did_you_mean(first.text, _PARSERS)
+            f" (did you mean {_SUGGESTIONS[first_word.key]!r}?)"
+            if first_word.key in _SUGGESTIONS
+            else did_you_mean(first_word.text, _PARSERS)
         )
         suggestion = hint or error.suggestion  # the latter names a lab command
-        raise UsageError(f"column {first.column}: unknown command {first.text!r}{suggestion}") from None
+        raise UsageError(f"column {first_word.column}: unknown command {first_word.text!r}{suggestion}") from None
 
 
 # Commands of other debuggers, with the equivalent to suggest.
-_OTHER_NAMES: Final = {
+_SUGGESTIONS: Final = {
     "n": "step",
     "s": "step",
     "jump": "to",
@@ -247,7 +247,7 @@ def read_position(line: WordReader, protocols: ProtocolSet) -> RunPosition:
     if line.next in ("begin", "end", "violation"):
         return RunPosition(line.take("").key)
     line.skip("step")
-    if NUMBER.match(line.next) and not is_unit(line.after):
+    if NUMBER_PATTERN.match(line.next) and not is_unit(line.after):
         return RunPosition("step", int(line.take("").text))
     if message_id := _MESSAGE_ID.match(line.next):
         line.take("")
@@ -267,16 +267,16 @@ def read_position(line: WordReader, protocols: ProtocolSet) -> RunPosition:
 # ---- one function per verb -------------------------------------------------------------------------------------------
 
 
-def _steps(line: WordReader) -> int:
+def _read_step_count(line: WordReader) -> int:
     if not line.next:
         return 1
     word = line.take("")
-    if not NUMBER.match(word.text):
+    if not NUMBER_PATTERN.match(word.text):
         raise invalid_word(word, "a number of steps")
     return int(word.text)
 
 
-def _continue(line: WordReader) -> Continue:
+def _read_continue(line: WordReader) -> Continue:
     if not line.next:
         return Continue()
     word = line.take("")
@@ -286,7 +286,7 @@ def _continue(line: WordReader) -> Continue:
     return Continue(for_us)
 
 
-def _break(line: WordReader, protocols: ProtocolSet) -> Break:
+def _read_break(line: WordReader, protocols: ProtocolSet) -> Break:
     if not line.next or line.skip("off"):
         return Break(off=line.text.strip().lower().endswith("off"))
     if not line.skip("on"):
@@ -294,7 +294,7 @@ def _break(line: WordReader, protocols: ProtocolSet) -> Break:
     return Break(read_pattern(line, protocols))
 
 
-def _why(line: WordReader, protocols: ProtocolSet) -> Why:
+def _read_why(line: WordReader, protocols: ProtocolSet) -> Why:
     if not line.next:
         return Why()
     if line.skip("violation"):
@@ -302,15 +302,15 @@ def _why(line: WordReader, protocols: ProtocolSet) -> Why:
     if message_id := _MESSAGE_ID.match(line.next):
         line.take("")
         return Why(message=int(message_id[1]))
-    if line.skip("step") or NUMBER.match(line.next):
+    if line.skip("step") or NUMBER_PATTERN.match(line.next):
         word = line.take("a step such as 877")
-        if not NUMBER.match(word.text):
+        if not NUMBER_PATTERN.match(word.text):
             raise invalid_word(word, "a step such as 877")
         return Why(step=int(word.text))
     return Why(pattern=read_pattern(line, protocols))
 
 
-def _show(line: WordReader, protocols: ProtocolSet) -> Show:
+def _read_show(line: WordReader, protocols: ProtocolSet) -> Show:
     all_nodes = line.skip("all") or line.next in ("", *protocols.parts)
     nodes = () if all_nodes else read_targets(line)
     if not line.next:
@@ -323,7 +323,7 @@ def _show(line: WordReader, protocols: ProtocolSet) -> Show:
     return Show(nodes, word.key)
 
 
-def _message_number(line: WordReader) -> int:
+def _read_message_id(line: WordReader) -> int:
     word = line.take("a message such as m906")
     message_id = _MESSAGE_ID.match(word.text)
     if message_id is None:
@@ -331,8 +331,8 @@ def _message_number(line: WordReader) -> int:
     return int(message_id[1])
 
 
-def _delay(line: WordReader) -> DelayMessage:
-    number = _message_number(line) if line.next.startswith("m") else 0
+def _read_delay(line: WordReader) -> DelayMessage:
+    number = _read_message_id(line) if line.next.startswith("m") else 0
     word = line.take("a duration such as 80ms")
     by_us = read_duration(word.text)
     if by_us is None or by_us <= 0:
@@ -340,31 +340,31 @@ def _delay(line: WordReader) -> DelayMessage:
     return DelayMessage(number, by_us)
 
 
-def _export(line: WordReader) -> Export:
-    word = line.take(f"a format ({', '.join(FORMATS)})")
-    if word.key not in FORMATS:
-        raise invalid_word(word, f"a format ({', '.join(FORMATS)})", FORMATS)
+def _read_export(line: WordReader) -> ExportSteps:
+    word = line.take(f"a format ({', '.join(EXPORT_FORMATS)})")
+    if word.key not in EXPORT_FORMATS:
+        raise invalid_word(word, f"a format ({', '.join(EXPORT_FORMATS)})", EXPORT_FORMATS)
     file = line.take("a file name").text
-    first = _steps(line) if line.skip("from") else 0
-    return Export(word.key, file, first, _steps(line) if line.skip("to") else 0)
+    first = _read_step_count(line) if line.skip("from") else 0
+    return ExportSteps(word.key, file, first, _read_step_count(line) if line.skip("to") else 0)
 
 
 _PARSERS: Final[dict[str, Callable[[WordReader, ProtocolSet], DebuggerCommand]]] = {
     "to": lambda line, protocols: GoTo(read_position(line, protocols)),
-    "step": lambda line, protocols: Move(_steps(line)),
-    "back": lambda line, protocols: Move(-_steps(line)),
-    "continue": lambda line, protocols: _continue(line),
-    "break": _break,
+    "step": lambda line, protocols: MoveBySteps(_read_step_count(line)),
+    "back": lambda line, protocols: MoveBySteps(-_read_step_count(line)),
+    "continue": lambda line, protocols: _read_continue(line),
+    "break": _read_break,
     "find": lambda line, protocols: Find(read_pattern(line, protocols)),
-    "why": _why,
-    "show": _show,
-    "drop": lambda line, protocols: Drop(_message_number(line) if line.next else 0),
-    "delay": lambda line, protocols: _delay(line),
+    "why": _read_why,
+    "show": _read_show,
+    "drop": lambda line, protocols: Drop(_read_message_id(line) if line.next else 0),
+    "delay": lambda line, protocols: _read_delay(line),
     "branches": lambda line, protocols: Branches(),
     "branch": lambda line, protocols: Branches(line.take("").text if line.next else ""),
     "undo": lambda line, protocols: Undo(),
     "compare": lambda line, protocols: Compare(line.take("").text if line.next else ""),
     "save": lambda line, protocols: Save(line.rest() or line.take("a file name").text),
     "blame": lambda line, protocols: Blame(),
-    "export": lambda line, protocols: _export(line),
+    "export": lambda line, protocols: _read_export(line),
 }

@@ -21,28 +21,28 @@ from cluster.causes.chrome import export_chrome
 from cluster.causes.claims import Claim, Witnessed
 from cluster.causes.descriptions import format_seconds
 from cluster.causes.export import Export
-from cluster.causes.export_notes import notes_for
+from cluster.causes.export_notes import export_hints
 from cluster.causes.mermaid import export_mermaid
-from cluster.causes.observations import node_states
+from cluster.causes.observations import node_status_claims
 from cluster.causes.pattern_parser import ROLES
 from cluster.causes.patterns import Hit, Pattern, event_types
-from cluster.causes.questions import claims_at_step, resolve_targets, why_hit, why_newest
+from cluster.causes.questions import claims_at_step, explain_hit, explain_newest_match, resolve_targets
 from cluster.causes.reasons import Reason, render_reasons
-from cluster.causes.rendering import render, violation_text
+from cluster.causes.rendering import format_violation, render
 from cluster.causes.shiviz import export_shiviz
 from cluster.causes.silence import gap_claims
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.causes.violations import CitedObservation, explain_violation, list_violations
-from cluster.causes.why import message_outcome, why_message, why_step
+from cluster.causes.why import describe_message_outcome, explain_message, explain_step
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.turns import DISK, ORDER, REQUEST, TIMER
 
-FOUND_MAX: Final = 10  # matches that `find` lists; the rest are only counted
-_SEARCH_STEPS: Final = 1_000  # steps to simulate between two checks of a search
+LISTED_MATCHES_MAX: Final = 10  # matches that `find` lists; the rest are only counted
+_SEARCH_BATCH_STEPS: Final = 1_000  # steps to simulate between two checks of a search
 NO_TURN_TEXT: Final = "no protocol event at this step (only client, timer or disk activity)"
-_NON_MESSAGE_INPUTS: Final = {
+_NON_MESSAGE_INPUT_PHRASES: Final = {
     TIMER: "a timer on",
     DISK: "a disk write on",
     REQUEST: "a client request to",
@@ -150,13 +150,13 @@ class DebuggableRun(Protocol):
         ...
 
 
-R = TypeVar("R", bound=DebuggableRun)
+RunT = TypeVar("R", bound=DebuggableRun)
 
 
-class ReadOnlyDebugger(Generic[R]):
+class ReadOnlyDebugger(Generic[RunT]):
     """Executes debugger commands at a current step of `run`. `write(name, data)` must write a file atomically."""
 
-    def __init__(self, run: R, write: WriteFile) -> None:
+    def __init__(self, run: RunT, write: WriteFile) -> None:
         self.run = run
         self._write = write
         # The UI layer adds `svg`, which needs its colours.
@@ -170,7 +170,7 @@ class ReadOnlyDebugger(Generic[R]):
         self._current_pattern: Pattern | None = None  # the pattern that led to the current step
 
     @property
-    def branches(self) -> Mapping[str, R]:
+    def branches(self) -> Mapping[str, RunT]:
         """All branches, by name."""
         return {self.run.name: self.run}
 
@@ -285,9 +285,9 @@ class ReadOnlyDebugger(Generic[R]):
             raise NotReached(f"no invariant is violated in {self.run.steps_available:,} steps")
         if violations := list_violations(self.run.trace):
             step, violation = next((entry for entry in violations if entry[0] > self.step), violations[-1])
-            return self._go_to_step(step, violation_text(violation.check_name, violation.evidence))
+            return self._go_to_step(step, format_violation(violation.check_name, violation.evidence))
         return self._go_to_step(
-            self.run.violation_step, violation_text(self.run.violation.check_name, self.run.violation.evidence)
+            self.run.violation_step, format_violation(self.run.violation.check_name, self.run.violation.evidence)
         )
 
     def _to_message(self, number: int) -> Answer:
@@ -297,9 +297,11 @@ class ReadOnlyDebugger(Generic[R]):
         end = message.received or message.lost
         if end is None:
             raise NotReached(f"m{number} is still in flight when the run ends")
-        return self._go_to_hit(Hit(end.step, end.step - 1, render(message_outcome(self.run.trace, number)), number))
+        return self._go_to_hit(
+            Hit(end.step, end.step - 1, render(describe_message_outcome(self.run.trace, number)), number)
+        )
 
-    def _move(self, command: debug_commands.Move) -> Answer:
+    def _move(self, command: debug_commands.MoveBySteps) -> Answer:
         if self.step + command.steps < 0:
             raise NotReached(f"cannot run 'back {-command.steps}' at step {self.step}: the run starts at step 0")
         return self._to_step(self.step + command.steps)
@@ -316,7 +318,7 @@ class ReadOnlyDebugger(Generic[R]):
     def _verdict(self) -> str:
         """Return a suffix that describes the run's violation, or "" if there is none."""
         violation = self.run.violation
-        return "" if violation is None else f"; {violation_text(violation.check_name, violation.evidence)}"
+        return "" if violation is None else f"; {format_violation(violation.check_name, violation.evidence)}"
 
     def _not_found_text(self, pattern: Pattern) -> str:
         since = f" after step {self.step:,}" if self.step else ""
@@ -330,10 +332,11 @@ class ReadOnlyDebugger(Generic[R]):
         if not hits:
             return self._answer_with(self._not_found_text(command.pattern))
         matches = [
-            f"step {hit.step}, {format_seconds(self.run.at_us(hit.step))}: {hit.text}" for hit in hits[:FOUND_MAX]
+            f"step {hit.step}, {format_seconds(self.run.at_us(hit.step))}: {hit.text}"
+            for hit in hits[:LISTED_MATCHES_MAX]
         ]
-        more = [f"and {len(hits) - FOUND_MAX:,} more"] if len(hits) > FOUND_MAX else []
-        return self._answer_with(*matches, *more, hits=hits[:FOUND_MAX])
+        more = [f"and {len(hits) - LISTED_MATCHES_MAX:,} more"] if len(hits) > LISTED_MATCHES_MAX else []
+        return self._answer_with(*matches, *more, hits=hits[:LISTED_MATCHES_MAX])
 
     def _why(self, command: debug_commands.Why) -> Answer:
         reasons = render_reasons(self.explain(command))
@@ -349,22 +352,24 @@ class ReadOnlyDebugger(Generic[R]):
             return self._why_violated()
         if command.message:
             self.run.find_message(command.message)
-            return why_message(trace, command.message)
+            return explain_message(trace, command.message)
         if command.step is not None:
             if not self.run.advance_to(command.step):
                 raise NotReached(f"the run ends at step {self.run.steps_available:,}")
-            return why_step(trace, command.step)
+            return explain_step(trace, command.step)
         if command.pattern is not None:
             if not self.step:  # nothing has happened at step 0, so the question is about the whole run
                 self.run.finish()
-            return why_newest(trace, command.pattern, self.run.nodes, self.step or self.run.steps_available)
+            return explain_newest_match(trace, command.pattern, self.run.nodes, self.step or self.run.steps_available)
         if self._current_hit is not None and self._current_hit.stop_step < self._current_hit.step:
-            return why_hit(trace, self._current_hit)
+            return explain_hit(trace, self._current_hit)
         pattern = self._current_pattern
         if pattern is not None and pattern.subjects:  # the step may have similar events about other nodes
             nodes = tuple(dict.fromkeys(turn.node for turn in trace.turns_at(self.step)))
-            return why_newest(trace, msgspec.structs.replace(pattern, at_nodes=nodes), self.run.nodes, self.step)
-        return why_step(trace, self.step)
+            return explain_newest_match(
+                trace, msgspec.structs.replace(pattern, at_nodes=nodes), self.run.nodes, self.step
+            )
+        return explain_step(trace, self.step)
 
     def _why_violated(self) -> list[Claim]:
         """Explain the violation at the current step, or else the one that `to violation` goes to."""
@@ -400,9 +405,9 @@ class ReadOnlyDebugger(Generic[R]):
     def _no_message_text(self, number: int) -> str:
         """Explain why `number` is not a message. Timers, disk writes and requests share the same id sequence."""
         turn = self.run.trace.handler_of(number)
-        if turn is None or turn.input_kind not in _NON_MESSAGE_INPUTS:
+        if turn is None or turn.input_kind not in _NON_MESSAGE_INPUT_PHRASES:
             return f"there is no message m{number} in {self.run.steps_available:,} steps"
-        return f"m{number} is {_NON_MESSAGE_INPUTS[turn.input_kind]} {turn.node}, not a message"
+        return f"m{number} is {_NON_MESSAGE_INPUT_PHRASES[turn.input_kind]} {turn.node}, not a message"
 
     def _later_hint(self, pattern: Pattern) -> str:
         """Suggest a later step at which the pattern matches, for a question that was asked too early."""
@@ -411,7 +416,9 @@ class ReadOnlyDebugger(Generic[R]):
             find_subject = explainer.subject_finder(trace, pattern, self.run.nodes, self.step)
             if find_subject is None:
                 continue
-            while (found := find_subject()) is None and self.run.advance_to(self.run.steps_available + _SEARCH_STEPS):
+            while (found := find_subject()) is None and self.run.advance_to(
+                self.run.steps_available + _SEARCH_BATCH_STEPS
+            ):
                 pass
             if found := found or find_subject():
                 return f". Try 'to {found[0]}': {found[1]}"
@@ -427,7 +434,7 @@ class ReadOnlyDebugger(Generic[R]):
             return self._answer_with(*(self._field_text(node, command.part) for node in nodes))
         if command.part:
             return self._show_part(nodes, command.part)
-        states = [render(claim) for node in nodes for claim in node_states(trace, node, self.step)]
+        states = [render(claim) for node in nodes for claim in node_status_claims(trace, node, self.step)]
         return self._answer_with(*(states or ["no leader at this step"]))
 
     def _field_text(self, node: NodeId, field: str) -> str:
@@ -446,7 +453,7 @@ class ReadOnlyDebugger(Generic[R]):
             reasons += render_reasons(listing.claims)
         return self._answer_with(*lines, reasons=reasons)
 
-    def _export(self, command: debug_commands.Export) -> Answer:
+    def _export(self, command: debug_commands.ExportSteps) -> Answer:
         self.run.finish()
         trace = self.run.trace
         steps = self.run.steps_available
@@ -460,15 +467,15 @@ class ReadOnlyDebugger(Generic[R]):
         if command.file == "-":
             return self._answer_with(*export.document.splitlines())
         self._write(command.file, export.document.encode())
-        notes = [f"  {note}" for note in notes_for(command.format, export)]
+        notes = [f"  {note}" for note in export_hints(command.format, export)]
         return self._answer_with(f"{command.file}: exported steps {first} to {last}", *notes)
 
     handlers: ClassVar[Mapping[type, Callable[[Any, Any], Answer]]] = {
         debug_commands.GoTo: _to,
-        debug_commands.Move: _move,
+        debug_commands.MoveBySteps: _move,
         debug_commands.Continue: _continue,
         debug_commands.Find: _find,
         debug_commands.Why: _why,
         debug_commands.Show: _show,
-        debug_commands.Export: _export,
+        debug_commands.ExportSteps: _export,
     }

@@ -10,7 +10,12 @@ from typing import Final
 
 from cluster.causes import rendering
 from cluster.causes.explainer import ProtocolSet
-from cluster.causes.observations import claim_of_external_event, input_and_effects, sent_claims, summarize
+from cluster.causes.observations import (
+    claim_of_external_event,
+    describe_input_and_effects,
+    sent_claims,
+    summarize_message,
+)
 from cluster.causes.trace import RunTrace
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.turns import RECORD, ExternalEvent, LostMessage, SentMessage, Turn
@@ -23,32 +28,32 @@ def format_seconds(at_us: Micros) -> str:
     return f"{at_us / SECOND:.4f} s"
 
 
-def message_content(protocols: ProtocolSet, sent: SentMessage) -> str:
+def describe_message_fields(protocols: ProtocolSet, sent: SentMessage) -> str:
     """Describe the fields of a message: `granted, term 2`."""
-    return rendering.message_details(summarize(protocols, sent))
+    return rendering.message_details(summarize_message(protocols, sent))
 
 
 def describe_message(protocols: ProtocolSet, sent: SentMessage) -> str:
     """Describe a message: `m906, VoteResponse from n5 to n4 (granted, term 2)`."""
-    content = message_content(protocols, sent)
+    content = describe_message_fields(protocols, sent)
     return f"m{sent.number}, {sent.kind} from {sent.sender} to {sent.receiver}{f' ({content})' if content else ''}"
 
 
 def describe_loss(lost: LostMessage) -> str:
     """Describe why a message was lost."""
-    return rendering.loss_cause(lost.why, lost.fault)
+    return rendering.format_loss_cause(lost.why, lost.fault)
 
 
 def describe_input(protocols: ProtocolSet, turn: Turn) -> str:
     """Describe the input of a turn."""
     if turn.input_kind == RECORD:
         return f"{turn.node}'s trace begins"
-    return rendering.input_text(input_and_effects(protocols, turn).input, turn.node)
+    return rendering.input_text(describe_input_and_effects(protocols, turn).input, turn.node)
 
 
 def describe_effects(protocols: ProtocolSet, turn: Turn) -> str:
     """Describe the effects of a turn that other nodes can notice, or return "" if there are none."""
-    return rendering.effects_text(input_and_effects(protocols, turn).effects)
+    return rendering.describe_effect_list(describe_input_and_effects(protocols, turn).effects)
 
 
 def describe_turn(trace: RunTrace, turn: Turn, subjects: Collection[NodeId] = ()) -> str:
@@ -56,11 +61,11 @@ def describe_turn(trace: RunTrace, turn: Turn, subjects: Collection[NodeId] = ()
     protocols = trace.protocols
     if turn.input_kind == RECORD:
         return describe_input(protocols, turn)
-    handled = input_and_effects(protocols, turn, turn.trigger if trace.message(turn.trigger) else 0)
+    handled = describe_input_and_effects(protocols, turn, turn.trigger if trace.message(turn.trigger) else 0)
     events = [claim for claim in protocols.event_claims(turn) if not subjects or claim.subject_node in subjects]
     more = len(events) - _EVENTS_DESCRIBED_MAX
     parts = [rendering.render(claim) for claim in (handled, *events[:_EVENTS_DESCRIBED_MAX])]
-    return "; ".join([*parts, rendering.counted(more, "more event")] if more > 0 else parts)
+    return "; ".join([*parts, rendering.format_count(more, "more event")] if more > 0 else parts)
 
 
 def describe_sent_messages(protocols: ProtocolSet, turn: Turn) -> list[str]:

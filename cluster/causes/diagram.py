@@ -55,13 +55,13 @@ class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
         messages: Message ids, in the order in which they were received or lost.
         turns: The turns that received those messages or, in a note, the node's local event.
         events: In a fault row, the faults, process state changes and violations.
-        inside: In a fold, the rows that it collapses.
+        folded_rows: In a fold, the rows that it collapses.
         message_kind: The kind of all messages in the row.
-        kinds: In a fold, the number of messages of each kind.
-        lost: In a fold, how many of those messages were lost.
-        ahead: Role changes, as (node, step), that appear above this row although they happened after it began. This
-            occurs when the message that changes a role joins an earlier row. This row is drawn with the new role, so
-            that the node's column does not switch back to the old one.
+        count_by_kind: In a fold, the number of messages of each kind.
+        lost_count: In a fold, how many of those messages were lost.
+        early_role_changes: Role changes, as (node, step), that appear above this row although they happened after it
+            began. This occurs when the message that changes a role joins an earlier row. This row is drawn with the new
+            role, so that the node's column does not switch back to the old one.
         is_background: Whether the row's messages are background traffic, such as gossip.
     """
 
@@ -85,16 +85,16 @@ class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
         return len(self.messages) or sum([number for _, number in self.kinds])
 
 
-def rows_between(rows: Iterable[DiagramRow], first: int, last: int) -> list[DiagramRow]:
-    """Return the rows for steps `first` to `last`. A fold that crosses a boundary is trimmed to the range."""
+def rows_between(rows: Iterable[DiagramRow], first_step: int, last_step: int) -> list[DiagramRow]:
+    """Return the rows for steps `first_step` to `last_step`. A fold that crosses a boundary is trimmed to the range."""
     found: list[DiagramRow] = []
     for row in rows:
         contained = row.inside or (row,)
-        inside = [inner for inner in contained if inner.last >= first and inner.step <= last]
+        inside = [inner for inner in contained if inner.last >= first_step and inner.step <= last_step]
         if len(inside) == len(contained):
             found.append(row)
             continue
-        folds = _Folds()
+        folds = _FoldBuilder()
         for inner in inside:
             folds.queue(inner)
         found += folds.rows_with(())
@@ -175,7 +175,7 @@ class Diagram:
         self.trace = trace
         self._events = self._turns = self._losses = 0  # the numbers of records processed so far
         self._rows: list[_OpenRow] = []  # the newest rows, which can still grow
-        self._older = _Folds()
+        self._older = _FoldBuilder()
         self._older_count = 0
         self._row_of: dict[NodeId, int] = {}  # the last row of each node, which enforces causal order
         self._role_of: dict[NodeId, object] = {}
@@ -263,8 +263,7 @@ class Diagram:
     def _row_to_join(self, turn: Turn, sent: SentMessage, broadcast: object, responses: object) -> _OpenRow | None:
         """Add the turn's step to a row of related messages and return the row, or None if none fits in causal order.
 
-        Rows are looked up by key. `responses` is the key if `sent` is a response, and `broadcast` otherwise. The other
-        key is None.
+        Only one key is set: `responses_key` if `sent` is a response, and `broadcast_key` otherwise.
         """
         last_index = self._row_of.get(turn.node, -1)
         row = self._joinable_row(broadcast or responses, turn.at_us)
@@ -347,7 +346,7 @@ def _has_visible_effect(protocols: ProtocolSet, turn: Turn) -> bool:
 # ---- folds -----------------------------------------------------------------------------------------------------------
 
 
-class _Folds:
+class _FoldBuilder:
     """Collapses consecutive routine rows into folds. Background traffic is shown only inside folds."""
 
     def __init__(self) -> None:
@@ -371,7 +370,7 @@ class _Folds:
 
     def rows_with(self, newest: Iterable[_OpenRow]) -> tuple[DiagramRow, ...]:
         """Return all rows as if the trace ended after `newest`. This does not modify the object."""
-        folds = _Folds()
+        folds = _FoldBuilder()
         folds._rows = self._rows.copy()
         folds._waiting = self._waiting.copy()
         folds._routine = self._routine.copy()
@@ -405,7 +404,7 @@ class _Folds:
         If only background rows are waiting, they are collapsed only if `quiet` is set, and otherwise keep waiting.
 
         Args:
-            quiet: Whether the trace ends here, or the rows were queued during a lull: the rows that stay visible
+            is_lull: Whether the trace ends here, or the rows were queued during a lull: the rows that stay visible
                 before and after them are more than `ROW_SPAN_MAX_US` apart.
         """
         waiting = self._waiting

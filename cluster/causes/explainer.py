@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from cluster.causes.trace import Gap, RunTrace
 
 
-class Traffic(Enum):
+class Prominence(Enum):
     """How prominently a kind of message is shown when it changes nothing important, from most to least prominent."""
 
     NOTABLE = auto()  # always has its own row in the diagram
@@ -50,13 +50,13 @@ class MessageKind(msgspec.Struct, frozen=True):
     """
 
     name: str
-    traffic: Traffic = Traffic.NOTABLE
+    traffic: Prominence = Prominence.NOTABLE
     alias: str = ""
     is_response: bool = False
     awaited_by: str = ""
 
 
-class Argument(Enum):
+class ArgumentType(Enum):
     """The type of the optional word after an event's name."""
 
     NUMBER = auto()
@@ -71,8 +71,8 @@ class EventType(msgspec.Struct, frozen=True):
         is_input: Whether `to` stops before the matching turn instead of after it.
         choices: The valid values, if the event's value is one of a few words.
         shorthands: Words that stand for the event with a value, as (word, value).
-        read: A parser for the words after the name, which replaces the default syntax. It completes the given pattern,
-            in which `event` is already set, and `at_nodes` too if the user typed `NODE NAME`.
+        parse_arguments: A parser for the words after the name, which replaces the default syntax. It completes the
+            given pattern, in which `event` is already set, and `at_nodes` too if the user typed `NODE NAME`.
         check_trace: Raises `UsageError` if a trace cannot contain the event, such as one from an older release.
     """
 
@@ -80,7 +80,7 @@ class EventType(msgspec.Struct, frozen=True):
     description: str
     matches: Callable[[Turn, Pattern], bool] | None = None
     is_input: bool = False
-    argument: Argument | None = None
+    argument: ArgumentType | None = None
     choices: tuple[str, ...] = ()
     aliases: tuple[str, ...] = ()
     shorthands: tuple[tuple[str, str], ...] = ()
@@ -95,7 +95,7 @@ class Causes(msgspec.Struct, frozen=True):
     earlier: Turn | Gap | None = None
 
 
-class Listing(msgspec.Struct, frozen=True):
+class StateListing(msgspec.Struct, frozen=True):
     """The output of `show NODE PART`. `claims` repeats the lines as structured data, if the part has such a form."""
 
     lines: Sequence[str]
@@ -128,7 +128,7 @@ class Explainer:
         fields: The node fields whose changes are traced, with their initial values.
         notable_fields: The fields whose change gives a message its own row in the diagram.
         durable_fields: The fields that a process can start with only if it has run before.
-        parts: The parts of a node's state that `show NODE PART` can list, such as "log".
+        state_parts: The parts of a node's state that `show NODE PART` can list, such as "log".
         invariants: The invariants that `explain_violation` handles.
     """
 
@@ -206,7 +206,7 @@ class Explainer:
         """List what is unusual about a node at `step`, for `why NODE`."""
         return ()
 
-    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> Listing:
+    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
         """List one part of a node's state (see `parts`). Raise `UsageError` if the trace does not have that part."""
         raise NotImplementedError(part)
 
@@ -235,11 +235,11 @@ class ProtocolSet:
         self.notable_fields = frozenset([field for each in explainers for field in each.notable_fields])
         self.durable_fields = tuple([field for each in explainers for field in each.durable_fields])
         self.parts = {part: each for each in explainers for part in each.parts}
-        self.background_kinds = self._kinds_with(Traffic.BACKGROUND)
-        self.periodic_kinds = self._kinds_with(Traffic.PERIODIC) | self.background_kinds
+        self.background_kinds = self._kinds_with(Prominence.BACKGROUND)
+        self.periodic_kinds = self._kinds_with(Prominence.PERIODIC) | self.background_kinds
         self._owners = {kind.name: each for each in explainers for kind in each.message_kinds}
 
-    def _kinds_with(self, traffic: Traffic) -> frozenset[str]:
+    def _kinds_with(self, traffic: Prominence) -> frozenset[str]:
         return frozenset([name for name, kind in self.message_kinds.items() if kind.traffic is traffic])
 
     def add_kind(self, kind: MessageKind, owner: Explainer) -> None:
@@ -249,7 +249,7 @@ class ProtocolSet:
 
     def is_routine(self, sent: SentMessage, lost: LostMessage | None = None) -> bool:
         """Return whether the diagram may collapse the message's delivery, or its loss."""
-        return self.message_kinds[sent.kind].traffic is not Traffic.NOTABLE
+        return self.message_kinds[sent.kind].traffic is not Prominence.NOTABLE
 
     def explainer_of_invariant(self, invariant: str) -> Explainer:
         """Return the explainer that lists an invariant, or else the first one."""

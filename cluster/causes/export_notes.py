@@ -9,14 +9,14 @@ from cluster.causes.export import Export
 from cluster.causes.mermaid import CHARACTERS_MAX
 
 # ShiViz parses in quadratic time: 5,000 events take 2 s, and 12,000 take 20 s.
-_QUICK_EVENTS: Final = 5_000
+_SHIVIZ_FAST_EVENTS_MAX: Final = 5_000
 
 
-def notes_for(format_name: str, export: Export) -> Iterator[str]:
+def export_hints(format_name: str, export: Export) -> Iterator[str]:
     """Yield the hints to print after an export: which viewer opens it, and what was left out."""
     if format_name == "shiviz":
         yield "open the file in ShiViz: click “Try out ShiViz”, then “Select a file”"
-        if export.events > _QUICK_EVENTS:
+        if export.events > _SHIVIZ_FAST_EVENTS_MAX:
             yield f"ShiViz is slow with {export.events:,} events: use 'from' and 'to' to select fewer steps"
     if format_name == "chrome":
         yield "open the file in Perfetto: https://ui.perfetto.dev"

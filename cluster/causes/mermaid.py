@@ -11,7 +11,12 @@ from collections.abc import Iterator
 from itertools import groupby
 from typing import Final
 
-from cluster.causes.descriptions import describe_effects, describe_external_event, describe_loss, message_content
+from cluster.causes.descriptions import (
+    describe_effects,
+    describe_external_event,
+    describe_loss,
+    describe_message_fields,
+)
 from cluster.causes.export import Export
 from cluster.causes.participants import sort_participants
 from cluster.causes.trace import RunTrace
@@ -21,19 +26,19 @@ from cluster.telemetry.turns import ExternalEvent, SentMessage, Turn
 from cluster.text.escaping import escape_identifier, escape_mermaid
 
 CHARACTERS_MAX: Final = 50_000
-_OMITTED_MIN: Final = 20  # messages per counting note; with fewer, the notes would fill half the diagram
-_LINE_CHARACTERS: Final = 32
-_NAMED_UP_TO: Final = 9  # a note names up to this many nodes, and only counts more
+_OMITTED_PER_NOTE_MIN: Final = 20  # with fewer, the notes would fill half the diagram
+_LABEL_LINE_LENGTH: Final = 32
+_NODE_NAMES_MAX: Final = 9  # a note names up to this many nodes, and only counts more
 
 
-def export_mermaid(trace: RunTrace, first: int, last: int) -> Export:
-    """Export steps `first` to `last` as a sequence diagram."""
-    nodes = [escape_identifier(node) for node in _participants(trace, first, last)]
+def export_mermaid(trace: RunTrace, first_step: int, last_step: int) -> Export:
+    """Export steps `first_step` to `last_step` as a sequence diagram."""
+    nodes = [escape_identifier(node) for node in _participants(trace, first_step, last_step)]
     all_nodes = nodes[0] if len(nodes) == 1 else f"{nodes[0]},{nodes[-1]}"
     head = ["sequenceDiagram", *(f"    participant {node}" for node in nodes)]
     lines = head
     length = sum(len(line) + 1 for line in head)
-    for step, text in _lines(trace, all_nodes, first, last):
+    for step, text in _diagram_lines(trace, all_nodes, first_step, last_step):
         line = f"    {text}"
         end = f"    Note over {all_nodes}: the diagram ends here, before step {step}"
         if length + len(line) + len(end) + 2 > CHARACTERS_MAX:
@@ -43,9 +48,9 @@ def export_mermaid(trace: RunTrace, first: int, last: int) -> Export:
     return Export("\n".join([*lines, ""]))
 
 
-def _participants(trace: RunTrace, first: int, last: int) -> list[NodeId]:
+def _participants(trace: RunTrace, first_step: int, last_step: int) -> list[NodeId]:
     """Return the nodes at either end of an arrow, including lost messages, or all nodes if there are no arrows."""
-    turns = [turn for turn in trace.turns if first <= turn.step <= last]
+    turns = [turn for turn in trace.turns if first_step <= turn.step <= last_step]
     drawn = [
         turn
         for turn in turns
@@ -58,9 +63,10 @@ def _participants(trace: RunTrace, first: int, last: int) -> list[NodeId]:
     return sort_participants(active | receivers or {turn.node for turn in trace.turns})
 
 
-def _lines(trace: RunTrace, all_nodes: str, first: int, last: int) -> Iterator[tuple[int, str]]:
+def _diagram_lines(trace: RunTrace, all_nodes: str, first_step: int, last_step: int) -> Iterator[tuple[int, str]]:
+    """Yield each line of the diagram with its step. `all_nodes` is the range of participants that a note spans."""
     omitted = 0  # omitted messages that no note has counted yet
-    for step, item in _in_order(trace, first, last):
+    for step, item in _turns_and_notes(trace, first_step, last_step):
         if (
             isinstance(item, Turn)
             and item.input_kind in trace.protocols.periodic_kinds
@@ -73,22 +79,25 @@ def _lines(trace: RunTrace, all_nodes: str, first: int, last: int) -> Iterator[t
             if isinstance(item, str)
             else list(_lines_of_turn(trace, item))
         )
-        if texts and omitted >= _OMITTED_MIN:
-            yield step, f"Note over {all_nodes}: {_routine(omitted)}"
+        if texts and omitted >= _OMITTED_PER_NOTE_MIN:
+            yield step, f"Note over {all_nodes}: {_describe_omitted(omitted)}"
             omitted = 0
         for text in texts:
             yield step, text
     if omitted:
-        yield last, f"Note over {all_nodes}: {_routine(omitted)}"
+        yield last_step, f"Note over {all_nodes}: {_describe_omitted(omitted)}"
 
 
-def _routine(count: int) -> str:
+def _describe_omitted(count: int) -> str:
     return "1 heartbeat or gossip message" if count == 1 else f"{count} heartbeats and gossip messages"
 
 
-def _in_order(trace: RunTrace, first: int, last: int) -> list[tuple[int, Turn | str]]:
-    turns: list[tuple[int, Turn | str]] = [(turn.step, turn) for turn in trace.turns if first <= turn.step <= last]
-    events = [record for record in trace.events if first <= record.step <= last]
+def _turns_and_notes(trace: RunTrace, first_step: int, last_step: int) -> list[tuple[int, Turn | str]]:
+    """Return the turns (one per input that a node handled) and the notes on faults, each with its step, in order."""
+    turns: list[tuple[int, Turn | str]] = [
+        (turn.step, turn) for turn in trace.turns if first_step <= turn.step <= last_step
+    ]
+    events = [record for record in trace.events if first_step <= record.step <= last_step]
     notes = [(step, _describe_events(list(group))) for (step, _), group in groupby(events, key=_event_key)]
     return sorted([*turns, *notes], key=lambda record: record[0])
 
@@ -105,7 +114,7 @@ def _describe_events(group: list[ExternalEvent]) -> str:
     nodes = [record.event.node for record in group if isinstance(record.event, ProcessChanged)]
     if len(nodes) <= 1:
         return describe_external_event(group[0])
-    subject = ", ".join(nodes) if len(nodes) <= _NAMED_UP_TO else f"{len(nodes)} nodes"
+    subject = ", ".join(nodes) if len(nodes) <= _NODE_NAMES_MAX else f"{len(nodes)} nodes"
     return f"{subject} are {_event_key(group[0])[1]}"
 
 
@@ -131,14 +140,14 @@ def _describe_changes(trace: RunTrace, turn: Turn) -> str:
 
 
 def _message_label(trace: RunTrace, sent: SentMessage) -> str:
-    return f"{sent.kind} {message_content(trace.protocols, sent)}"
+    return f"{sent.kind} {describe_message_fields(trace.protocols, sent)}"
 
 
 def _wrap_label(text: str) -> str:
     """Wrap a label at its commas, and escape it."""
     lines = [""]
     for part in text.split(", "):
-        if lines[-1] and len(lines[-1]) + len(part) > _LINE_CHARACTERS:
+        if lines[-1] and len(lines[-1]) + len(part) > _LABEL_LINE_LENGTH:
             lines.append(part)
         else:
             lines[-1] += f", {part}" if lines[-1] else part

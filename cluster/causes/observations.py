@@ -32,7 +32,7 @@ from cluster.telemetry.turns import DISK, RECORD, START, ExternalEvent, LostMess
 # ---- messages --------------------------------------------------------------------------------------------------------
 
 
-def summarize(protocols: ProtocolSet, sent: SentMessage) -> MessageSummary:
+def summarize_message(protocols: ProtocolSet, sent: SentMessage) -> MessageSummary:
     """Describe a message without its payload."""
     return protocols.summarize(MessageSummary(sent.number, sent.kind, sent.sender, sent.receiver), sent.message)
 
@@ -42,14 +42,14 @@ def sent_claims(protocols: ProtocolSet, turn: Turn) -> list[claims.MessagesSent]
     groups: dict[MessageSummary, list[MessageSummary]] = {}
     for sent in turn.sent:
         if sent.kind not in protocols.background_kinds and not turn.is_edit:
-            summary = summarize(protocols, sent)
+            summary = summarize_message(protocols, sent)
             groups.setdefault(replace(summary, id=0, receiver=""), []).append(summary)
     return [
         claims.MessagesSent(turn.step, tuple(group), after_write=turn.input_kind == DISK) for group in groups.values()
     ]
 
 
-def responsible_fault(trace: RunTrace, lost: LostMessage) -> int:
+def responsible_fault_id(trace: RunTrace, lost: LostMessage) -> int:
     """Return the id of the fault that caused a loss, or 0 if the trace does not identify it.
 
     On a link with several faults, the loss record names the fault that is most likely to drop messages. If a throttled
@@ -69,7 +69,7 @@ def group_losses(trace: RunTrace, losses: Iterable[LostMessage]) -> list[tuple[i
     """Group losses by cause. Return each group with the step of its first loss."""
     groups: dict[tuple[str, int], list[LostMessage]] = {}
     for lost in sorted(losses, key=lambda lost: lost.step):
-        groups.setdefault((lost.why, responsible_fault(trace, lost)), []).append(lost)
+        groups.setdefault((lost.why, responsible_fault_id(trace, lost)), []).append(lost)
     return [(group[0].step, Losses(tuple([lost.number for lost in group]), *key)) for key, group in groups.items()]
 
 
@@ -98,7 +98,7 @@ def _input_of(protocols: ProtocolSet, turn: Turn, message_id: int) -> claims.Inp
     return claims.ClientInput(None, len(turn.input.requests) if isinstance(turn.input, FromClients) else 1)
 
 
-def input_and_effects(protocols: ProtocolSet, turn: Turn, message_id: int = 0) -> Handled:
+def describe_input_and_effects(protocols: ProtocolSet, turn: Turn, message_id: int = 0) -> Handled:
     """Describe a turn without consulting the trace. `message_id` is that of the message that it received, if known."""
     handled = Handled(turn.step, turn.node, _input_of(protocols, turn, message_id), Effects())
     for explainer in protocols.explainers:
@@ -109,7 +109,7 @@ def input_and_effects(protocols: ProtocolSet, turn: Turn, message_id: int = 0) -
 def describe_handled(trace: RunTrace, turn: Turn) -> Handled:
     """Describe a turn that handled an input. Mark a duplicate message, and omit effects that a gap makes uncertain."""
     delivery = trace.message(turn.trigger)
-    handled = input_and_effects(trace.protocols, turn, 0 if delivery is None else turn.trigger)
+    handled = describe_input_and_effects(trace.protocols, turn, 0 if delivery is None else turn.trigger)
     if delivery is not None and isinstance(handled.input, MessageInput):
         handled = replace(handled, input=replace(handled.input, duplicate_of=_earlier_copy(trace, turn, delivery.sent)))
     return handled if trace.gap_at(turn.node, turn.step) is None else replace(handled, effects=None)
@@ -156,6 +156,6 @@ def claim_of_external_event(external_event: ExternalEvent) -> Claim:
     return claims.ProcessStateChanged(external_event.step, event.node, event.state, event.reason)
 
 
-def node_states(trace: RunTrace, node: NodeId, step: int) -> list[Claim]:
+def node_status_claims(trace: RunTrace, node: NodeId, step: int) -> list[Claim]:
     """Describe a node's state after `step` in each protocol that has a one-line status."""
     return [claim for explainer in trace.protocols.explainers for claim in explainer.status(trace, node, step)]

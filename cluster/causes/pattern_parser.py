@@ -11,13 +11,13 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.causes.explainer import Argument, EventType, ProtocolSet
+from cluster.causes.explainer import ArgumentType, EventType, ProtocolSet
 from cluster.causes.participants import is_node
-from cluster.causes.patterns import BECOMES, MESSAGE, OPERATORS, Condition, Pattern, Targets, event_types
+from cluster.causes.patterns import MESSAGE, OPERATORS, ROLE_OR_LEADER_CHANGE, Condition, Pattern, Targets, event_types
 from cluster.commands.words import Word, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
 
-NUMBER = re.compile(r"[0-9]{1,12}\Z")
+NUMBER_PATTERN = re.compile(r"[0-9]{1,12}\Z")
 ROLES: Final = ("leader", "followers")
 _OPERATOR = re.compile(r"([!<>]=|[=<>])")
 _BOOLEANS = {"yes": 1, "no": 0, "true": 1, "false": 0}
@@ -93,7 +93,7 @@ def read_pattern(line: WordReader, protocols: ProtocolSet) -> Pattern:
     if node is not None:
         if line.next:
             raise invalid_word(line.take(""), "an event", event_names(protocols))
-        return Pattern(text=node.text, event=BECOMES, at_nodes=(node.key,))
+        return Pattern(text=node.text, event=ROLE_OR_LEADER_CHANGE, at_nodes=(node.key,))
     first = line.take("a pattern such as 'role leader' or 'RequestVote from n4'")
     kinds = {name.lower(): kind.name for kind in protocols.message_kinds.values() for name in (kind.name, kind.alias)}
     if first.key not in (MESSAGE, *kinds):
@@ -102,7 +102,7 @@ def read_pattern(line: WordReader, protocols: ProtocolSet) -> Pattern:
     receiver = read_targets(line) if line.skip("to") else ()
     sender = sender or (read_targets(line) if line.skip("from") else ())
     lost = line.skip("lost", "dropped")
-    conditions = tuple(_conditions(line, protocols.message_fields)) if line.skip("with") else ()
+    conditions = tuple(_read_conditions(line, protocols.message_fields)) if line.skip("with") else ()
     return Pattern(
         text=_pattern_text(line, start),
         event=MESSAGE,
@@ -135,7 +135,7 @@ def _read_observed_message(line: WordReader, protocols: ProtocolSet) -> Pattern:
         elif word.key in ("lost", "dropped"):
             pattern = replace(pattern, lost=True)
         elif word.key == "with":
-            pattern = replace(pattern, conditions=tuple(_conditions(line, None)))
+            pattern = replace(pattern, conditions=tuple(_read_conditions(line, None)))
         elif word.key in kinds:
             pattern = replace(pattern, kinds=(*pattern.kinds, kinds[word.key]))
         elif word.key != MESSAGE:
@@ -181,11 +181,11 @@ def _read_event_value(line: WordReader, event: EventType) -> str:
     if line.next in ("", "of") or not (event.argument or event.choices):
         return ""
     word = line.take("")
-    if event.argument is Argument.KEY:
+    if event.argument is ArgumentType.KEY:
         return word.text
     if event.choices and word.key not in event.choices:
         raise invalid_word(word, f"a {event.name} ({', '.join(event.choices)})", event.choices)
-    if event.argument is Argument.NUMBER and not NUMBER.match(word.text.lstrip("#")):
+    if event.argument is ArgumentType.NUMBER and not NUMBER_PATTERN.match(word.text.lstrip("#")):
         raise invalid_word(word, "a number")
     return word.key.lstrip("#")
 
@@ -200,7 +200,7 @@ def read_targets(line: WordReader) -> Targets:
     return atoms
 
 
-def _conditions(line: WordReader, fields: Sequence[str] | None) -> list[Condition]:
+def _read_conditions(line: WordReader, fields: Sequence[str] | None) -> list[Condition]:
     """Parse conditions such as `term > 1 and granted = yes`. Spaces around an operator are optional.
 
     `fields` are the valid field names, or None if they are unknown.
@@ -214,7 +214,7 @@ def _conditions(line: WordReader, fields: Sequence[str] | None) -> list[Conditio
         field, operator, value, *more = pieces
         if fields is not None and field not in fields:
             raise invalid_word(Word(field, word.column), "a message field", fields)
-        if more or operator not in OPERATORS or not (value in _BOOLEANS or NUMBER.match(value)):
+        if more or operator not in OPERATORS or not (value in _BOOLEANS or NUMBER_PATTERN.match(value)):
             raise invalid_word(Word(" ".join(pieces), word.column), "a comparison such as 'term > 1'")
         conditions.append(Condition(field, operator, _BOOLEANS[value] if value in _BOOLEANS else int(value)))
         if not line.skip("and"):

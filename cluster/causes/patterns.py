@@ -23,8 +23,8 @@ import msgspec
 
 from cluster.causes.claims import MessageLost
 from cluster.causes.descriptions import describe_external_event, describe_turn
-from cluster.causes.explainer import Argument, EventType, ProtocolSet
-from cluster.causes.observations import responsible_fault, summarize
+from cluster.causes.explainer import ArgumentType, EventType, ProtocolSet
+from cluster.causes.observations import responsible_fault_id, summarize_message
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
 from cluster.core.types import NodeId
@@ -34,7 +34,7 @@ from cluster.telemetry.turns import DISK, REQUEST, TIMER, ExternalEvent, LostMes
 
 Targets = tuple[str, ...]  # node names, or the roles "leader" and "followers"
 MESSAGE: Final = "message"
-BECOMES: Final = "becomes"  # a node changes its role or its leader
+ROLE_OR_LEADER_CHANGE: Final = "becomes"  # a node changes its role or its leader
 PARTITION: Final = "partition"  # as the value of `fault`: any fault that partitions the network
 _PARTITION_KINDS: Final = ("cut", "isolate")
 OPERATORS: Final[dict[str, Callable[[float, float], bool]]] = {
@@ -61,12 +61,12 @@ class Pattern(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         text: The pattern as the user typed it.
-        event: The event to match: a message (`MESSAGE`), a change of role or leader (`BECOMES`), or the name of
-            another event, such as "commit".
+        event: The event to match: a message (`MESSAGE`), a change of role or leader (`ROLE_OR_LEADER_CHANGE`), or the
+            name of another event, such as "commit".
         kinds: The message kinds to match, such as "RequestVote"; empty for any.
         lost: Whether to match lost messages instead of received ones.
         conditions: The comparisons that a message must satisfy, such as `term > 1`.
-        terms: The words or values that an observed message's body must contain. Lost messages then match too.
+        body_terms: The words or values that an observed message's body must contain. Lost messages then match too.
         value: The event's argument, such as a role, an index or a key; "" for any.
         at_nodes: The nodes at which the event occurs; empty for any.
         subjects: The nodes that the event is about, such as the suspected ones; empty for any.
@@ -118,7 +118,7 @@ _COMMON_EVENTS: Final = (
     EventType("start", "a process starts"),
     EventType("crash", "a process exits", aliases=("kill",)),
     EventType("pause", "a process is paused"),
-    EventType("fault", "a fault begins", argument=Argument.NUMBER, shorthands=((PARTITION, PARTITION),)),
+    EventType("fault", "a fault begins", argument=ArgumentType.NUMBER, shorthands=((PARTITION, PARTITION),)),
 )
 
 
@@ -129,24 +129,26 @@ def event_types(protocols: ProtocolSet) -> Mapping[str, EventType]:
     return {event.name: event for event in (*own, *_COMMON_EVENTS)}
 
 
-def find_hits(trace: RunTrace, pattern: Pattern, after: int) -> Iterator[Hit]:
-    """Yield the matches after step `after`, oldest first."""
+def find_hits(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hit]:
+    """Yield the matches after step `after_step`, oldest first."""
     if pattern.terms and not pattern.lost:
-        received = _hits_of_received(trace, pattern, after)
-        yield from merge(received, _hits_of_lost(trace, pattern, after), key=attrgetter("step"))
+        received = _hits_of_received(trace, pattern, after_step)
+        yield from merge(received, _hits_of_lost(trace, pattern, after_step), key=attrgetter("step"))
     elif pattern.event == MESSAGE:
-        yield from _hits_of_lost(trace, pattern, after) if pattern.lost else _hits_of_received(trace, pattern, after)
+        yield from (
+            _hits_of_lost(trace, pattern, after_step) if pattern.lost else _hits_of_received(trace, pattern, after_step)
+        )
     elif pattern.event in ("fault", *_PROCESS_STATE_OF_EVENT):
         yield from (
             _hit_of_external_event(record)
             for record in trace.events
-            if record.step > after and _matches_external_event(trace, record, pattern)
+            if record.step > after_step and _matches_external_event(trace, record, pattern)
         )
     else:
-        is_input = pattern.event != BECOMES and event_types(trace.protocols)[pattern.event].is_input
-        for turn in trace.turns_after(after):
+        is_input = pattern.event != ROLE_OR_LEADER_CHANGE and event_types(trace.protocols)[pattern.event].is_input
+        for turn in trace.turns_after(after_step):
             if _matches_turn(trace, turn, pattern):
-                yield _hit_of_turn(trace, turn, pattern, before=is_input)
+                yield _hit_of_turn(trace, turn, pattern, stop_before=is_input)
 
 
 def matching_turn(trace: RunTrace, pattern: Pattern, hit: Hit) -> Turn | None:
@@ -167,22 +169,24 @@ def _matches_turn(trace: RunTrace, turn: Turn, pattern: Pattern) -> bool:
 # ---- messages --------------------------------------------------------------------------------------------------------
 
 
-def _hits_of_received(trace: RunTrace, pattern: Pattern, after: int) -> Iterator[Hit]:
-    for turn in trace.turns_after(after):
+def _hits_of_received(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hit]:
+    for turn in trace.turns_after(after_step):
         delivery = trace.message(turn.trigger) if turn.sender else None
         if delivery is not None and _matches_message(trace, delivery.sent, pattern):
-            yield _hit_of_turn(trace, turn, pattern, before=True)
+            yield _hit_of_turn(trace, turn, pattern, stop_before=True)
 
 
-def _hits_of_lost(trace: RunTrace, pattern: Pattern, after: int) -> Iterator[Hit]:
+def _hits_of_lost(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hit]:
     for lost in trace.losses:
-        delivery = trace.message(lost.number) if lost.step > after else None
+        delivery = trace.message(lost.number) if lost.step > after_step else None
         if delivery is not None and _matches_message(trace, delivery.sent, pattern):
             yield _hit_of_loss(trace, lost, delivery.sent)
 
 
 def _hit_of_loss(trace: RunTrace, lost: LostMessage, sent: SentMessage) -> Hit:
-    text = render(MessageLost(lost.step, summarize(trace.protocols, sent), lost.why, responsible_fault(trace, lost)))
+    text = render(
+        MessageLost(lost.step, summarize_message(trace.protocols, sent), lost.why, responsible_fault_id(trace, lost))
+    )
     return Hit(lost.step, lost.step, text, sent.number)
 
 
@@ -215,15 +219,15 @@ def _is_among_targets(trace: RunTrace, node: NodeId, targets: Targets, step: int
 
 def matches_event(protocols: ProtocolSet, turn: Turn, pattern: Pattern) -> bool:
     """Check whether a turn contains the pattern's event, regardless of the node."""
-    if pattern.event == BECOMES:
+    if pattern.event == ROLE_OR_LEADER_CHANGE:
         return turn.change("role") is not None or turn.change("leader") is not None
     matches = event_types(protocols)[pattern.event].matches
     return matches is not None and matches(turn, pattern)
 
 
-def _hit_of_turn(trace: RunTrace, turn: Turn, pattern: Pattern, *, before: bool) -> Hit:
+def _hit_of_turn(trace: RunTrace, turn: Turn, pattern: Pattern, *, stop_before: bool) -> Hit:
     message_id = turn.trigger if trace.message(turn.trigger) else 0
-    return Hit(turn.step, turn.step - before, describe_turn(trace, turn, pattern.subjects), message_id)
+    return Hit(turn.step, turn.step - stop_before, describe_turn(trace, turn, pattern.subjects), message_id)
 
 
 # ---- faults and processes --------------------------------------------------------------------------------------------

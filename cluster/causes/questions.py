@@ -11,30 +11,30 @@ from collections.abc import Iterator, Sequence
 from cluster.causes import claims
 from cluster.causes.claims import Claim
 from cluster.causes.observations import claim_of_external_event, claim_of_turn, gap_claim, sent_claims
-from cluster.causes.patterns import BECOMES, Hit, Pattern, find_hits, matching_turn
+from cluster.causes.patterns import ROLE_OR_LEADER_CHANGE, Hit, Pattern, find_hits, matching_turn
 from cluster.causes.silence import faults_on, gap_claims
 from cluster.causes.trace import RunTrace
-from cluster.causes.why import message_outcome, why_message, why_step, why_turn
+from cluster.causes.why import describe_message_outcome, explain_message, explain_step, explain_turn
 from cluster.core.raft.ready import Persisted
 from cluster.core.types import NodeId
 from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.turns import ExternalEvent, Turn
 
 
-def why_newest(trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int) -> list[Claim]:
+def explain_newest_match(trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int) -> list[Claim]:
     """Explain the newest match of `pattern` up to `step`. Return nothing if the trace has none."""
     for explainer in trace.protocols.explainers:
         if (own_answer := explainer.explain_pattern(trace, pattern, nodes, step)) is not None:
             return list(dict.fromkeys(own_answer))
     concerned = resolve_targets(trace, pattern.at_nodes, nodes, step) if pattern.at_nodes else list(nodes)
-    answer = _why_newest_hit(trace, pattern, step)
+    answer = _explain_newest_hit(trace, pattern, step)
     gaps = gap_claims(trace, concerned, answer[0].step, step) if answer else []  # a gap may hide a newer match
-    if pattern.event == BECOMES:
-        answer += _current_condition(trace, pattern.at_nodes[0], nodes, step)
+    if pattern.event == ROLE_OR_LEADER_CHANGE:
+        answer += _describe_node_condition(trace, pattern.at_nodes[0], nodes, step)
     return list(dict.fromkeys([*answer, *gaps]))
 
 
-def _current_condition(trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Iterator[Claim]:
+def _describe_node_condition(trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Iterator[Claim]:
     """Describe what affects a node at `step`: each protocol's findings, then the active faults."""
     for explainer in trace.protocols.explainers:
         yield from explainer.diagnose_node(trace, node, nodes, step)
@@ -42,7 +42,7 @@ def _current_condition(trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], s
         yield claims.FaultActive(began_step, node, fault.id, fault.text, step)
 
 
-def _why_newest_hit(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
+def _explain_newest_hit(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
     newest: Hit | None = None
     for hit in find_hits(trace, pattern, 0):
         if hit.step > step:
@@ -51,16 +51,16 @@ def _why_newest_hit(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]
     if newest is None:
         return []
     if newest.message and trace.handler_of(newest.message) is None:  # it was lost
-        return why_message(trace, newest.message)
+        return explain_message(trace, newest.message)
     turn = matching_turn(trace, pattern, newest)
     if turn is None:
         return [claim_of_external_event(external_event) for external_event in trace.events_at(newest.step)]
-    return why_turn(trace, turn)
+    return explain_turn(trace, turn)
 
 
-def why_hit(trace: RunTrace, hit: Hit) -> list[Claim]:
+def explain_hit(trace: RunTrace, hit: Hit) -> list[Claim]:
     """Explain a search result."""
-    return why_message(trace, hit.message) if hit.message else why_step(trace, hit.step)
+    return explain_message(trace, hit.message) if hit.message else explain_step(trace, hit.step)
 
 
 def claims_at_step(trace: RunTrace, step: int) -> list[Claim]:
@@ -71,7 +71,7 @@ def claims_at_step(trace: RunTrace, step: int) -> list[Claim]:
     return [
         *events,
         *(
-            message_outcome(trace, record.number)
+            describe_message_outcome(trace, record.number)
             for record in trace.losses
             if record.step == step and trace.message(record.number)
         ),

@@ -21,7 +21,7 @@ from cluster.telemetry.check_names import display_check
 from cluster.telemetry.turns import GapCause
 
 _WORD_START: Final = re.compile(r"(?=[A-Z])")
-_LOSS_CAUSES: Final = {
+_LOSS_CAUSE_TEXTS: Final = {
     "cut": "network partition",
     "loss": "packet loss",
     "throttle": "throttle queue was full",
@@ -31,7 +31,7 @@ _LOSS_CAUSES: Final = {
     "dropped": "dropped by the user",
 }
 # For each cause of a gap in the trace, the phrase that says when the missing events happened.
-GAP_PERIODS: Final = {
+GAP_PERIOD_TEXTS: Final = {
     GapCause.BEFORE_TRACE: "before tracing began",
     GapCause.TRACING_OFF: "while tracing was off",
     GapCause.DROPPED: "while trace records were dropped",
@@ -71,37 +71,37 @@ def effect_reasons(effects: claims.Effects | None) -> str:
 # ---- phrases ---------------------------------------------------------------------------------------------------------
 
 
-def loss_cause(cause: str, fault: int) -> str:
+def format_loss_cause(cause: str, fault_id: int) -> str:
     """Format the cause of a loss and the id of its fault (0: none), such as `network partition (fault #1)`."""
-    return f"{_LOSS_CAUSES[cause]} (fault #{fault})" if fault else _LOSS_CAUSES[cause]
+    return f"{_LOSS_CAUSE_TEXTS[cause]} (fault #{fault_id})" if fault_id else _LOSS_CAUSE_TEXTS[cause]
 
 
-def violation_text(check: str, evidence: str) -> str:
-    """Format a violation, such as `'election safety' violated: …`. `check` is the invariant's stored name."""
-    return f"'{display_check(check)}' violated: {evidence}"
+def format_violation(check_name: str, evidence: str) -> str:
+    """Format a violation, such as `'election safety' violated: …`. `check_name` is the invariant's stored name."""
+    return f"'{display_check(check_name)}' violated: {evidence}"
 
 
-def operation_text(operation: claims.Operation) -> str:
+def format_operation(operation: claims.Operation) -> str:
     """Format a client operation, such as `put colour blue`, `get colour` or `open session`."""
     name = _WORD_START.sub(" ", operation.name).strip().lower()
     return " ".join([part for part in (name, operation.key, operation.value) if part is not None])
 
 
-def counted(number: int, noun: str) -> str:
+def format_count(number: int, noun: str) -> str:
     """Format a count with its noun, such as `1 message` or `3 messages`."""
     return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
 
 
-def joined(parts: Sequence[str]) -> str:
+def join_with_and(parts: Sequence[str]) -> str:
     """Join `parts` as an English list, such as `a, b and c`."""
     return f"{', '.join(parts[:-1])} and {parts[-1]}" if len(parts) > 1 else "".join(parts)
 
 
-def _route(message: MessageSummary) -> str:
+def _format_route(message: MessageSummary) -> str:
     return f"{message.kind} m{message.id} from {message.sender} to {message.receiver}"
 
 
-def reception_text(message: MessageSummary) -> str:
+def describe_reception(message: MessageSummary) -> str:
     """Describe the receipt of a message, such as `n1 receives Heartbeat m7 from n2 (term 1)`."""
     name = f"{message.kind} m{message.id}" if message.id else f"an untraced {message.kind}"
     details = message_details(message)
@@ -116,7 +116,7 @@ def input_text(input: claims.Input, node: NodeId) -> str:
     """Return a sentence about the input that `node` handled."""
     match input:
         case claims.MessageInput():
-            return reception_text(input.message) + (
+            return describe_reception(input.message) + (
                 f", a duplicate of m{input.duplicate_of}" if input.duplicate_of else ""
             )
         case claims.TimerInput():
@@ -132,16 +132,18 @@ def input_text(input: claims.Input, node: NodeId) -> str:
         case claims.OperatorInput():
             return f"{node} receives the command '{input.verb} {input.argument}'"
         case claims.PeersInput():
-            return f"{node} discovers {joined(input.nodes) or 'no new nodes'}"
+            return f"{node} discovers {join_with_and(input.nodes) or 'no new nodes'}"
         case claims.ClientInput():
-            first = "" if input.first is None else f" ({operation_text(input.first)}{', …' if input.count > 1 else ''})"
-            return f"{node} receives {counted(input.count, 'client request')}{first}"
+            first = (
+                "" if input.first is None else f" ({format_operation(input.first)}{', …' if input.count > 1 else ''})"
+            )
+            return f"{node} receives {format_count(input.count, 'client request')}{first}"
     raise TypeError(f"no renderer is registered for {type(input).__name__}")
 
 
-def effects_text(effects: claims.Effects | None) -> str:
+def describe_effect_list(effects: claims.Effects | None) -> str:
     """Return the effects as one verb phrase, such as `follows n2 and commits up to 9`, or "" if there are none."""
-    return joined(effect_phrases(effects))
+    return join_with_and(effect_phrases(effects))
 
 
 @render.register
@@ -151,8 +153,8 @@ def _handled(claim: claims.Handled) -> str:
         phrases.insert(0, "rejects it")
     event = input_text(claim.input, claim.node)
     if phrases and isinstance(claim.input, claims.TimerInput):
-        return f"{event}; {claim.node} {joined(phrases)}"
-    return joined([event, *phrases]) + effect_reasons(claim.effects)
+        return f"{event}; {claim.node} {join_with_and(phrases)}"
+    return join_with_and([event, *phrases]) + effect_reasons(claim.effects)
 
 
 @render.register
@@ -181,29 +183,31 @@ def _messages_sent(claim: claims.MessagesSent) -> str:
 
 @render.register
 def _message_lost(claim: claims.MessageLost) -> str:
-    return f"{_route(claim.message)} is lost: {loss_cause(claim.cause, claim.fault)}"
+    return f"{_format_route(claim.message)} is lost: {format_loss_cause(claim.cause, claim.fault)}"
 
 
 @render.register
 def _message_pending(claim: claims.MessagePending) -> str:
-    return f"{_route(claim.message)} is {pending_state(claim.message)} at step {claim.until}"
+    return f"{_format_route(claim.message)} is {pending_state(claim.message)} at step {claim.until}"
 
 
-def losses_text(losses: claims.Losses, route: str) -> str:
+def describe_losses(losses: claims.Losses, route: str) -> str:
     """Describe lost messages, such as `3 messages from n1 to n2 lost: packet loss (fault #1)`."""
-    return f"{counted(len(losses.messages), 'message')} {route} lost: {loss_cause(losses.cause, losses.fault)}"
+    return (
+        f"{format_count(len(losses.messages), 'message')} {route} lost: {format_loss_cause(losses.cause, losses.fault)}"
+    )
 
 
 @render.register
 def _traffic_lost(claim: claims.TrafficLost) -> str:
-    return losses_text(
+    return describe_losses(
         claim.losses, f"from or to {claim.node}" if claim.peer is None else f"from {claim.node} to {claim.peer}"
     )
 
 
 @render.register
 def _traffic_pending(claim: claims.TrafficPending) -> str:
-    return f"{counted(len(claim.messages), 'message')} from {claim.node} to {claim.peer} still in flight"
+    return f"{format_count(len(claim.messages), 'message')} from {claim.node} to {claim.peer} still in flight"
 
 
 # ---- faults, invariants and the trace --------------------------------------------------------------------------------
@@ -222,7 +226,7 @@ def _bug_injected(claim: claims.BugInjected) -> str:
 
 @render.register
 def _trace_incomplete(claim: claims.TraceIncomplete) -> str:
-    period = GAP_PERIODS[claim.cause]
+    period = GAP_PERIOD_TEXTS[claim.cause]
     if claim.cause is GapCause.BEFORE_TRACE:
         steps = "the node has no trace records" if claim.until is None else f"its trace starts at step {claim.until}"
     elif claim.until is None:
@@ -249,7 +253,7 @@ def _process_state_changed(claim: claims.ProcessStateChanged) -> str:
 
 @render.register
 def _invariant_violated(claim: claims.InvariantViolated) -> str:
-    return violation_text(claim.invariant, claim.evidence)
+    return format_violation(claim.invariant, claim.evidence)
 
 
 @render.register
@@ -259,7 +263,7 @@ def _witnessed(claim: claims.Witnessed) -> str:
 
 @render.register
 def _client_requested(claim: claims.ClientRequested) -> str:
-    return f"{claim.node} receives a client request ({operation_text(claim.operation)})"
+    return f"{claim.node} receives a client request ({format_operation(claim.operation)})"
 
 
 @render.register
@@ -269,4 +273,4 @@ def _chain_cut_off(claim: claims.ChainCutOff) -> str:
 
 @render.register
 def _omitted(claim: claims.Omitted) -> str:
-    return f"… {counted(len(claim.claims), 'more cause')}"
+    return f"… {format_count(len(claim.claims), 'more cause')}"

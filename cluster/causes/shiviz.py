@@ -21,41 +21,42 @@ from cluster.telemetry.turns import SentMessage, Turn
 from cluster.text.escaping import escape_identifier, escape_line
 
 # How ShiViz finds events, hosts and clocks.
-PARSER: Final = r"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})"
+PARSER_REGEX: Final = r"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})"
 
-Clock = dict[NodeId, int]
-
-
-def export_shiviz(trace: RunTrace, first: int, last: int) -> Export:
-    """Export steps `first` to `last` as a ShiViz log."""
-    events = [_format_event(text, node, clock) for text, node, clock in _events(trace, first, last)]
-    return Export(f"{PARSER}\n\n{''.join(events)}", events=len(events))
+VectorClock = dict[NodeId, int]
 
 
-def _format_event(text: str, node: NodeId, clock: Clock) -> str:
+def export_shiviz(trace: RunTrace, first_step: int, last_step: int) -> Export:
+    """Export steps `first_step` to `last_step` as a ShiViz log."""
+    events = [_format_event(text, node, clock) for text, node, clock in _clocked_events(trace, first_step, last_step)]
+    return Export(f"{PARSER_REGEX}\n\n{''.join(events)}", events=len(events))
+
+
+def _format_event(text: str, node: NodeId, clock: VectorClock) -> str:
     counts = {escape_identifier(host): count for host, count in clock.items()}
     return f"{escape_line(text)}\n{escape_identifier(node)} {json.dumps(counts)}\n"
 
 
-def _events(trace: RunTrace, first: int, last: int) -> Iterator[tuple[str, NodeId, Clock]]:
-    clocks: dict[NodeId, Clock] = {}
-    sent: dict[int, Clock] = {}  # message id -> the sender's clock
+def _clocked_events(trace: RunTrace, first_step: int, last_step: int) -> Iterator[tuple[str, NodeId, VectorClock]]:
+    """Yield the text, the node and the vector clock of each exported turn (one node's handling of one input)."""
+    clocks: dict[NodeId, VectorClock] = {}
+    sent: dict[int, VectorClock] = {}  # message id -> the sender's clock
     for turn in trace.turns:
-        if not first <= turn.step <= last:
+        if not first_step <= turn.step <= last_step:
             continue
         clock = clocks.setdefault(turn.node, {})
         for node, count in sent.pop(turn.trigger, {}).items():
             clock[node] = max(count, clock.get(node, 0))
-        if _is_shown(trace, turn):
+        if _is_exported(trace, turn):
             clock[turn.node] = clock.get(turn.node, 0) + 1
-            yield _text(trace, turn), turn.node, {node: clock[node] for node in sort_participants(clock)}
+            yield _describe_event(trace, turn), turn.node, {node: clock[node] for node in sort_participants(clock)}
         known = dict(clock)
         for message in turn.sent:
             if message.kind not in trace.protocols.background_kinds:
                 sent[message.number] = known
 
 
-def _is_shown(trace: RunTrace, turn: Turn) -> bool:
+def _is_exported(trace: RunTrace, turn: Turn) -> bool:
     """Check whether the node changed its role, or received or sent a message other than background traffic."""
     received = bool(turn.sender) and turn.input_kind not in trace.protocols.background_kinds
     return (
@@ -65,7 +66,7 @@ def _is_shown(trace: RunTrace, turn: Turn) -> bool:
     )
 
 
-def _text(trace: RunTrace, turn: Turn) -> str:
+def _describe_event(trace: RunTrace, turn: Turn) -> str:
     lost_by_cause: dict[tuple[str, str], list[SentMessage]] = {}
     for message in turn.sent:
         if (

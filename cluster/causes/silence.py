@@ -21,7 +21,7 @@ from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.turns import LostMessage
 
-_MACHINE_FAULTS: Final = ("skew", "drift", "disk")
+_CLOCK_AND_DISK_FAULTS: Final = ("skew", "drift", "disk")
 _DELAYING_FAULTS: Final = ("slow", "reorder", "throttle")
 
 
@@ -44,9 +44,9 @@ class Undelivered(msgspec.Struct, frozen=True):
         return {losses.fault for _, losses in self.lost}
 
 
-def classify_undelivered(trace: RunTrace, deliveries: Iterable[TracedMessage], until: int) -> Undelivered:
-    """Classify the messages that had not arrived by step `until`."""
-    outcomes = [(delivery.sent.number, trace.outcome(delivery, until)) for delivery in deliveries]
+def classify_undelivered(trace: RunTrace, deliveries: Iterable[TracedMessage], until_step: int) -> Undelivered:
+    """Classify the messages that had not arrived by step `until_step`."""
+    outcomes = [(delivery.sent.number, trace.outcome(delivery, until_step)) for delivery in deliveries]
     return Undelivered(
         lost=group_losses(trace, [outcome for _, outcome in outcomes if isinstance(outcome, LostMessage)]),
         pending=tuple([number for number, outcome in outcomes if outcome is None]),
@@ -54,54 +54,75 @@ def classify_undelivered(trace: RunTrace, deliveries: Iterable[TracedMessage], u
     )
 
 
-def gap_claims(trace: RunTrace, nodes: Iterable[NodeId], since: int, until: int) -> list[Claim]:
+def gap_claims(trace: RunTrace, nodes: Iterable[NodeId], since_step: int, until_step: int) -> list[Claim]:
     """Report each node's newest gap between two steps."""
-    return [gap_claim(gap, until) for node in nodes if (gap := trace.gap(node, since, until)) is not None]
+    return [
+        gap_claim(gap, until_step) for node in nodes if (gap := trace.gap(node, since_step, until_step)) is not None
+    ]
 
 
-def active_faults(
-    trace: RunTrace, nodes: Sequence[NodeId], since: int, until: int, faults: set[int], *, late: bool = False
+def relevant_fault_claims(
+    trace: RunTrace,
+    nodes: Sequence[NodeId],
+    since_step: int,
+    until_step: int,
+    fault_ids: set[int],
+    *,
+    include_delays: bool = False,
 ) -> Iterator[Claim]:
-    """List the faults that may explain missing messages between steps `since` and `until`, newest first.
+    """List the faults that may explain missing messages between steps `since_step` and `until_step`, newest first.
 
     The result has:
-    - The faults whose ids are in `faults`.
-    - The clock and disk faults on `nodes` and, with `late`, the faults that delay their messages.
+    - The faults whose ids are in `fault_ids`.
+    - The clock and disk faults on `nodes` and, with `include_delays`, the faults that delay their messages.
     - The stops and pauses of the processes of `nodes`.
     """
     ended = {
         record.event.id: record.step
         for record in trace.events
-        if isinstance(record.event, FaultEnded) and record.step < until
+        if isinstance(record.event, FaultEnded) and record.step < until_step
     }
-    kinds = (*_MACHINE_FAULTS, *(_DELAYING_FAULTS if late else ()))
+    kinds = (*_CLOCK_AND_DISK_FAULTS, *(_DELAYING_FAULTS if include_delays else ()))
     for record in reversed(trace.events):
         event = record.event
-        if record.step > until:
+        if record.step > until_step:
             continue
         if isinstance(event, FaultBegan):
             active = (
-                event.kind in kinds and ended.get(event.id, until) >= since and not set(nodes).isdisjoint(event.targets)
+                event.kind in kinds
+                and ended.get(event.id, until_step) >= since_step
+                and not set(nodes).isdisjoint(event.targets)
             )
-            if active or event.id in faults:
+            if active or event.id in fault_ids:
                 yield claims.FaultStarted(record.step, event.id, event.text, ended.get(event.id))
-        elif isinstance(event, ProcessChanged) and event.node in nodes and event.state != "up" and record.step >= since:
+        elif (
+            isinstance(event, ProcessChanged)
+            and event.node in nodes
+            and event.state != "up"
+            and record.step >= since_step
+        ):
             yield claim_of_external_event(record)
 
 
-def faults_on(trace: RunTrace, nodes: Iterable[NodeId], since: int, until: int) -> list[tuple[int, FaultBegan]]:
+def faults_on(
+    trace: RunTrace, nodes: Iterable[NodeId], since_step: int, until_step: int
+) -> list[tuple[int, FaultBegan]]:
     """List the faults that targeted one of `nodes` at some time between two steps, each with the step of its start."""
     wanted = set(nodes)
     faults: dict[int, tuple[int, FaultBegan]] = {}
     affected: dict[int, set[NodeId]] = {}  # fault id -> its targets among `nodes`
     for record in trace.events:
         event = record.event
-        if isinstance(event, FaultBegan) and record.step <= until and (record.step <= since or event.id not in faults):
+        if (
+            isinstance(event, FaultBegan)
+            and record.step <= until_step
+            and (record.step <= since_step or event.id not in faults)
+        ):
             faults[event.id] = (record.step, event)
             affected[event.id] = wanted.intersection(event.targets)
-        elif isinstance(event, FaultEnded) and record.step <= since:
+        elif isinstance(event, FaultEnded) and record.step <= since_step:
             affected.pop(event.id, None)
-        for kind, node in _released_targets(event) if record.step <= since else ():
+        for kind, node in _released_targets(event) if record.step <= since_step else ():
             for fault_id, targets in affected.items():
                 if faults[fault_id][1].kind == kind:
                     targets.discard(node)

@@ -50,8 +50,8 @@ class Gap(msgspec.Struct, frozen=True, gc=False):
     """A period that is missing from a node's trace.
 
     Attributes:
-        after: The last step before the gap at which the node's state is known.
-        until: The step from which the state is known again, or None if the gap has not ended.
+        after_step: The last step before the gap at which the node's state is known.
+        until_step: The step from which the state is known again, or None if the gap has not ended.
     """
 
     node: NodeId

@@ -11,7 +11,7 @@ from cluster.causes import claims
 from cluster.causes.claims import Claim
 from cluster.causes.explainer import ViolationSubject
 from cluster.causes.trace import RunTrace
-from cluster.causes.why import why_step
+from cluster.causes.why import explain_step
 from cluster.commands.injected_bugs import INJECTED_BUGS
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import CheckStatusChanged
@@ -76,6 +76,6 @@ def explain_violation(
     return [
         claims.InvariantViolated(step, violation.check_name, violation.evidence),
         *witnesses,
-        *(why_step(trace, step) if causes is None else causes),
+        *(explain_step(trace, step) if causes is None else causes),
         *(() if witnesses else bugs),
     ]

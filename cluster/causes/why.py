@@ -16,33 +16,33 @@ from cluster.causes.observations import (
     claim_of_external_event,
     claim_of_turn,
     gap_claim,
-    node_states,
-    responsible_fault,
-    summarize,
+    node_status_claims,
+    responsible_fault_id,
+    summarize_message,
 )
 from cluster.causes.reasons import shorten_chain
-from cluster.causes.silence import active_faults
+from cluster.causes.silence import relevant_fault_claims
 from cluster.causes.trace import Gap, RunTrace
 from cluster.telemetry.turns import DISK, RECORD, SentMessage, Turn
 
 
-def why_turn(trace: RunTrace, turn: Turn) -> list[Claim]:
+def explain_turn(trace: RunTrace, turn: Turn) -> list[Claim]:
     """Describe a turn, then its causes."""
-    return shorten_chain(causes_back(trace, turn))
+    return shorten_chain(follow_causes(trace, turn))
 
 
 def direct_cause(trace: RunTrace, turn: Turn) -> Claim | None:
     """Return the direct cause of a turn, or None if it has none in the trace.
 
-    This need not be the second claim of `why_turn`, which may list contributing causes, such as other votes, first.
+    This need not be the second claim of `explain_turn`, which may list contributing causes, such as other votes, first.
     """
-    origin = turn_that_caused(trace, turn)
+    origin = find_causing_turn(trace, turn)
     if origin is not None:
         return claim_of_turn(trace, origin)
-    return next((claim for claim in why_turn(trace, turn)[1:] if claim.step < turn.step), None)
+    return next((claim for claim in explain_turn(trace, turn)[1:] if claim.step < turn.step), None)
 
 
-def causes_back(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
+def follow_causes(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
     """Yield the claim for `turn`, then follow its causes backwards in time.
 
     At each turn, a protocol may supply the causes. Otherwise, the cause is the turn that produced the input.
@@ -56,7 +56,7 @@ def causes_back(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
             return
         yield claim_of_turn(trace, current)
         if current.input_kind == RECORD:
-            yield from node_states(trace, current.node, current.step)
+            yield from node_status_claims(trace, current.node, current.step)
             return
         if (gap := trace.gap_at(current.node, current.step)) is not None:
             current = gap
@@ -64,7 +64,7 @@ def causes_back(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
             yield from causes.claims
             current = causes.earlier
         else:
-            current = turn_that_caused(trace, current) or _gap_that_hides_cause(trace, current)
+            current = find_causing_turn(trace, current) or _gap_that_hides_cause(trace, current)
     if current is not None:
         yield gap_claim(current, turn.step)
 
@@ -72,11 +72,11 @@ def causes_back(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
 # ---- messages --------------------------------------------------------------------------------------------------------
 
 
-def turn_that_caused(trace: RunTrace, turn: Turn) -> Turn | None:
+def find_causing_turn(trace: RunTrace, turn: Turn) -> Turn | None:
     """Find the turn that decided to send the message, or to submit the write, that `turn` handled."""
     delivery = trace.message(turn.trigger)
     origin = trace.cause_of(turn)
-    return origin if delivery is None or origin is None else turn_that_decided(trace, delivery.sent, origin)
+    return origin if delivery is None or origin is None else find_deciding_turn(trace, delivery.sent, origin)
 
 
 def _gap_that_hides_cause(trace: RunTrace, turn: Turn) -> Gap | None:
@@ -86,20 +86,23 @@ def _gap_that_hides_cause(trace: RunTrace, turn: Turn) -> Gap | None:
     return trace.gap(turn.node, 0, turn.step) if turn.input_kind == DISK else None
 
 
-def turn_that_decided(trace: RunTrace, sent: SentMessage, sender: Turn) -> Turn:
-    """Find the turn that decided to send a message. It precedes `sender` if the message waited for a disk write."""
+def find_deciding_turn(trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn:
+    """Find the turn that decided to send a message.
+
+    It precedes `sending_turn` if the message waited for a disk write.
+    """
     for explainer in trace.protocols.explainers:
-        if (decided := explainer.find_decision(trace, sent, sender)) is not None:
+        if (decided := explainer.find_decision(trace, sent, sending_turn)) is not None:
             return decided
-    return (trace.cause_of(sender) or sender) if sender.input_kind == DISK else sender
+    return (trace.cause_of(sending_turn) or sending_turn) if sending_turn.input_kind == DISK else sending_turn
 
 
 # ---- one message, one step -------------------------------------------------------------------------------------------
 
 
-def message_outcome(trace: RunTrace, number: int) -> Claim:
+def describe_message_outcome(trace: RunTrace, message_id: int) -> Claim:
     """Describe what happened to a traced message by the end of the trace."""
-    delivery = trace.message(number)
+    delivery = trace.message(message_id)
     assert delivery is not None, "the caller knows the message"
     outcome = trace.outcome(delivery, trace.last_step)
     if isinstance(outcome, Turn):
@@ -107,42 +110,47 @@ def message_outcome(trace: RunTrace, number: int) -> Claim:
     if isinstance(outcome, Gap):
         return gap_claim(outcome, trace.last_step)
     if outcome is None:
-        return claims.MessagePending(delivery.sent.step, summarize(trace.protocols, delivery.sent), trace.last_step)
+        return claims.MessagePending(
+            delivery.sent.step, summarize_message(trace.protocols, delivery.sent), trace.last_step
+        )
     return claims.MessageLost(
-        outcome.step, summarize(trace.protocols, delivery.sent), outcome.why, responsible_fault(trace, outcome)
+        outcome.step,
+        summarize_message(trace.protocols, delivery.sent),
+        outcome.why,
+        responsible_fault_id(trace, outcome),
     )
 
 
-def why_message(trace: RunTrace, number: int) -> list[Claim]:
-    """Describe what happened to a message, then why it was sent. Return nothing if `number` is not a message id."""
-    delivery = trace.message(number)
-    sender = trace.sender_of(number)
+def explain_message(trace: RunTrace, message_id: int) -> list[Claim]:
+    """Describe what happened to a message, then why it was sent. Return nothing if `message_id` is not a message id."""
+    delivery = trace.message(message_id)
+    sender = trace.sender_of(message_id)
     if delivery is None or sender is None:
         return []
-    outcome = message_outcome(trace, number)
+    outcome = describe_message_outcome(trace, message_id)
     faults = (
-        active_faults(trace, (), outcome.step, outcome.step, {outcome.fault})
+        relevant_fault_claims(trace, (), outcome.step, outcome.step, {outcome.fault})
         if isinstance(outcome, claims.MessageLost)
         else ()
     )
     sent = claims.MessagesSent(
-        sender.step, (summarize(trace.protocols, delivery.sent),), after_write=sender.input_kind == DISK
+        sender.step, (summarize_message(trace.protocols, delivery.sent),), after_write=sender.input_kind == DISK
     )
-    causes = causes_back(trace, turn_that_decided(trace, delivery.sent, sender))
+    causes = follow_causes(trace, find_deciding_turn(trace, delivery.sent, sender))
     return shorten_chain([outcome, *faults, *([] if sender.is_edit else [sent]), *causes])
 
 
-def why_step(trace: RunTrace, step: int) -> list[Claim]:
+def explain_step(trace: RunTrace, step: int) -> list[Claim]:
     """Explain the most significant event of a step."""
-    turns = sorted(trace.turns_at(step), key=partial(_significance, trace))
+    turns = sorted(trace.turns_at(step), key=partial(_significance_key, trace))
     if turns:
-        return why_turn(trace, turns[-1])
+        return explain_turn(trace, turns[-1])
     events = [claim_of_external_event(external_event) for external_event in trace.events_at(step)]
     lost = [loss for loss in trace.losses if loss.step == step]
-    return events or (why_message(trace, lost[0].number) if lost else [])
+    return events or (explain_message(trace, lost[0].number) if lost else [])
 
 
-def _significance(trace: RunTrace, turn: Turn) -> tuple[bool, bool, bool]:
+def _significance_key(trace: RunTrace, turn: Turn) -> tuple[bool, bool, bool]:
     """Rank a turn: a change of role first, then a log truncation, then any other effect or protocol event."""
     has_effects = describe_effects(trace.protocols, turn) or trace.protocols.event_claims(turn)
     return turn.change("role") is not None, turn.truncated is not None, bool(has_effects)

@@ -19,7 +19,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from cluster.causes.lab.breakpoints import stops_after, stops_before
+from cluster.causes.lab.breakpoints import should_stop_after, should_stop_before
 from cluster.causes.patterns import Pattern
 from cluster.core.effects import FromGossip, FromPeer, ReplicaInput
 from cluster.node.inbox import Inbox, NumberedOrder
@@ -99,11 +99,11 @@ class BreakpointInbox:
     def _matches_message(self, input: FromPeer | FromGossip) -> bool:
         node = self._recorder.replica.node
         leader = self._recorder.replica.leader_hint
-        return any(stops_before(pattern, node, input, leader) for pattern in self.patterns)
+        return any(should_stop_before(pattern, node, input, leader) for pattern in self.patterns)
 
     def _matches_recent_step(self) -> bool:
         """Return whether a breakpoint matches a turn since the previous call. The recorder calls turns "steps"."""
         steps = self._recorder.recent_steps or []
         self._recorder.recent_steps = []
         leader = self._recorder.replica.leader_hint
-        return any(stops_after(pattern, step, leader) for step in steps for pattern in self.patterns)
+        return any(should_stop_after(pattern, step, leader) for step in steps for pattern in self.patterns)

@@ -241,7 +241,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
             raise NotReached(f"no match for '{pattern.text}' within {format_seconds(self._for_us)}")
         return self._describe_stop(start_step, (*self._breakpoints, pattern))
 
-    async def _step_forward(self, request: debug_commands.Move) -> Answer:
+    async def _step_forward(self, request: debug_commands.MoveBySteps) -> Answer:
         """Run the lab to the next message, once for each requested step."""
         if request.steps < 0:
             raise UsageError(CANNOT_GO_BACK_TEXT)
@@ -378,7 +378,7 @@ async def open_live_debugger(
 
 _HANDLERS: Final[dict[type, Callable[[LiveDebugger, Any], Awaitable[Answer]]]] = {
     debug_commands.GoTo: LiveDebugger._go_to,
-    debug_commands.Move: LiveDebugger._step_forward,
+    debug_commands.MoveBySteps: LiveDebugger._step_forward,
     debug_commands.Continue: LiveDebugger._continue_for,
     debug_commands.Break: LiveDebugger._break,
     debug_commands.Drop: LiveDebugger._drop,

@@ -14,7 +14,7 @@ import msgspec
 
 from cluster.causes.descriptions import describe_turn, format_seconds
 from cluster.causes.questions import claims_at_step
-from cluster.causes.rendering import counted, render, violation_text
+from cluster.causes.rendering import format_count, format_violation, render
 from cluster.core.types import MS, NodeId
 from cluster.sim.branch import Branch
 from cluster.telemetry.turns import Record, Turn
@@ -109,7 +109,7 @@ def _end_of_run_text(run: Branch) -> str:
     )
     commit = max(int(trace.value(node, "commit", last) or 0) for node in run.setup.members)
     counters = outcome.exercised
-    verdict = "all invariants hold" if violation is None else violation_text(violation.check_name, violation.evidence)
-    unknown = counted(counters.unknown, "operation")
-    operations = f"{counted(counters.acked, 'write')} acknowledged, {unknown} with unknown outcome"
+    verdict = "all invariants hold" if violation is None else format_violation(violation.check_name, violation.evidence)
+    unknown = format_count(counters.unknown, "operation")
+    operations = f"{format_count(counters.acked, 'write')} acknowledged, {unknown} with unknown outcome"
     return f"{leadership}, committed up to {commit}; {operations}; {verdict}"

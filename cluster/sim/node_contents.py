@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import Final
 
 from cluster.causes.raft.descriptions import describe_entry
-from cluster.causes.raft.recorded_log import SHOWN_MAX, format_entry_line
+from cluster.causes.raft.recorded_log import ENTRIES_SHOWN_MAX, format_entry_line
 from cluster.core.raft.machine import Raft
 from cluster.core.types import MS, Micros
 from cluster.sim.host import Host
@@ -17,7 +17,7 @@ from cluster.sim.host import Host
 
 def describe_log(host: Host, raft: Raft, now: Micros) -> list[str]:
     """List the newest log entries, each marked as committed, on disk or in memory."""
-    first = max(raft.log.first_index, raft.last_index - SHOWN_MAX + 1)
+    first = max(raft.log.first_index, raft.last_index - ENTRIES_SHOWN_MAX + 1)
     lines = []
     for index, entry in enumerate(raft.log.slice(first, raft.last_index), first):
         lines.append(format_entry_line(index, entry.term, raft.commit, raft.durable_index, describe_entry(entry)))
@@ -42,8 +42,8 @@ def describe_store(host: Host, raft: Raft, now: Micros) -> list[str]:
     assert host.replica is not None, "a node with a log is running"
     kv = host.replica.store
     keys = kv.keys("", None)
-    values = [found for key in keys[:SHOWN_MAX] if (found := kv.find(key)) is not None]
-    more = [f"and {len(keys) - SHOWN_MAX} more"] if len(keys) > SHOWN_MAX else []
+    values = [found for key in keys[:ENTRIES_SHOWN_MAX] if (found := kv.find(key)) is not None]
+    more = [f"and {len(keys) - ENTRIES_SHOWN_MAX} more"] if len(keys) > ENTRIES_SHOWN_MAX else []
     return [*(f"{found.key} = {found.value}" for found in values), *more] or ["no keys"]
 
 

@@ -9,19 +9,19 @@ from msgspec.structs import replace
 
 from cluster.causes.claims import Claim
 from cluster.causes.detector.claims import Suspects
-from cluster.causes.detector.rendering import phi_table
+from cluster.causes.detector.rendering import format_phi_table
 from cluster.causes.detector.state import detector_at, snapshot_claims
 from cluster.causes.detector.suspicions import (
-    suspected_by,
+    explain_conviction,
+    explain_phi_reading,
+    explain_recovery,
+    explain_suspected,
+    explain_verdict,
+    summarize_suspicions,
     verdict_claims,
-    why_conviction,
-    why_reading,
-    why_recovery,
-    why_suspected,
-    why_verdict,
 )
-from cluster.causes.explainer import Causes, EventType, Explainer, Listing, ViolationSubject
-from cluster.causes.gossip.state import check_gossip_is_traced, reports_of, unavailable_state
+from cluster.causes.explainer import Causes, EventType, Explainer, StateListing, ViolationSubject
+from cluster.causes.gossip.state import check_gossip_is_traced, list_unavailable_state, reports_of
 from cluster.causes.pattern_parser import WordReader, read_targets
 from cluster.causes.patterns import Pattern, find_hits, matching_turn
 from cluster.causes.questions import resolve_targets
@@ -59,7 +59,7 @@ def _read_suspicion(line: WordReader, pattern: Pattern) -> Pattern:
     return replace(pattern, subjects=subjects, at_nodes=observers)
 
 
-def _changes_verdict(turn: Turn, pattern: Pattern) -> bool:
+def _starts_or_ends_suspicion(turn: Turn, pattern: Pattern) -> bool:
     return any(
         verdict.convicted == (pattern.event == SUSPECTED)
         and verdict.subject in (pattern.subjects or (verdict.subject,))
@@ -74,7 +74,7 @@ class DetectorExplainer(Explainer):
         EventType(
             SUSPECTED,
             "a node begins to suspect another",
-            _changes_verdict,
+            _starts_or_ends_suspicion,
             aliases=("suspicion", "suspect"),
             read=_read_suspicion,
             check_trace=check_gossip_is_traced,
@@ -82,7 +82,7 @@ class DetectorExplainer(Explainer):
         EventType(
             CLEARED,
             "a node stops suspecting another",
-            _changes_verdict,
+            _starts_or_ends_suspicion,
             aliases=("not",),
             read=_read_suspicion,
             check_trace=check_gossip_is_traced,
@@ -98,7 +98,7 @@ class DetectorExplainer(Explainer):
         verdicts = reports_of(turn, VerdictChanged)
         if not verdicts:
             return None
-        explain = why_conviction if verdicts[0].convicted else why_recovery
+        explain = explain_conviction if verdicts[0].convicted else explain_recovery
         return Causes(explain(trace, turn, verdicts[0].subject))
 
     def explain_pattern(
@@ -108,13 +108,15 @@ class DetectorExplainer(Explainer):
         if pattern.event not in (SUSPECTED, CLEARED) or not pattern.subjects:
             return None
         if pattern.event == CLEARED and not negated:
-            return _why_newest_recovery(trace, pattern, step)
+            return _explain_newest_recovery(trace, pattern, step)
         answer: list[Claim] = []
         for subject in pattern.subjects:
             if not pattern.at_nodes:
-                answer += why_suspected(trace, subject, nodes, step, negated=negated)
+                answer += explain_suspected(trace, subject, nodes, step, negated=negated)
             for observer in resolve_targets(trace, pattern.at_nodes, nodes, step):
-                answer += () if observer == subject else why_verdict(trace, observer, subject, step, negated=negated)
+                answer += (
+                    () if observer == subject else explain_verdict(trace, observer, subject, step, negated=negated)
+                )
         return answer
 
     def explain_violation(
@@ -123,36 +125,36 @@ class DetectorExplainer(Explainer):
         if len(violation.detail.nodes) != 2:
             return None
         observer, subject = violation.detail.nodes
-        explain = why_reading if violation.invariant == SILENT_SUSPECTED else why_verdict
+        explain = explain_phi_reading if violation.invariant == SILENT_SUSPECTED else explain_verdict
         return list(dict.fromkeys(explain(trace, observer, subject, violation.step)))
 
     def diagnose_node(self, trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Sequence[Claim]:
-        summary = suspected_by(trace, node, nodes, step)
+        summary = summarize_suspicions(trace, node, nodes, step)
         view = detector_at(trace, node, step)
         subjects = () if view is None else tuple(sorted_by_number(filter(view.suspects, view.subjects)))
         findings: list[Claim] = [summary] if summary.observers or summary.earlier else []
         return [*findings, Suspects(step, node, subjects)] if subjects else findings
 
-    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> Listing:
+    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
         check_gossip_is_traced(trace)
         view = detector_at(trace, node, step)
         if view is None:
-            return unavailable_state(trace, node, step)
+            return list_unavailable_state(trace, node, step)
         if not view.subjects:
-            return Listing([f"{node} monitors no other node"])
+            return StateListing([f"{node} monitors no other node"])
         rows = [snapshot_claims(view.step, node, view.subjects[subject]) for subject in sorted_by_number(view.subjects)]
-        return Listing(phi_table(rows), [claim for row in rows for claim in row])
+        return StateListing(format_phi_table(rows), [claim for row in rows for claim in row])
 
     def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
         view = detector_at(trace, node, step)
         return [] if view is None else [DetectorUpdate(view.now_us, (), tuple(view.subjects.values()), True)]
 
 
-def _why_newest_recovery(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
+def _explain_newest_recovery(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
     """Explain the newest end of a suspicion that matches `pattern`. Its turn may end other suspicions too."""
     hits = [hit for hit in find_hits(trace, pattern, 0) if hit.step <= step]
     turn = matching_turn(trace, pattern, hits[-1]) if hits else None
     if turn is None:
         return []
     ended = [verdict.subject for verdict in reports_of(turn, VerdictChanged) if not verdict.convicted]
-    return why_recovery(trace, turn, next(subject for subject in ended if subject in pattern.subjects))
+    return explain_recovery(trace, turn, next(subject for subject in ended if subject in pattern.subjects))

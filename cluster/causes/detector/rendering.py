@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cluster.causes.detector import claims
-from cluster.causes.gossip.rendering import duration_text, nodes_text, source_text
-from cluster.causes.rendering import counted, render
+from cluster.causes.gossip.rendering import format_duration, format_nodes, format_source
+from cluster.causes.rendering import format_count, render
 from cluster.core.detect.phi import PHI_TENTHS_MAX
 
 
-def _phi_text(phi: float | None) -> str:
+def _format_phi(phi: float | None) -> str:
     if phi is None:
         return "-"
     return f"{phi:.1f}+" if round(phi * 10) >= PHI_TENTHS_MAX else f"{phi:.1f}"
@@ -18,84 +18,85 @@ def _phi_text(phi: float | None) -> str:
 
 @render.register
 def _suspicion_started(claim: claims.SuspicionStarted) -> str:
-    return f"{claim.node} suspects {claim.subject} after {duration_text(claim.silence_us)} without a heartbeat"
+    return f"{claim.node} suspects {claim.subject} after {format_duration(claim.silence_us)} without a heartbeat"
 
 
 @render.register
 def _suspicion_ended(claim: claims.SuspicionEnded) -> str:
-    silence = duration_text(claim.silence_us)
+    silence = format_duration(claim.silence_us)
     return f"{claim.node} stops suspecting {claim.subject}: a heartbeat arrives after a silence of {silence}"
 
 
 @render.register
 def _phi_reading(claim: claims.PhiReading) -> str:
-    silence = duration_text(claim.silence_us)
-    limit = duration_text(claim.limit_us)
+    silence = format_duration(claim.silence_us)
+    limit = format_duration(claim.limit_us)
     if claim.phi is None:
         level = f"no heartbeat yet after {silence} (limit {limit})"
     elif claim.detector == "timeout":
         level = f"silent for {silence} (timeout {limit})"
     else:
         threshold = f"the {claim.detector} detector reaches its threshold of {claim.threshold:g} after {limit}"
-        level = f"φ is {_phi_text(claim.phi)} after a silence of {silence}; {threshold}"
+        level = f"φ is {_format_phi(claim.phi)} after a silence of {silence}; {threshold}"
     if claim.is_suspected:
         return f"{claim.node}'s assessment of {claim.subject}: {level}"
     text = f"{claim.node} does not suspect {claim.subject}: {level}"
     if claim.grace_us:
-        return f"{text}; the startup grace period lasts another {duration_text(claim.grace_us)}"
+        return f"{text}; the startup grace period lasts another {format_duration(claim.grace_us)}"
     if claim.suspended_us:
         return (
-            f"{text}; {claim.node} was paused, so it suspends detection for another {duration_text(claim.suspended_us)}"
+            f"{text}; {claim.node} was paused, "
+            f"so it suspends detection for another {format_duration(claim.suspended_us)}"
         )
     return text
 
 
 @render.register
 def _arrival_statistics(claim: claims.ArrivalStatistics) -> str:
-    deviation = duration_text(claim.std_us)
+    deviation = format_duration(claim.std_us)
     if claim.effective_std_us != claim.std_us:
-        deviation += f" (raised to the minimum, {duration_text(claim.effective_std_us)})"
-    window = f"mean {duration_text(claim.mean_us)}, deviation {deviation}, {counted(claim.samples, 'sample')}"
-    pause = f"acceptable pause {duration_text(claim.acceptable_pause_us)}"
+        deviation += f" (raised to the minimum, {format_duration(claim.effective_std_us)})"
+    window = f"mean {format_duration(claim.mean_us)}, deviation {deviation}, {format_count(claim.samples, 'sample')}"
+    pause = f"acceptable pause {format_duration(claim.acceptable_pause_us)}"
     return f"{claim.subject}'s heartbeat intervals at {claim.node}: {window}; {pause}"
 
 
 @render.register
 def _stale_heartbeat_counted(claim: claims.StaleHeartbeatCounted) -> str:
-    source = source_text(claim.sender, claim.message)
+    source = format_source(claim.sender, claim.message)
     return f"{claim.node} treats {claim.subject}'s heartbeat ({source}) as new, although its counter did not increase"
 
 
 @render.register
 def _suspected_by(claim: claims.SuspectedBy) -> str:
-    parts = [f"{claim.subject} is suspected by {nodes_text(claim.observers) or 'no node'}"]
+    parts = [f"{claim.subject} is suspected by {format_nodes(claim.observers) or 'no node'}"]
     if claim.unknown and not claim.observers:
         parts[0] = f"none of the traced nodes suspects {claim.subject}"
     if claim.earlier:
-        parts.append(f"previously suspected by {nodes_text(claim.earlier)}")
+        parts.append(f"previously suspected by {format_nodes(claim.earlier)}")
     if claim.unknown:
-        parts.append(f"the detector state of {nodes_text(claim.unknown)} is unknown")
+        parts.append(f"the detector state of {format_nodes(claim.unknown)} is unknown")
     return "; ".join(parts)
 
 
 @render.register
 def _suspects(claim: claims.Suspects) -> str:
-    return f"{claim.node} suspects {nodes_text(claim.subjects)}"
+    return f"{claim.node} suspects {format_nodes(claim.subjects)}"
 
 
-def phi_table(rows: Sequence[tuple[claims.PhiReading, claims.ArrivalStatistics]]) -> list[str]:
+def format_phi_table(rows: Sequence[tuple[claims.PhiReading, claims.ArrivalStatistics]]) -> list[str]:
     """Return the lines of `show NODE phi`: the settings, then one line for each monitored node."""
     first, first_window = rows[0]
-    pause = duration_text(first_window.acceptable_pause_us)
+    pause = format_duration(first_window.acceptable_pause_us)
     lines = [
         f"detector {first.detector}, threshold {first.threshold:g}, acceptable pause {pause}; as of step {first.step}",
         f"{'node':<5}{'φ':>6}{'silence':>9}{'limit':>9}{'mean':>9}{'deviation':>11}{'samples':>9}  status",
     ]
     for reading, window in rows:
         silence, limit, mean, deviation = map(
-            duration_text, (reading.silence_us, reading.limit_us, window.mean_us, window.std_us)
+            format_duration, (reading.silence_us, reading.limit_us, window.mean_us, window.std_us)
         )
-        figures = f"{_phi_text(reading.phi):>6}{silence:>9}{limit:>9}{mean:>9}{deviation:>11}{window.samples:>9}"
+        figures = f"{_format_phi(reading.phi):>6}{silence:>9}{limit:>9}{mean:>9}{deviation:>11}{window.samples:>9}"
         status = "no heartbeat yet" if reading.phi is None else "up"
         lines.append(f"{reading.subject:<5}{figures}  {'suspected' if reading.is_suspected else status}")
     return lines

@@ -40,7 +40,9 @@ def detector_at(trace: RunTrace, node: NodeId, step: int) -> DetectorView | None
         return None
     last_turn, last = updates[-1]
     newest = {snapshot.subject: (snapshot, update.now_us) for _, update in updates for snapshot in update.subjects}
-    subjects = {subject: _aged(snapshot, last.now_us - at_us) for subject, (snapshot, at_us) in newest.items()}
+    subjects = {
+        subject: _advance_snapshot(snapshot, last.now_us - at_us) for subject, (snapshot, at_us) in newest.items()
+    }
     return DetectorView(node, last_turn.step, last.now_us, subjects)
 
 
@@ -49,7 +51,7 @@ def is_convicted(snapshot: SubjectSnapshot) -> bool:
     return snapshot.convicted[DETECTORS.index(snapshot.decider)]
 
 
-def _aged(snapshot: SubjectSnapshot, elapsed_us: Micros) -> SubjectSnapshot:
+def _advance_snapshot(snapshot: SubjectSnapshot, elapsed_us: Micros) -> SubjectSnapshot:
     """Advance a snapshot by `elapsed_us`, assuming no heartbeat and no change of suspicion or settings meanwhile."""
     silence_us = snapshot.silence_us - snapshot.grace_us + elapsed_us  # negative during the grace period
     phi = phi_tenths(

@@ -17,10 +17,20 @@ from cluster.causes.claims import Claim, FaultStarted
 from cluster.causes.detector.claims import StaleHeartbeatCounted, SuspectedBy, SuspicionEnded, SuspicionStarted
 from cluster.causes.detector.state import detector_at, snapshot_claims
 from cluster.causes.gossip.claims import HeartbeatProduced
-from cluster.causes.gossip.heartbeats import heartbeat_in, process_state, relay_path, why_no_newer_heartbeat
-from cluster.causes.gossip.state import back_from, reports_of, settings_applied, traced_message
+from cluster.causes.gossip.heartbeats import (
+    explain_missing_heartbeat,
+    new_heartbeat_in,
+    process_state,
+    trace_relay_path,
+)
+from cluster.causes.gossip.state import (
+    received_message_id,
+    reports_of,
+    settings_change_claims,
+    turns_of_process_back_from,
+)
 from cluster.causes.observations import claim_of_turn
-from cluster.causes.silence import active_faults, faults_on, gap_claims
+from cluster.causes.silence import faults_on, gap_claims, relevant_fault_claims
 from cluster.causes.trace import RunTrace
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.raft.ready import Froze
@@ -63,7 +73,7 @@ def _newest_suspicions(trace: RunTrace, subject: NodeId, step: int) -> dict[Node
     return found
 
 
-def suspected_by(trace: RunTrace, subject: NodeId, nodes: Sequence[NodeId], step: int) -> SuspectedBy:
+def summarize_suspicions(trace: RunTrace, subject: NodeId, nodes: Sequence[NodeId], step: int) -> SuspectedBy:
     """Say which nodes suspect `subject` after `step`, and which did earlier."""
     views = {node: detector_at(trace, node, step) for node in nodes if node != subject}
     observers = [node for node, view in views.items() if view is not None and view.suspects(subject)]
@@ -74,7 +84,7 @@ def suspected_by(trace: RunTrace, subject: NodeId, nodes: Sequence[NodeId], step
     return SuspectedBy(step, subject, tuple(observers), tuple(earlier), tuple(unknown))
 
 
-def why_suspected(
+def explain_suspected(
     trace: RunTrace, subject: NodeId, nodes: Sequence[NodeId], step: int, *, negated: bool = False
 ) -> list[Claim]:
     """List the nodes that suspect `subject`, then explain the verdict of one observer.
@@ -83,19 +93,21 @@ def why_suspected(
     - The first node that suspected the subject in its newest outage, if there is such a node.
     - Otherwise, or with `negated` (`why n3 not suspected`), the node that is closest to suspecting the subject.
     """
-    summary = suspected_by(trace, subject, nodes, step)
+    summary = summarize_suspicions(trace, subject, nodes, step)
     suspicions = _newest_suspicions(trace, subject, step)
     if summary.observers and not negated:
         observer = min(
             summary.observers, key=lambda node: suspicions[node].started.step if node in suspicions else step
         )
     elif summary.earlier and not negated and not _is_faulty(trace, subject, step):
-        observer = _first_of_newest_outage([suspicions[node] for node in summary.earlier])
-        return [summary, *_why_past_suspicion(trace, suspicions[observer], subject, step)]
+        observer = _first_observer_of_newest_outage([suspicions[node] for node in summary.earlier])
+        return [summary, *_explain_past_suspicion(trace, suspicions[observer], subject, step)]
     else:
         others = [node for node in nodes if node != subject and node not in summary.observers]
-        observer = max(others or summary.observers, key=lambda node: _urgency(trace, node, subject, step), default="")
-    return [summary, *(why_verdict(trace, observer, subject, step, negated=negated) if observer else ())]
+        observer = max(
+            others or summary.observers, key=lambda node: _silence_fraction(trace, node, subject, step), default=""
+        )
+    return [summary, *(explain_verdict(trace, observer, subject, step, negated=negated) if observer else ())]
 
 
 def _is_faulty(trace: RunTrace, subject: NodeId, step: int) -> bool:
@@ -104,14 +116,14 @@ def _is_faulty(trace: RunTrace, subject: NodeId, step: int) -> bool:
     return is_cut_off or process_state(trace, subject, step) != "up"
 
 
-def _first_of_newest_outage(suspicions: Sequence[_Suspicion]) -> NodeId:
+def _first_observer_of_newest_outage(suspicions: Sequence[_Suspicion]) -> NodeId:
     """Return the observer whose suspicion began first, among those that lasted until the newest one began."""
     newest = max([suspicion.started.step for suspicion in suspicions])
     concurrent = [each.started for each in suspicions if (each.ended or each.started).step >= newest]
     return min(concurrent, key=lambda turn: turn.step).node
 
 
-def _urgency(trace: RunTrace, observer: NodeId, subject: NodeId, step: int) -> float:
+def _silence_fraction(trace: RunTrace, observer: NodeId, subject: NodeId, step: int) -> float:
     """Return the fraction of its silence limit that `observer` has counted, or -1 if that is unknown."""
     view = detector_at(trace, observer, step)
     if view is None or subject not in view.subjects:
@@ -120,7 +132,9 @@ def _urgency(trace: RunTrace, observer: NodeId, subject: NodeId, step: int) -> f
     return reading.silence_us / max(1, reading.limit_us)
 
 
-def why_verdict(trace: RunTrace, observer: NodeId, subject: NodeId, step: int, *, negated: bool = False) -> list[Claim]:
+def explain_verdict(
+    trace: RunTrace, observer: NodeId, subject: NodeId, step: int, *, negated: bool = False
+) -> list[Claim]:
     """Explain why `observer` does or does not suspect `subject` after `step`.
 
     A suspicion that has ended is explained too, unless the question was `not suspected` (`negated`).
@@ -128,66 +142,66 @@ def why_verdict(trace: RunTrace, observer: NodeId, subject: NodeId, step: int, *
     view = detector_at(trace, observer, step)
     suspicion = None if negated else _newest_suspicions(trace, subject, step).get(observer)
     if view is None or subject not in view.subjects:
-        past = [] if suspicion is None else _why_past_suspicion(trace, suspicion, subject, step)
-        return [*_why_no_verdict(trace, observer, step), *past]
+        past = [] if suspicion is None else _explain_past_suspicion(trace, suspicion, subject, step)
+        return [*_explain_missing_verdict(trace, observer, step), *past]
     reading, _ = snapshot_claims(view.step, observer, view.subjects[subject])
     if suspicion is not None and reading.is_suspected and suspicion.ended is None:
         hidden = gap_claims(trace, (observer,), suspicion.started.step, step)
-        return [*_faults_first(why_conviction(trace, suspicion.started, subject)), *hidden]
+        return [*_move_faults_first(explain_conviction(trace, suspicion.started, subject)), *hidden]
     if suspicion is not None and not reading.is_suspected and not _is_faulty(trace, subject, step):
-        return [*_why_past_suspicion(trace, suspicion, subject, step), reading]
-    return why_reading(trace, observer, subject, step)
+        return [*_explain_past_suspicion(trace, suspicion, subject, step), reading]
+    return explain_phi_reading(trace, observer, subject, step)
 
 
-def why_reading(trace: RunTrace, observer: NodeId, subject: NodeId, step: int) -> list[Claim]:
+def explain_phi_reading(trace: RunTrace, observer: NodeId, subject: NodeId, step: int) -> list[Claim]:
     """Explain the current φ of `subject` at `observer`, regardless of earlier verdicts."""
     view = detector_at(trace, observer, step)
     if view is None or subject not in view.subjects:
-        return _why_no_verdict(trace, observer, step)
+        return _explain_missing_verdict(trace, observer, step)
     last_turn = next(trace.turns_back_from(observer, view.step))
     return [
         *snapshot_claims(view.step, observer, view.subjects[subject]),
-        *_why_silent(trace, last_turn, subject, step),
+        *_explain_silence(trace, last_turn, subject, step),
         *gap_claims(trace, (observer,), 0, step),  # a gap may hide a suspicion
     ]
 
 
-def _why_no_verdict(trace: RunTrace, observer: NodeId, step: int) -> list[Claim]:
+def _explain_missing_verdict(trace: RunTrace, observer: NodeId, step: int) -> list[Claim]:
     """Explain why an observer has no known verdict: its process is down, or its trace is incomplete."""
     if trace.process_state(observer, step) != "down":
         return gap_claims(trace, (observer,), 0, step)
     last_turn = next(trace.turns_back_from(observer, step), None)
     faults = {fault.id for _, fault in faults_on(trace, (observer,), step, step)}
-    return list(active_faults(trace, (observer,), 0 if last_turn is None else last_turn.step, step, faults))
+    return list(relevant_fault_claims(trace, (observer,), 0 if last_turn is None else last_turn.step, step, faults))
 
 
-def _why_past_suspicion(trace: RunTrace, suspicion: _Suspicion, subject: NodeId, step: int) -> list[Claim]:
+def _explain_past_suspicion(trace: RunTrace, suspicion: _Suspicion, subject: NodeId, step: int) -> list[Claim]:
     started = suspicion.started
-    verdict, *causes = why_conviction(trace, started, subject)
+    verdict, *causes = explain_conviction(trace, started, subject)
     if suspicion.ended is not None:
-        return _faults_first([verdict, *verdict_claims(suspicion.ended, subject), *causes])
+        return _move_faults_first([verdict, *verdict_claims(suspicion.ended, subject), *causes])
     # The observer's process ended first, or a gap hides the heartbeat.
     later = [turn for turn in trace.turns_of(started.node, step) if turn.step > started.step]
     restarts = [claim_of_turn(trace, turn) for turn in later if turn.input_kind == START]
     hidden = gap_claims(trace, (started.node,), started.step, step)
-    return _faults_first([verdict, *restarts[:1], *causes, *hidden])
+    return _move_faults_first([verdict, *restarts[:1], *causes, *hidden])
 
 
-def _faults_first(explanation: list[Claim]) -> list[Claim]:
+def _move_faults_first(explanation: list[Claim]) -> list[Claim]:
     """Move the faults directly below the first claim, so that the root cause is visible without scrolling."""
     return [explanation[0], *sorted(explanation[1:], key=lambda claim: not isinstance(claim, FaultStarted))]
 
 
-def why_conviction(trace: RunTrace, turn: Turn, subject: NodeId) -> list[Claim]:
+def explain_conviction(trace: RunTrace, turn: Turn, subject: NodeId) -> list[Claim]:
     """Explain the suspicion of `subject` that began in `turn`."""
     snapshots = [each for update in reports_of(turn, DetectorUpdate) for each in update.subjects]
     figures = [
         claim for each in snapshots if each.subject == subject for claim in snapshot_claims(turn.step, turn.node, each)
     ]
-    return [*verdict_claims(turn, subject), *figures, *_why_silent(trace, turn, subject, turn.step)]
+    return [*verdict_claims(turn, subject), *figures, *_explain_silence(trace, turn, subject, turn.step)]
 
 
-def why_recovery(trace: RunTrace, turn: Turn, subject: NodeId) -> list[Claim]:
+def explain_recovery(trace: RunTrace, turn: Turn, subject: NodeId) -> list[Claim]:
     """Explain the end of a suspicion in `turn`: the heartbeat that ended it, then why it began."""
     suspicion = _newest_suspicions(trace, subject, turn.step).get(turn.node)
     has_start = suspicion is not None and suspicion.ended is turn
@@ -195,31 +209,31 @@ def why_recovery(trace: RunTrace, turn: Turn, subject: NodeId) -> list[Claim]:
         *verdict_claims(turn, subject),
         *_heartbeat_origin(trace, turn, subject),
         *(
-            why_conviction(trace, suspicion.started, subject)
+            explain_conviction(trace, suspicion.started, subject)
             if suspicion and has_start
             else gap_claims(trace, (turn.node,), 0, turn.step)
         ),
     ]
 
 
-def _why_silent(trace: RunTrace, turn: Turn, subject: NodeId, until: int) -> list[Claim]:
+def _explain_silence(trace: RunTrace, turn: Turn, subject: NodeId, until_step: int) -> list[Claim]:
     """List the last heartbeat that a node had counted by `turn`, its relay path, and why no newer one arrived."""
     observer = turn.node
     pauses: list[Claim] = []
-    for arrival in back_from(trace, turn):
+    for arrival in turns_of_process_back_from(trace, turn):
         if isinstance(arrival.input, Froze):
             pauses.append(claim_of_turn(trace, arrival))
         if _counts_heartbeat(arrival, subject):
             break
     origin = _heartbeat_origin(trace, arrival, subject) if _counts_heartbeat(arrival, subject) else []
-    hidden = gap_claims(trace, (observer,), arrival.step - (arrival.input_kind == RECORD), until)
+    hidden = gap_claims(trace, (observer,), arrival.step - (arrival.input_kind == RECORD), until_step)
     since = min([arrival.step, *(claim.step for claim in origin if isinstance(claim, HeartbeatProduced))])
     return [
-        *settings_applied(back_from(trace, turn)),
+        *settings_change_claims(turns_of_process_back_from(trace, turn)),
         *pauses[:1],
         *origin,
         *hidden,
-        *why_no_newer_heartbeat(trace, observer, subject, since, until),
+        *explain_missing_heartbeat(trace, observer, subject, since, until_step),
     ]
 
 
@@ -229,8 +243,13 @@ def _counts_heartbeat(turn: Turn, subject: NodeId) -> bool:
 
 def _heartbeat_origin(trace: RunTrace, arrival: Turn, subject: NodeId) -> list[Claim]:
     """List the relay path of the heartbeat that a turn counted. If it was stale, follow the last real one."""
-    if heartbeat_in(arrival, subject) is not None:
-        return list(relay_path(trace, arrival, subject))
-    stale = StaleHeartbeatCounted(arrival.step, arrival.node, subject, arrival.sender, traced_message(trace, arrival))
-    real = next((turn for turn in back_from(trace, arrival) if heartbeat_in(turn, subject) is not None), None)
-    return [stale, *(() if real is None else relay_path(trace, real, subject))]
+    if new_heartbeat_in(arrival, subject) is not None:
+        return list(trace_relay_path(trace, arrival, subject))
+    stale = StaleHeartbeatCounted(
+        arrival.step, arrival.node, subject, arrival.sender, received_message_id(trace, arrival)
+    )
+    real = next(
+        (turn for turn in turns_of_process_back_from(trace, arrival) if new_heartbeat_in(turn, subject) is not None),
+        None,
+    )
+    return [stale, *(() if real is None else trace_relay_path(trace, real, subject))]

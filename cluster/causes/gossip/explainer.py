@@ -7,11 +7,19 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from cluster.causes.claims import Claim
-from cluster.causes.explainer import Causes, EventType, Explainer, Listing, MessageKind, Traffic, ViolationSubject
-from cluster.causes.gossip.rendering import endpoint_text
-from cluster.causes.gossip.rumours import matching_rumours, rumour_claims, why_infected, why_rumour
-from cluster.causes.gossip.state import check_gossip_is_traced, endpoint_view, endpoints_at, unavailable_state
-from cluster.causes.gossip.violations import why_gossip_violation
+from cluster.causes.explainer import (
+    Causes,
+    EventType,
+    Explainer,
+    MessageKind,
+    Prominence,
+    StateListing,
+    ViolationSubject,
+)
+from cluster.causes.gossip.rendering import format_endpoint
+from cluster.causes.gossip.rumours import explain_infection, explain_rumour, matching_rumours, rumour_claims
+from cluster.causes.gossip.state import check_gossip_is_traced, endpoint_claim, endpoints_at, list_unavailable_state
+from cluster.causes.gossip.violations import explain_gossip_violation
 from cluster.causes.pattern_parser import WordReader, read_targets
 from cluster.causes.patterns import Pattern
 from cluster.causes.questions import resolve_targets
@@ -34,7 +42,7 @@ def _read_rumour(line: WordReader, pattern: Pattern) -> Pattern:
 class GossipExplainer(Explainer):
     """Explains how rumors and keys spread."""
 
-    message_kinds = (MessageKind(GOSSIP, Traffic.BACKGROUND),)
+    message_kinds = (MessageKind(GOSSIP, Prominence.BACKGROUND),)
     events = (
         EventType(
             "rumor",
@@ -53,28 +61,28 @@ class GossipExplainer(Explainer):
 
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
         rumours = matching_rumours(turn, "")
-        return Causes(why_infected(trace, turn, rumours[-1])) if rumours else None
+        return Causes(explain_infection(trace, turn, rumours[-1])) if rumours else None
 
     def explain_pattern(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> list[Claim] | None:
         if pattern.event != "rumor":
             return None
-        return why_rumour(trace, pattern.value, resolve_targets(trace, pattern.at_nodes, nodes, step), nodes, step)
+        return explain_rumour(trace, pattern.value, resolve_targets(trace, pattern.at_nodes, nodes, step), nodes, step)
 
     def explain_violation(
         self, trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]
     ) -> list[Claim] | None:
-        return why_gossip_violation(trace, violation)
+        return explain_gossip_violation(trace, violation)
 
-    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> Listing:
+    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
         check_gossip_is_traced(trace)
         endpoints = endpoints_at(trace, node, step)
         if not endpoints or trace.process_state(node, step) == "down":
-            return unavailable_state(trace, node, step)
-        views = [endpoint_view(step, node, endpoints[subject]) for subject in sorted_by_number(endpoints)]
+            return list_unavailable_state(trace, node, step)
+        views = [endpoint_claim(step, node, endpoints[subject]) for subject in sorted_by_number(endpoints)]
         width = max(map(len, endpoints))
-        return Listing([f"{view.subject:<{width}}  {endpoint_text(view)}" for view in views], views)
+        return StateListing([f"{view.subject:<{width}}  {format_endpoint(view)}" for view in views], views)
 
     def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
         endpoints = endpoints_at(trace, node, step)

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from cluster.causes.claims import Claim
 from cluster.causes.gossip.claims import HeartbeatProduced, HeartbeatReceived, HeartbeatSpread
 from cluster.causes.gossip.obstacles import find_obstacles
-from cluster.causes.gossip.state import back_from, endpoints_at, reports_of, traced_message
+from cluster.causes.gossip.state import endpoints_at, received_message_id, reports_of, turns_of_process_back_from
 from cluster.causes.silence import gap_claims
 from cluster.causes.trace import RunTrace
 from cluster.core.types import NodeId, sorted_by_number
@@ -22,7 +22,7 @@ from cluster.telemetry.gossip_trace import GossipUpdate
 from cluster.telemetry.turns import Turn
 
 
-def heartbeat_in(turn: Turn, subject: NodeId) -> tuple[int, int] | None:
+def new_heartbeat_in(turn: Turn, subject: NodeId) -> tuple[int, int] | None:
     """Return the subject's new (generation, heartbeat) if this turn learned or produced one, else None."""
     for update in reports_of(turn, GossipUpdate):
         for node, generation, heartbeat in update.heartbeats:
@@ -31,45 +31,47 @@ def heartbeat_in(turn: Turn, subject: NodeId) -> tuple[int, int] | None:
     return None
 
 
-def relay_path(trace: RunTrace, arrival: Turn, subject: NodeId) -> Iterator[Claim]:
-    """Follow the heartbeat received in the turn `arrival` back to the subject. Yield one claim for each hop."""
-    version = heartbeat_in(arrival, subject)
+def trace_relay_path(trace: RunTrace, arrival_turn: Turn, subject: NodeId) -> Iterator[Claim]:
+    """Follow the heartbeat received in the turn `arrival_turn` back to the subject. Yield one claim for each hop."""
+    version = new_heartbeat_in(arrival_turn, subject)
     assert version is not None, "the turn advanced the subject's heartbeat"
-    turn = arrival
+    turn = arrival_turn
     while turn.node != subject:
-        yield HeartbeatReceived(turn.step, turn.node, turn.sender, traced_message(trace, turn), subject, *version)
+        yield HeartbeatReceived(turn.step, turn.node, turn.sender, received_message_id(trace, turn), subject, *version)
         sending = trace.sender_of(turn.trigger)
-        earlier = () if sending is None else back_from(trace, sending)
-        source = next((each for each in earlier if heartbeat_in(each, subject) is not None), None)
-        if source is None or heartbeat_in(source, subject) != version:
+        earlier = () if sending is None else turns_of_process_back_from(trace, sending)
+        source = next((each for each in earlier if new_heartbeat_in(each, subject) is not None), None)
+        if source is None or new_heartbeat_in(source, subject) != version:
             yield from gap_claims(trace, (turn.sender,), 0, turn.step)
             return
         turn = source
     yield HeartbeatProduced(turn.step, subject, *version)
 
 
-def why_no_newer_heartbeat(trace: RunTrace, node: NodeId, subject: NodeId, since: int, until: int) -> list[Claim]:
-    """Explain why `node` has no newer heartbeat of `subject` at step `until`.
+def explain_missing_heartbeat(
+    trace: RunTrace, node: NodeId, subject: NodeId, since_step: int, until_step: int
+) -> list[Claim]:
+    """Explain why `node` has no newer heartbeat of `subject` at step `until_step`.
 
-    The search for lost messages and faults begins at step `since`, such as the step at which the subject produced the
-    last heartbeat that `node` received.
+    The search for lost messages and faults begins at step `since_step`, such as the step at which the subject produced
+    the last heartbeat that `node` received.
     """
-    views = {each: endpoints_at(trace, each, until) for each in sorted_by_number(trace.nodes)}
+    views = {each: endpoints_at(trace, each, until_step) for each in sorted_by_number(trace.nodes)}
     versions = {
         each: (view[subject].generation, view[subject].heartbeat) for each, view in views.items() if subject in view
     }
     known = versions.get(node)
     if subject not in versions or not views[node]:
         unknown = [each for each in (subject, node) if not views.get(each)]
-        obstacles = find_obstacles(trace, (node, subject), lambda each, step: each != node, since, until)
-        return [*obstacles, *gap_claims(trace, unknown, 0, until)]
+        obstacles = find_obstacles(trace, (node, subject), lambda each, step: each != node, since_step, until_step)
+        return [*obstacles, *gap_claims(trace, unknown, 0, until_step)]
     informed = [each for each, version in versions.items() if known is None or version > known]
-    holders = [each for each in informed if each != subject and trace.process_state(each, until) != "down"]
+    holders = [each for each in informed if each != subject and trace.process_state(each, until_step) != "down"]
     receivers = (node,) if holders else trace.nodes  # while only the subject has them, any node could have relayed them
-    process = process_state(trace, subject, until)
+    process = process_state(trace, subject, until_step)
     return [
-        HeartbeatSpread(until, node, subject, process, known, versions[subject], tuple(holders)),
-        *find_obstacles(trace, (node, subject), lambda each, step: each in informed, since, until, receivers),
+        HeartbeatSpread(until_step, node, subject, process, known, versions[subject], tuple(holders)),
+        *find_obstacles(trace, (node, subject), lambda each, step: each in informed, since_step, until_step, receivers),
     ]
 
 

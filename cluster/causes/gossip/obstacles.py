@@ -9,8 +9,8 @@ from typing import Final
 
 from cluster.causes.claims import Claim, MessagePending
 from cluster.causes.gossip.claims import GossipLost
-from cluster.causes.observations import summarize
-from cluster.causes.silence import active_faults, classify_undelivered, faults_on
+from cluster.causes.observations import summarize_message
+from cluster.causes.silence import classify_undelivered, faults_on, relevant_fault_claims
 from cluster.causes.trace import RunTrace
 from cluster.core.types import MS, Micros, NodeId, sorted_by_number
 from cluster.telemetry.turns import GOSSIP, SentMessage
@@ -26,11 +26,11 @@ def find_obstacles(
     trace: RunTrace,
     nodes: Sequence[NodeId],
     is_informed: IsInformed,
-    since: int,
-    until: int,
+    since_step: int,
+    until_step: int,
     receivers: Collection[NodeId] = (),
 ) -> list[Claim]:
-    """List what hindered gossip to and from `nodes` between steps `since` and `until`.
+    """List what hindered gossip to and from `nodes` between steps `since_step` and `until_step`.
 
     A node is *informed* once it has the heartbeat, key or rumor in question. The result lists:
     - Gossip lost between an informed node and an uninformed one of `receivers` (by default, `nodes`). Both directions
@@ -38,24 +38,26 @@ def find_obstacles(
     - The oldest gossip from an informed node that is still on its way to the first of `nodes`.
     - The faults that caused those losses or targeted one of `nodes`.
     """
-    period = trace.losses[bisect_left(trace.losses, since, key=_step) : bisect_right(trace.losses, until, key=_step)]
+    period = trace.losses[
+        bisect_left(trace.losses, since_step, key=_step) : bisect_right(trace.losses, until_step, key=_step)
+    ]
     messages = [message for lost in period if (message := trace.message(lost.number)) is not None]
     messages = [message for message in messages if _could_inform(message.sent, is_informed, receivers or nodes)]
     found: list[Claim] = []
-    faults = {fault.id for _, fault in faults_on(trace, nodes, since, until)}
+    faults = {fault.id for _, fault in faults_on(trace, nodes, since_step, until_step)}
     for node in nodes:
         own = [message for message in messages if node in (message.sent.sender, message.sent.receiver)]
         messages = [message for message in messages if node not in (message.sent.sender, message.sent.receiver)]
         ends = {message.sent.number: (message.sent.sender, message.sent.receiver) for message in own}
-        undelivered = classify_undelivered(trace, own, until)
+        undelivered = classify_undelivered(trace, own, until_step)
         faults |= undelivered.faults
         for step, losses in undelivered.lost:
             peers = {end for number in losses.messages for end in ends[number]} - {node}
             found.append(GossipLost(step, node, tuple(sorted_by_number(peers)), losses))
-    delayed = _oldest_delayed(trace, nodes[0], is_informed, since, until)
+    delayed = _find_oldest_delayed(trace, nodes[0], is_informed, since_step, until_step)
     if delayed is not None:
-        found.append(MessagePending(delayed.step, summarize(trace.protocols, delayed), until))
-    return [*found, *active_faults(trace, nodes, since, until, faults)]
+        found.append(MessagePending(delayed.step, summarize_message(trace.protocols, delayed), until_step))
+    return [*found, *relevant_fault_claims(trace, nodes, since_step, until_step, faults)]
 
 
 def _could_inform(sent: SentMessage, is_informed: IsInformed, receivers: Collection[NodeId]) -> bool:
@@ -64,13 +66,17 @@ def _could_inform(sent: SentMessage, is_informed: IsInformed, receivers: Collect
     return sent.kind == GOSSIP and len(uninformed) == 1 and uninformed[0] in receivers
 
 
-def _oldest_delayed(
-    trace: RunTrace, node: NodeId, is_informed: IsInformed, since: int, until: int
+def _find_oldest_delayed(
+    trace: RunTrace, node: NodeId, is_informed: IsInformed, since_step: int, until_step: int
 ) -> SentMessage | None:
     """Find the oldest gossip from an informed node that `node` has still not read, although it was running."""
-    turns = trace.turns[bisect_left(trace.turns, since, key=_step) : bisect_right(trace.turns, until, key=_step)]
-    stops = [fault for _, fault in faults_on(trace, (node,), since, until) if fault.kind in ("pause", "crash")]
-    if stops or trace.process_state(node, until) != "up":
+    turns = trace.turns[
+        bisect_left(trace.turns, since_step, key=_step) : bisect_right(trace.turns, until_step, key=_step)
+    ]
+    stops = [
+        fault for _, fault in faults_on(trace, (node,), since_step, until_step) if fault.kind in ("pause", "crash")
+    ]
+    if stops or trace.process_state(node, until_step) != "up":
         return None
     for turn in turns:
         if turns[-1].at_us - turn.at_us < _DELAY_MIN_US:
@@ -81,6 +87,6 @@ def _oldest_delayed(
                 if sent.receiver == node and _could_inform(sent, is_informed, (node,))
                 else None
             )
-            if message is not None and trace.outcome(message, until) is None:
+            if message is not None and trace.outcome(message, until_step) is None:
                 return sent
     return None

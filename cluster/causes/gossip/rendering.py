@@ -9,46 +9,46 @@ from collections.abc import Sequence
 from typing import Final
 
 from cluster.causes.gossip import claims
-from cluster.causes.rendering import counted, joined, loss_cause, render
+from cluster.causes.rendering import format_count, format_loss_cause, join_with_and, render
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.text.escaping import escape_controls
 
 _NODES_NAMED_MAX: Final = 8
 
 
-def duration_text(duration_us: Micros) -> str:
+def format_duration(duration_us: Micros) -> str:
     """Format a duration, such as `412 ms` or `3.05 s`."""
     return f"{duration_us // MS} ms" if duration_us < SECOND else f"{duration_us / SECOND:.2f} s"
 
 
-def nodes_text(nodes: Sequence[NodeId]) -> str:
+def format_nodes(nodes: Sequence[NodeId]) -> str:
     """Format a list of nodes, such as `n1, n2 and n3`. For a long list, name the first few and count the rest."""
     if len(nodes) <= _NODES_NAMED_MAX:
-        return joined(nodes)
+        return join_with_and(nodes)
     named = nodes[: _NODES_NAMED_MAX - 2]
-    return joined([*named, f"{len(nodes) - len(named)} other nodes"])
+    return join_with_and([*named, f"{len(nodes) - len(named)} other nodes"])
 
 
-def source_text(sender: NodeId, message: int) -> str:
+def format_source(sender: NodeId, message_id: int) -> str:
     """Format the sender and the message id, such as `from n2 in m906`. Omit an id of 0."""
-    return f"from {sender} in m{message}" if message else f"from {sender}"
+    return f"from {sender} in m{message_id}" if message_id else f"from {sender}"
 
 
 @render.register
 def _settings_applied(claim: claims.SettingsApplied) -> str:
     if claim.detector == "timeout":
-        limits = f"timeout {duration_text(claim.timeout_us)}"
+        limits = f"timeout {format_duration(claim.timeout_us)}"
     else:
-        limits = f"threshold {claim.threshold:g}, acceptable pause {duration_text(claim.acceptable_pause_us)}"
-    gossip = f"fanout {claim.fanout}, interval {duration_text(claim.interval_us)}"
+        limits = f"threshold {claim.threshold:g}, acceptable pause {format_duration(claim.acceptable_pause_us)}"
+    gossip = f"fanout {claim.fanout}, interval {format_duration(claim.interval_us)}"
     return f"{claim.node} applies new settings: detector {claim.detector}, {limits}, {gossip}"
 
 
 @render.register
 def _gossip_lost(claim: claims.GossipLost) -> str:
-    messages = counted(len(claim.losses.messages), "gossip message")
-    cause = loss_cause(claim.losses.cause, claim.losses.fault)
-    return f"{claim.node} loses {messages} to or from {nodes_text(claim.peers)}: {cause}"
+    messages = format_count(len(claim.losses.messages), "gossip message")
+    cause = format_loss_cause(claim.losses.cause, claim.losses.fault)
+    return f"{claim.node} loses {messages} to or from {format_nodes(claim.peers)}: {cause}"
 
 
 @render.register
@@ -58,7 +58,7 @@ def _heartbeat_produced(claim: claims.HeartbeatProduced) -> str:
 
 @render.register
 def _heartbeat_received(claim: claims.HeartbeatReceived) -> str:
-    source = source_text(claim.sender, claim.message)
+    source = format_source(claim.sender, claim.message)
     return f"{claim.node} receives {claim.subject}'s heartbeat {claim.heartbeat} {source}"
 
 
@@ -74,14 +74,14 @@ def _heartbeat_spread(claim: claims.HeartbeatSpread) -> str:
         newest += f" of generation {generation}"
         known += f" of generation {claim.known[0]}"
     holders = (
-        f"newer heartbeats have reached {nodes_text(claim.holders)}"
+        f"newer heartbeats have reached {format_nodes(claim.holders)}"
         if claim.holders
         else "no other node has a newer heartbeat"
     )
     return f"{subject} and has reached {newest}, but {claim.node} has received {known}; {holders}"
 
 
-def endpoint_text(claim: claims.EndpointView) -> str:
+def format_endpoint(claim: claims.EndpointView) -> str:
     """Format a node's gossip state, such as `generation 1, heartbeat 12, version 2; rumour/0 = 'tea'`."""
     keys = [f"{escape_controls(key)} = {value!r}" for key, value in claim.keys]
     keys += [f"{escape_controls(key)} deleted" for key in claim.tombstones]
@@ -92,7 +92,7 @@ def endpoint_text(claim: claims.EndpointView) -> str:
 @render.register
 def _endpoint_view(claim: claims.EndpointView) -> str:
     whose = "own state" if claim.node == claim.subject else f"copy of {claim.subject}'s state"
-    return f"{claim.node}'s {whose}: {endpoint_text(claim)}"
+    return f"{claim.node}'s {whose}: {format_endpoint(claim)}"
 
 
 @render.register
@@ -116,7 +116,7 @@ def _key_changed(claim: claims.KeyChanged) -> str:
 @render.register
 def _deletion_skipped(claim: claims.DeletionSkipped) -> str:
     received = f"{claim.node} receives {claim.subject}'s state up to version {claim.version}"
-    return f"{received} {source_text(claim.sender, claim.message)}, without the tombstone, and keeps {claim.key!r}"
+    return f"{received} {format_source(claim.sender, claim.message)}, without the tombstone, and keeps {claim.key!r}"
 
 
 @render.register
@@ -131,20 +131,20 @@ def _rumour_learned(claim: claims.RumourLearned) -> str:
 
 @render.register
 def _rumour_relayed(claim: claims.RumourRelayed) -> str:
-    waited = "" if claim.waited_us is None else f", {duration_text(claim.waited_us)} after {claim.sender} learned it"
-    return f"{claim.node} learns the rumor {source_text(claim.sender, claim.message)}{waited}"
+    waited = "" if claim.waited_us is None else f", {format_duration(claim.waited_us)} after {claim.sender} learned it"
+    return f"{claim.node} learns the rumor {format_source(claim.sender, claim.message)}{waited}"
 
 
 @render.register
 def _rumour_spread(claim: claims.RumourSpread) -> str:
     total = len(claim.reached) + len(claim.missing) + len(claim.unknown)
-    missing = f"; it has not reached {nodes_text(claim.missing)}" if claim.missing else ""
-    unknown = f"; unknown for {nodes_text(claim.unknown)}" if claim.unknown else ""
-    reached = f"{len(claim.reached)} of {counted(total, 'node')}"
+    missing = f"; it has not reached {format_nodes(claim.missing)}" if claim.missing else ""
+    unknown = f"; unknown for {format_nodes(claim.unknown)}" if claim.unknown else ""
+    reached = f"{len(claim.reached)} of {format_count(total, 'node')}"
     return f"the rumor {claim.text!r} from {claim.origin} has reached {reached}{missing}{unknown}"
 
 
 @render.register
 def _rumour_arrival(claim: claims.RumourArrival) -> str:
     outcome = "reaches" if claim.has_arrived else "has not reached"
-    return f"the rumor {claim.text!r} {outcome} {claim.node} after {duration_text(claim.delay_us)}"
+    return f"the rumor {claim.text!r} {outcome} {claim.node} after {format_duration(claim.delay_us)}"

@@ -15,7 +15,13 @@ from msgspec.structs import replace
 from cluster.causes.claims import Claim
 from cluster.causes.gossip.claims import RumourArrival, RumourLearned, RumourRelayed, RumourSpread, RumourStarted
 from cluster.causes.gossip.obstacles import find_obstacles
-from cluster.causes.gossip.state import back_from, back_to_start, reports_of, settings_applied, traced_message
+from cluster.causes.gossip.state import (
+    received_message_id,
+    reports_of,
+    settings_change_claims,
+    turns_back_to_start,
+    turns_of_process_back_from,
+)
 from cluster.causes.silence import faults_on, gap_claims
 from cluster.causes.trace import RunTrace
 from cluster.core.gossip.ready import RumourReceived
@@ -72,7 +78,7 @@ def rumour_claims(turn: Turn) -> list[Claim]:
     ]
 
 
-def why_rumour(
+def explain_rumour(
     trace: RunTrace, text: str, targets: Sequence[NodeId], nodes: Sequence[NodeId], step: int
 ) -> list[Claim]:
     """Explain how the newest rumor with `text` (empty: any) reached `targets` or, by default, the slowest nodes."""
@@ -82,42 +88,42 @@ def why_rumour(
     started = [(turn, report) for turn, report in seen if not turn.sender]
     rumour = _Rumour(trace, *(started or seen)[-1], step)
     if targets:
-        return [claim for node in targets for claim in _why_at(trace, rumour, node, step)]
+        return [claim for node in targets for claim in _explain_arrival(trace, rumour, node, step)]
     reached = [node for node in nodes if node in rumour.infections]
     lacking = [node for node in nodes if node not in rumour.infections]
-    unknown = [node for node in lacking if trace.gap(node, _known_since(rumour), step) is not None]
+    unknown = [node for node in lacking if trace.gap(node, _earliest_relevant_step(rumour), step) is not None]
     missing = [node for node in lacking if node not in unknown]
     answer: list[Claim] = [
         RumourSpread(step, rumour.origin, rumour.text, tuple(reached), tuple(missing), tuple(unknown))
     ]
     slowest, *others = [*missing, *sorted(reached, key=lambda node: -rumour.infections[node][0].step)]
-    delayed = [node for node in others if node in missing or _had_own_fault(trace, rumour, node)]
+    delayed = [node for node in others if node in missing or _was_targeted_by_fault(trace, rumour, node)]
     for node in (slowest, *delayed[: _DELAYED_NODES_MAX - 1]):
-        answer += _why_at(trace, rumour, node, step)
-    return [*answer, *gap_claims(trace, unknown[:1], _known_since(rumour), step)]
+        answer += _explain_arrival(trace, rumour, node, step)
+    return [*answer, *gap_claims(trace, unknown[:1], _earliest_relevant_step(rumour), step)]
 
 
-def why_infected(trace: RunTrace, turn: Turn, report: RumourReceived) -> list[Claim]:
+def explain_infection(trace: RunTrace, turn: Turn, report: RumourReceived) -> list[Claim]:
     """Explain how a rumor reached a node in one turn."""
     return _infection_path(trace, _Rumour(trace, turn, report, turn.step), turn)
 
 
-def _known_since(rumour: _Rumour) -> int:
+def _earliest_relevant_step(rumour: _Rumour) -> int:
     """Return the step from which a node's trace must be complete to show that the node never had the rumor."""
     return 0 if rumour.start is None else rumour.start.step
 
 
-def _had_own_fault(trace: RunTrace, rumour: _Rumour, node: NodeId) -> bool:
+def _was_targeted_by_fault(trace: RunTrace, rumour: _Rumour, node: NodeId) -> bool:
     """Check whether a fault that spared the origin targeted `node` before it was infected."""
     faults = faults_on(trace, (node,), rumour.first_step, rumour.infections[node][0].step)
     return any(rumour.origin not in fault.targets or fault.kind == "cut" for _, fault in faults)
 
 
-def _why_at(trace: RunTrace, rumour: _Rumour, node: NodeId, step: int) -> list[Claim]:
+def _explain_arrival(trace: RunTrace, rumour: _Rumour, node: NodeId, step: int) -> list[Claim]:
     """Explain how and when the rumor reached `node`, or why it has not arrived by `step`."""
     infection = rumour.infections[node][0] if node in rumour.infections else None
     until = step if infection is None else infection.step
-    answer = gap_claims(trace, (node,), _known_since(rumour), until)
+    answer = gap_claims(trace, (node,), _earliest_relevant_step(rumour), until)
     start = rumour.start
     if start is not None and not answer and node != rumour.origin:
         last = infection or trace.turns[bisect_right(trace.turns, step, key=attrgetter("step")) - 1]
@@ -128,7 +134,7 @@ def _why_at(trace: RunTrace, rumour: _Rumour, node: NodeId, step: int) -> list[C
         *answer,
         *(() if start is None else (RumourStarted(start.step, start.node, rumour.text),)),
         *find_obstacles(trace, (node, rumour.origin), rumour.is_known_to, rumour.first_step, step),
-        *settings_applied(back_to_start(trace.turns_back_from(node, step))),
+        *settings_change_claims(turns_back_to_start(trace.turns_back_from(node, step))),
     ]
 
 
@@ -141,7 +147,7 @@ def _infection_path(trace: RunTrace, rumour: _Rumour, infection: Turn) -> list[C
         source = _infection_of_sender(trace, rumour, turn)
         waited_us = None if source is None else turn.at_us - source.at_us
         path.append(
-            RumourRelayed(turn.step, turn.node, turn.sender, traced_message(trace, turn), rumour.text, waited_us)
+            RumourRelayed(turn.step, turn.node, turn.sender, received_message_id(trace, turn), rumour.text, waited_us)
         )
         if source is None:
             path += gap_claims(trace, (turn.sender,), 0, turn.step)
@@ -155,7 +161,7 @@ def _infection_path(trace: RunTrace, rumour: _Rumour, infection: Turn) -> list[C
     obstacles = find_obstacles(
         trace, list(dict.fromkeys(relays)), rumour.is_known_to, rumour.first_step, infection.step
     )
-    return [*path, *obstacles, *settings_applied(back_from(trace, infection))]
+    return [*path, *obstacles, *settings_change_claims(turns_of_process_back_from(trace, infection))]
 
 
 def _infection_of_sender(trace: RunTrace, rumour: _Rumour, turn: Turn) -> Turn | None:

@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from cluster.causes.claims import Claim
 from cluster.causes.debugger import NotReached
-from cluster.causes.explainer import Listing
+from cluster.causes.explainer import StateListing
 from cluster.causes.gossip.claims import EndpointView, SettingsApplied
 from cluster.causes.rendering import render
 from cluster.causes.silence import gap_claims
@@ -50,7 +50,7 @@ def reports_of(turn: Turn, kind: type[ReportT]) -> list[ReportT]:
     return [report for report in turn.reports if isinstance(report, kind)]
 
 
-def back_to_start(turns: Iterable[Turn]) -> Iterator[Turn]:
+def turns_back_to_start(turns: Iterable[Turn]) -> Iterator[Turn]:
     """Yield `turns` (one node's, newest first) up to and including the turn that started its process or its trace."""
     for turn in turns:
         yield turn
@@ -58,9 +58,9 @@ def back_to_start(turns: Iterable[Turn]) -> Iterator[Turn]:
             return
 
 
-def back_from(trace: RunTrace, turn: Turn) -> Iterator[Turn]:
+def turns_of_process_back_from(trace: RunTrace, turn: Turn) -> Iterator[Turn]:
     """Yield `turn`, then the earlier turns of the same process, newest first."""
-    return back_to_start(chain((turn,), trace.turns_before(turn)))
+    return turns_back_to_start(chain((turn,), trace.turns_before(turn)))
 
 
 def updates_since_snapshot(trace: RunTrace, node: NodeId, step: int, kind: type[UpdateT]) -> list[tuple[Turn, UpdateT]]:
@@ -69,7 +69,7 @@ def updates_since_snapshot(trace: RunTrace, node: NodeId, step: int, kind: type[
     Return [] if there is no snapshot, or if a gap in the trace may hide an update.
     """
     updates: list[tuple[Turn, UpdateT]] = []
-    for turn in back_to_start(trace.turns_back_from(node, step)):
+    for turn in turns_back_to_start(trace.turns_back_from(node, step)):
         for update in reports_of(turn, kind):
             updates.append((turn, update))
             if update.is_complete:
@@ -90,7 +90,7 @@ def endpoints_at(trace: RunTrace, node: NodeId, step: int) -> dict[NodeId, Endpo
     }
 
 
-def endpoint_view(step: int, node: NodeId, endpoint: EndpointSnapshot) -> EndpointView:
+def endpoint_claim(step: int, node: NodeId, endpoint: EndpointSnapshot) -> EndpointView:
     """Build the claim that `node` holds the state `endpoint` after `step`."""
     keys = tuple([(entry.key, entry.value) for entry in endpoint.keys if not entry.deleted])
     tombstones = tuple([entry.key for entry in endpoint.keys if entry.deleted])
@@ -99,12 +99,12 @@ def endpoint_view(step: int, node: NodeId, endpoint: EndpointSnapshot) -> Endpoi
     )
 
 
-def traced_message(trace: RunTrace, turn: Turn) -> int:
+def received_message_id(trace: RunTrace, turn: Turn) -> int:
     """Return the id of the message that a turn received, or 0 if its sending was not traced."""
     return turn.trigger if trace.message(turn.trigger) is not None else 0
 
 
-def settings_applied(turns: Iterable[Turn]) -> list[Claim]:
+def settings_change_claims(turns: Iterable[Turn]) -> list[Claim]:
     """Describe the first change of settings among `turns`, if there is one."""
     for turn in turns:
         if isinstance(turn.input, Retune):
@@ -115,9 +115,9 @@ def settings_applied(turns: Iterable[Turn]) -> list[Claim]:
     return []
 
 
-def unavailable_state(trace: RunTrace, node: NodeId, step: int) -> Listing:
+def list_unavailable_state(trace: RunTrace, node: NodeId, step: int) -> StateListing:
     """Build the output of `show` for a node without a known state: it is down, untraced or not yet started."""
     if trace.process_state(node, step) == "down":
-        return Listing([f"{node} is down"])
+        return StateListing([f"{node} is down"])
     gaps = gap_claims(trace, (node,), 0, step)
-    return Listing([render(gap) for gap in gaps] or [f"{node} has not started yet"], gaps)
+    return StateListing([render(gap) for gap in gaps] or [f"{node} has not started yet"], gaps)

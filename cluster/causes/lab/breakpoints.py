@@ -36,7 +36,7 @@ def parse_breakpoints(texts: tuple[str, ...]) -> tuple[Pattern, ...]:
     return tuple(patterns)
 
 
-def stops_before(pattern: Pattern, node: NodeId, input: FromPeer | FromGossip, leader: NodeId | None) -> bool:
+def should_stop_before(pattern: Pattern, node: NodeId, input: FromPeer | FromGossip, leader: NodeId | None) -> bool:
     """Check whether `node` must stop before it handles a message. Gossip matches only if the pattern names it."""
     if pattern.event != MESSAGE:
         return False
@@ -57,7 +57,7 @@ def stops_before(pattern: Pattern, node: NodeId, input: FromPeer | FromGossip, l
     )
 
 
-def stops_after(pattern: Pattern, turn: Turn, leader: NodeId | None) -> bool:
+def should_stop_after(pattern: Pattern, turn: Turn, leader: NodeId | None) -> bool:
     """Check whether a node must stop after the input that it has just handled."""
     return (
         pattern.event != MESSAGE

@@ -60,7 +60,7 @@ from cluster.telemetry.turns import (
 
 WireMessage = RaftMessage | GossipMessage
 _Report = Event | TurnReport | LossReport | GapCause
-_RECORDED: Final = (
+_TRACED_EVENT_TYPES: Final = (
     FaultBegan,
     FaultEnded,
     FreezeChanged,
@@ -119,7 +119,7 @@ class TraceMerger:
 
     def add_event(self, event: Event) -> None:
         """Queue a lab event if it is relevant to the trace."""
-        if isinstance(event, _RECORDED):
+        if isinstance(event, _TRACED_EVENT_TYPES):
             self._queue_report(event.at_us, "", event)
         elif isinstance(event, CommandDone) and _stops_tracing(event):
             self._queue_report(event.at_us, "", GapCause.TRACING_OFF)

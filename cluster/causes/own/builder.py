@@ -37,8 +37,8 @@ from cluster.text.plaintext import mask_controls
 LabEvent = FaultBegan | FaultEnded | FreezeChanged | CheckStatusChanged | ProcessChanged | RoleReported
 
 # `Turn.input_kind` of a turn that sends messages, and of one that changes a role. A delivery has its message's type.
-SEND: Final = "(send)"
-ROLE: Final = "(role)"
+SEND_INPUT_KIND: Final = "(send)"
+ROLE_INPUT_KIND: Final = "(role)"
 # The names traced for a message without a type, and for all new types once there are `TYPES_MAX` of them.
 NO_TYPE: Final = "(no type)"
 OTHER_TYPES: Final = "(other)"
@@ -46,7 +46,16 @@ OTHER_TYPES: Final = "(other)"
 ROUTINE_MESSAGES_PER_NODE: Final = 3
 ROUTINE_WINDOW_US: Final[Micros] = 3 * SECOND
 
-_RESERVED_KINDS: Final = (turns.START, turns.RECORD, turns.WAKE, turns.DISK, turns.TIMER, turns.REQUEST, SEND, ROLE)
+_RESERVED_KINDS: Final = (
+    turns.START,
+    turns.RECORD,
+    turns.WAKE,
+    turns.DISK,
+    turns.TIMER,
+    turns.REQUEST,
+    SEND_INPUT_KIND,
+    ROLE_INPUT_KIND,
+)
 # Maps the router's `MessageRecord.reason` to the trace's `LostMessage.why`.
 _LOSS_CAUSES: Final = {"partition": "cut", "loss": "loss", "down": "down", "manual": "dropped"}
 
@@ -109,7 +118,9 @@ class TraceBuilder:
             )
             for message in messages
         ]
-        self.trace.add(Turn(step, at_us, sender, SEND, -step, Emitted(messages[0], is_edit), (), tuple(sent), (), ()))
+        self.trace.add(
+            Turn(step, at_us, sender, SEND_INPUT_KIND, -step, Emitted(messages[0], is_edit), (), tuple(sent), (), ())
+        )
 
     def add_state(self, record: MessageRecord) -> None:
         """Add a message's edit, delivery or loss, unless the trace already has it."""
@@ -185,7 +196,7 @@ class TraceBuilder:
                 self._add_process_change(event)
             case RoleReported():
                 changed = self._role_changes(event.node, event.role, event.term)
-                self._add_turn(event.at_us, event.node, ROLE, RoleInferred(event.reason), changed=changed)
+                self._add_turn(event.at_us, event.node, ROLE_INPUT_KIND, RoleInferred(event.reason), changed=changed)
             case FaultBegan():
                 is_new = event.id not in self._faults
                 self._faults[event.id] = event

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from cluster.causes.claims import Claim, Handled, MessageSummary
 from cluster.causes.descriptions import format_seconds
-from cluster.causes.explainer import Causes, EventType, Explainer, Listing, ProtocolSet, ViolationSubject
+from cluster.causes.explainer import Causes, EventType, Explainer, ProtocolSet, StateListing, ViolationSubject
 from cluster.causes.own.claims import FaultDropped, Leadership, NodeObserved, Origin, RawSummary, RoleEvidence
 from cluster.causes.own.rendering import leadership_of
 from cluster.causes.participants import is_node
@@ -106,7 +106,9 @@ class ObservedExplainer(Explainer):
         if not isinstance(sender.input, Emitted) or sender.input.is_edit:
             return None
         record = sender.input.message.record
-        return _earlier(trace.handler_of(record.cause), sender) if record.cause_kind in _CAUSED_BY_INPUT else None
+        return (
+            _cause_if_earlier(trace.handler_of(record.cause), sender) if record.cause_kind in _CAUSED_BY_INPUT else None
+        )
 
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
         if isinstance(turn.input, Emitted):
@@ -114,8 +116,8 @@ class ObservedExplainer(Explainer):
             if not record.cause:
                 return Causes(())
             cause = trace.handler_of if record.cause_kind in _CAUSED_BY_INPUT else trace.sender_of
-            return Causes((), _earlier(cause(record.cause), turn))
-        if isinstance(turn.input, RoleInferred) and turn.change("role") and _leads(trace, turn.node, turn.step):
+            return Causes((), _cause_if_earlier(cause(record.cause), turn))
+        if isinstance(turn.input, RoleInferred) and turn.change("role") and _is_leader(trace, turn.node, turn.step):
             output = _find_first_leader_output(trace, turn)
             return Causes((), output and (self.find_decision(trace, output.sent[0], output) or output))
         return None
@@ -141,29 +143,29 @@ class ObservedExplainer(Explainer):
         if not is_node(node):
             return ()
         process = trace.process_state(node, step)
-        is_leader = process != "down" and _leads(trace, node, step)
+        is_leader = process != "down" and _is_leader(trace, node, step)
         leadership = Leadership(True, trace.int_value(node, "term", step)) if is_leader else None
         return (NodeObserved(step, node, process, leadership),)
 
-    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> Listing:
+    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
         """List the last stderr lines before the next step."""
         later = trace.turns_after(step)
         lines = self.stderr.between(node, 0, later[0].at_us if later else 1 << 62)[-_STDERR_LINES_SHOWN:]
-        return Listing([f"  {format_seconds(line.at_us)}  {mask_controls(line.text)}" for line in lines])
+        return StateListing([f"  {format_seconds(line.at_us)}  {mask_controls(line.text)}" for line in lines])
 
 
-def _leads(trace: RunTrace, node: NodeId, step: int) -> bool:
+def _is_leader(trace: RunTrace, node: NodeId, step: int) -> bool:
     return trace.value(node, "role", step) == "leader"
 
 
-def _find_first_leader_output(trace: RunTrace, inferred: Turn) -> Turn | None:
+def _find_first_leader_output(trace: RunTrace, role_turn: Turn) -> Turn | None:
     """Find the first of the messages from which a node's leadership was inferred. They are its latest output."""
-    recent = takewhile(lambda turn: inferred.at_us - turn.at_us <= _LEADER_BURST_US, trace.turns_before(inferred))
+    recent = takewhile(lambda turn: role_turn.at_us - turn.at_us <= _LEADER_BURST_US, trace.turns_before(role_turn))
     outputs = [turn for turn in recent if turn.sent]
     return next((turn for turn in reversed(outputs) if turn.sent[0].kind == outputs[0].sent[0].kind), None)
 
 
-def _earlier(cause: Turn | None, effect: Turn) -> Turn | None:
+def _cause_if_earlier(cause: Turn | None, effect: Turn) -> Turn | None:
     """Return `cause` if it precedes `effect`. Otherwise a damaged recording could make a chain circular."""
     return cause if cause is not None and cause.step < effect.step else None
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from cluster.causes.own.claims import FaultDropped, Leadership, NodeObserved, Origin, RawSummary, RoleEvidence
 from cluster.causes.rendering import (
-    counted,
+    describe_effect_list,
     effect_phrases,
-    effects_text,
+    format_count,
     input_text,
     message_details,
     pending_state,
@@ -25,7 +25,7 @@ def leadership_of(turn: Turn) -> Leadership | None:
 
 
 def describe_leadership(turn: Turn) -> str:
-    return effects_text(leadership_of(turn))
+    return describe_effect_list(leadership_of(turn))
 
 
 @message_details.register
@@ -69,10 +69,12 @@ def _origin(input: Origin, node: NodeId) -> str:
 
 @render.register
 def _fault_dropped(claim: FaultDropped) -> str:
-    dropped = counted(claim.count, "message")
+    dropped = format_count(claim.count, "message")
     return f"fault #{claim.fault} ({display_command(claim.command)}) dropped {dropped}, starting with m{claim.message}"
 
 
 @render.register
 def _node_observed(claim: NodeObserved) -> str:
-    return f"{claim.node}  {claim.process}" + (f", {effects_text(claim.leadership)}" if claim.leadership else "")
+    return f"{claim.node}  {claim.process}" + (
+        f", {describe_effect_list(claim.leadership)}" if claim.leadership else ""
+    )

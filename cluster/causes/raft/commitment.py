@@ -4,8 +4,8 @@ The answer is a list of *claims* (checkable statements). It says whether the ent
 *synced* it (written it durably to disk), and which messages failed. Entries that were removed from the same index
 earlier are explained last.
 
-A *turn* is one node's handling of one input, and a *gap* is a period that is missing from a node's trace. `step` and
-`until` are step numbers: positions in the trace.
+A *turn* is one node's handling of one input, and a *gap* is a period that is missing from a node's trace. A *step* is
+one numbered event of the trace.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cluster.causes.claims import Claim, Handled, MessagePending
-from cluster.causes.observations import claim_of_turn, gap_claim, summarize
+from cluster.causes.observations import claim_of_turn, gap_claim, summarize_message
 from cluster.causes.raft.claims import (
     CommitLearned,
     CommitNotTraced,
@@ -37,10 +37,10 @@ from cluster.causes.raft.entries import (
     creation_step,
     current_configuration,
     entries_held_at,
-    first_synced,
+    first_synced_step,
     log_after,
 )
-from cluster.causes.silence import active_faults, classify_undelivered, gap_claims
+from cluster.causes.silence import classify_undelivered, gap_claims, relevant_fault_claims
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.core.effects import FromPeer
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, InstallSnapshot
@@ -49,7 +49,7 @@ from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.turns import RECORD, START, Turn
 
 
-def why_committed(trace: RunTrace, node: NodeId, index: int, step: int) -> list[Claim]:
+def explain_commit(trace: RunTrace, node: NodeId, index: int, step: int) -> list[Claim]:
     """Explain why entry `index` is or is not committed at `node` after `step`. Return nothing if it never had one."""
     commit_turn = _first_commit(trace, node, index, step)
     answer = [] if commit_turn is None else list(_explain_commit_advance(trace, commit_turn, index))
@@ -58,28 +58,28 @@ def why_committed(trace: RunTrace, node: NodeId, index: int, step: int) -> list[
         answer.append(gap_claim(gap, step))
     for entry in reversed(entries_held_at(trace, node, index, step)):
         if entry.removal is not None:
-            answer += _why_removed(trace, index, entry, entry.removal)
+            answer += _explain_removal(trace, index, entry, entry.removal)
         elif commit_turn is None and gap is None:
-            answer += _why_not_committed(trace, index, entry, step)
+            answer += _explain_uncommitted(trace, index, entry, step)
     return list(dict.fromkeys(answer))
 
 
 # ---- committed entries -----------------------------------------------------------------------------------------------
 
 
-def _commit_rises(trace: RunTrace, node: NodeId, index: int, until: int) -> Iterator[Turn]:
+def _turns_reaching_commit(trace: RunTrace, node: NodeId, index: int, until_step: int) -> Iterator[Turn]:
     """Yield the turns in which the commit index of `node` reached `index`.
 
     There can be several, because a restart resets the commit index.
     """
-    for turn in trace.changes_of(node, "commit", until):
+    for turn in trace.changes_of(node, "commit", until_step):
         commit = turn.change("commit")
         if commit is not None and int(commit.before or 0) < index <= int(commit.after or 0):
             yield turn
 
 
-def _first_commit(trace: RunTrace, node: NodeId, index: int, until: int) -> Turn | None:
-    return next(_commit_rises(trace, node, index, until), None)
+def _first_commit(trace: RunTrace, node: NodeId, index: int, until_step: int) -> Turn | None:
+    return next(_turns_reaching_commit(trace, node, index, until_step), None)
 
 
 def _is_leader_decision(turn: Turn) -> bool:
@@ -92,7 +92,7 @@ def _explain_commit_advance(trace: RunTrace, commit_turn: Turn, index: int) -> I
     """Explain how a node's commit index reached `index`, back to the leader that committed the entry."""
     term = log_after(trace, commit_turn).term_at(index) or 0
     if _is_leader_decision(commit_turn):
-        yield from _leader_decision(trace, commit_turn, index)
+        yield from _describe_leader_commit(trace, commit_turn, index)
         return
     if commit_turn.input_kind == RECORD:
         yield CommitNotTraced(commit_turn.step, commit_turn.node, index, term, trace.gap_before(commit_turn).cause)
@@ -101,9 +101,9 @@ def _explain_commit_advance(trace: RunTrace, commit_turn: Turn, index: int) -> I
             commit_turn.step, commit_turn.node, index, term, _commit_source(commit_turn), commit_turn.sender or None
         )
         yield claim_of_turn(trace, commit_turn)
-    decision = _original_decision(trace, index, term, commit_turn.step)
+    decision = _find_original_commit(trace, index, term, commit_turn.step)
     if decision is not None:
-        yield from _leader_decision(trace, decision, index)
+        yield from _describe_leader_commit(trace, decision, index)
     elif commit_turn.input_kind != RECORD:
         senders = [commit_turn.sender] if commit_turn.sender else []
         yield from gap_claims(trace, senders, 0, commit_turn.step) or gap_claims(
@@ -119,19 +119,22 @@ def _commit_source(commit_turn: Turn) -> EntrySource:
     return EntrySource.LEADER
 
 
-def _original_decision(trace: RunTrace, index: int, term: int, until: int) -> Turn | None:
-    """Find the first turn up to step `until` in which a leader committed this entry."""
+def _find_original_commit(trace: RunTrace, index: int, term: int, until_step: int) -> Turn | None:
+    """Find the first turn up to step `until_step` in which a leader committed this entry."""
     decisions = [
-        turn for node in trace.nodes for turn in _commit_rises(trace, node, index, until) if _is_leader_decision(turn)
+        turn
+        for node in trace.nodes
+        for turn in _turns_reaching_commit(trace, node, index, until_step)
+        if _is_leader_decision(turn)
     ]
     matching = [turn for turn in decisions if not term or log_after(trace, turn).term_at(index) in (term, 0)]
     return min(matching, key=lambda turn: turn.step, default=None)
 
 
-def _leader_decision(trace: RunTrace, turn: Turn, index: int) -> Iterator[Claim]:
+def _describe_leader_commit(trace: RunTrace, turn: Turn, index: int) -> Iterator[Claim]:
     """Describe a leader's commit, its quorum and the acknowledgements that it had received."""
     term = log_after(trace, turn).term_at(index) or 0
-    quorum = count_quorum(trace, configuration_of_commit(trace, turn), index, term, turn.step, ever=True)
+    quorum = count_quorum(trace, configuration_of_commit(trace, turn), index, term, turn.step, at_any_time=True)
     yield EntryCommitted(turn.step, turn.node, index, term, quorum)
     yield claim_of_turn(trace, turn)
     leader_term = trace.int_value(turn.node, "term", turn.step)
@@ -149,10 +152,10 @@ def _leader_decision(trace: RunTrace, turn: Turn, index: int) -> Iterator[Claim]
             break
     for acknowledgement in sorted(acknowledgements.values(), key=trace.position, reverse=True):
         yield claim_of_turn(trace, acknowledgement)
-    yield from _gaps_behind_quorum(trace, turn.node, quorum, turn.step)
+    yield from _gaps_hiding_quorum(trace, turn.node, quorum, turn.step)
 
 
-def _gaps_behind_quorum(trace: RunTrace, node: NodeId, quorum: Quorum | None, step: int) -> list[Claim]:
+def _gaps_hiding_quorum(trace: RunTrace, node: NodeId, quorum: Quorum | None, step: int) -> list[Claim]:
     """Report the gaps that keep a quorum from being counted in full."""
     if quorum is None:
         leader = trace.value(node, "leader", step)
@@ -164,25 +167,27 @@ def _gaps_behind_quorum(trace: RunTrace, node: NodeId, quorum: Quorum | None, st
 # ---- entries that are not committed ----------------------------------------------------------------------------------
 
 
-def _why_not_committed(trace: RunTrace, index: int, entry: HeldEntry, step: int) -> Iterator[Claim]:
+def _explain_uncommitted(trace: RunTrace, index: int, entry: HeldEntry, step: int) -> Iterator[Claim]:
     """Explain why an entry that a node still holds is not committed there after `step`."""
     node = entry.got.node
-    quorum = count_quorum(trace, current_configuration(trace, node, step), index, entry.term, step, ever=False)
-    obstacle = _obstacle(trace, node, entry.term, step) if quorum is not None and quorum.reached else None
+    quorum = count_quorum(trace, current_configuration(trace, node, step), index, entry.term, step, at_any_time=False)
+    obstacle = _find_commit_obstacle(trace, node, entry.term, step) if quorum is not None and quorum.reached else None
     yield EntryNotCommitted(step, node, index, entry.term, trace.int_value(node, "commit", step), quorum, obstacle)
-    if entry.term and (decision := _original_decision(trace, index, entry.term, step)) is not None:
-        yield from [claim for claim in _leader_decision(trace, decision, index) if not isinstance(claim, Handled)]
-    yield from _replication(trace, index, entry, step)
-    yield from _gaps_behind_quorum(trace, node, quorum, step)
+    if entry.term and (decision := _find_original_commit(trace, index, entry.term, step)) is not None:
+        yield from [
+            claim for claim in _describe_leader_commit(trace, decision, index) if not isinstance(claim, Handled)
+        ]
+    yield from _describe_replication(trace, index, entry, step)
+    yield from _gaps_hiding_quorum(trace, node, quorum, step)
 
 
-def _obstacle(trace: RunTrace, node: NodeId, term: int, step: int) -> Obstacle:
+def _find_commit_obstacle(trace: RunTrace, node: NodeId, term: int, step: int) -> Obstacle:
     if trace.value(node, "role", step) != "leader":
         return Obstacle.NOT_LEADER
     return Obstacle.ACKS_PENDING if trace.int_value(node, "term", step) == term else Obstacle.OLDER_TERM
 
 
-def _why_removed(trace: RunTrace, index: int, entry: HeldEntry, removal_turn: Turn) -> Iterator[Claim]:
+def _explain_removal(trace: RunTrace, index: int, entry: HeldEntry, removal_turn: Turn) -> Iterator[Claim]:
     """Explain how a node lost an entry in `removal_turn`, and how far the entry had been replicated."""
     node = removal_turn.node
     successor = log_after(trace, removal_turn).term_at(index)
@@ -198,33 +203,33 @@ def _why_removed(trace: RunTrace, index: int, entry: HeldEntry, removal_turn: Tu
     else:
         removal = Removal.RESTART if removal_turn.input_kind == START else Removal.SNAPSHOT
     until = removal_turn.step - 1
-    quorum = count_quorum(trace, current_configuration(trace, node, until), index, entry.term, until, ever=True)
+    quorum = count_quorum(trace, current_configuration(trace, node, until), index, entry.term, until, at_any_time=True)
     yield EntryRemoved(removal_turn.step, node, index, entry.term, removal, quorum)
     yield claim_of_turn(trace, removal_turn)
-    yield from _replication(trace, index, entry, until)
-    yield from _gaps_behind_quorum(trace, node, quorum, until)
+    yield from _describe_replication(trace, index, entry, until)
+    yield from _gaps_hiding_quorum(trace, node, quorum, until)
 
 
-def _replication(trace: RunTrace, index: int, entry: HeldEntry, until: int) -> Iterator[Claim]:
+def _describe_replication(trace: RunTrace, index: int, entry: HeldEntry, until_step: int) -> Iterator[Claim]:
     """Describe how a node got an entry and, if it sent the entry as leader, what happened to those messages."""
     node = entry.got.node
     gap = trace.gap(node, entry.got.step - 1, entry.got.step)
     if gap is not None:
-        yield gap_claim(gap, until)
-    elif entry.source is not None and _is_new(trace, index, entry):
+        yield gap_claim(gap, until_step)
+    elif entry.source is not None and _is_newly_appended(trace, index, entry):
         yield EntryAppended(entry.got.step, node, index, entry.term, entry.source)
         if entry.source is not EntrySource.PROPOSAL:
             yield claim_of_turn(trace, entry.got)
     faults: set[int] = set()
-    for follower, deliveries in _messages_with_entry(trace, index, entry, until).items():
-        outcomes = list(_delivery_outcomes(trace, follower, index, entry.term, deliveries, until))
+    for follower, deliveries in _messages_with_entry(trace, index, entry, until_step).items():
+        outcomes = list(_describe_deliveries(trace, follower, index, entry.term, deliveries, until_step))
         faults |= {claim.losses.fault for claim in outcomes if isinstance(claim, EntryLost)}
         yield from outcomes
-    yield from active_faults(trace, (), until, until, faults)
+    yield from relevant_fault_claims(trace, (), until_step, until_step, faults)
 
 
-def _is_new(trace: RunTrace, index: int, entry: HeldEntry) -> bool:
-    """Check whether the node certainly obtained the entry in the turn `entry.got`, and did not already hold it.
+def _is_newly_appended(trace: RunTrace, index: int, entry: HeldEntry) -> bool:
+    """Check whether the node certainly obtained the entry in the turn `entry.append_turn`, and did not already hold it.
 
     If the trace lacks the term of this entry or of the one that it replaced, the two may be the same entry.
     """
@@ -238,11 +243,11 @@ def _is_new(trace: RunTrace, index: int, entry: HeldEntry) -> bool:
 
 
 def _messages_with_entry(
-    trace: RunTrace, index: int, entry: HeldEntry, until: int
+    trace: RunTrace, index: int, entry: HeldEntry, until_step: int
 ) -> dict[NodeId, list[TracedMessage]]:
     """Map each follower to the messages in which the holder of an entry sent it."""
     found: dict[NodeId, list[TracedMessage]] = {}
-    for turn in trace.turns_of(entry.got.node, until):
+    for turn in trace.turns_of(entry.got.node, until_step):
         for sent in turn.sent if turn.step >= entry.got.step else ():
             message = sent.message
             if not isinstance(message, AppendEntries):
@@ -255,64 +260,70 @@ def _messages_with_entry(
     return {follower: found[follower] for follower in sorted_by_number(found)}
 
 
-def _delivery_outcomes(
-    trace: RunTrace, follower: NodeId, index: int, term: int, deliveries: list[TracedMessage], until: int
+def _describe_deliveries(
+    trace: RunTrace, follower: NodeId, index: int, term: int, deliveries: list[TracedMessage], until_step: int
 ) -> Iterator[Claim]:
     """Report the message in which a follower accepted an entry or, if there is none, how the messages failed."""
     arrivals = sorted(
-        [traced.received for traced in deliveries if traced.received is not None and traced.received.step <= until],
+        [
+            traced.received
+            for traced in deliveries
+            if traced.received is not None and traced.received.step <= until_step
+        ],
         key=trace.position,
     )
     for turn in arrivals:
         if (
             trace.gap_at(follower, turn.step) is None
-            and _rejection(trace, turn) is None
+            and _find_rejection_reason(trace, turn) is None
             and log_after(trace, turn).term_at(index) == term
         ):
-            yield from _acceptance(trace, turn, index, term, until)
+            yield from _describe_acceptance(trace, turn, index, term, until_step)
             return
     if arrivals:
-        yield _refusal(trace, arrivals[-1], index, term)
-        yield from gap_claims(trace, (follower,), arrivals[0].step, until)
-    missing = classify_undelivered(trace, deliveries, until)
+        yield _describe_rejection(trace, arrivals[-1], index, term)
+        yield from gap_claims(trace, (follower,), arrivals[0].step, until_step)
+    missing = classify_undelivered(trace, deliveries, until_step)
     for step, losses in missing.lost:
         yield EntryLost(step, follower, index, term, losses)
     for delivery in deliveries:
         if missing.pending[:1] == (delivery.sent.number,):
-            yield MessagePending(delivery.sent.step, summarize(trace.protocols, delivery.sent), until)
-    yield from [gap_claim(gap, until) for gap in missing.gaps]
+            yield MessagePending(delivery.sent.step, summarize_message(trace.protocols, delivery.sent), until_step)
+    yield from [gap_claim(gap, until_step) for gap in missing.gaps]
 
 
-def _acceptance(trace: RunTrace, turn: Turn, index: int, term: int, until: int) -> list[Claim]:
-    synced = first_synced(trace, turn.node, index, term, until)
+def _describe_acceptance(trace: RunTrace, turn: Turn, index: int, term: int, until_step: int) -> list[Claim]:
+    synced = first_synced_step(trace, turn.node, index, term, until_step)
     gaps = gap_claims(
-        trace, (turn.node,), creation_step(trace, index, term, until), until if synced is None else synced
+        trace, (turn.node,), creation_step(trace, index, term, until_step), until_step if synced is None else synced
     )
     if gaps:
         return [claim_of_turn(trace, turn), *gaps]
-    return [EntryReplicated(turn.step, turn.node, index, term, turn.trigger, synced, until)]
+    return [EntryReplicated(turn.step, turn.node, index, term, turn.trigger, synced, until_step)]
 
 
-def _refusal(trace: RunTrace, turn: Turn, index: int, term: int) -> Claim:
-    """Return the claim for an AppendEntries that did not give the follower the entry, with any `_rejection` reason."""
-    rejection = _rejection(trace, turn) if trace.gap_at(turn.node, turn.step) is None else None
+def _describe_rejection(trace: RunTrace, turn: Turn, index: int, term: int) -> Claim:
+    """Return the claim for an AppendEntries that did not give the follower the entry, with the reason if known."""
+    rejection = _find_rejection_reason(trace, turn) if trace.gap_at(turn.node, turn.step) is None else None
     if rejection is None:
         return claim_of_turn(trace, turn)
-    return EntryRejected(turn.step, turn.node, index, term, turn.trigger, rejection, _append_of(turn).prev_index)
+    return EntryRejected(
+        turn.step, turn.node, index, term, turn.trigger, rejection, _received_append_entries(turn).prev_index
+    )
 
 
-def _append_of(turn: Turn) -> AppendEntries:
+def _received_append_entries(turn: Turn) -> AppendEntries:
     assert isinstance(turn.input, FromPeer), "the turn received a message"
     assert isinstance(turn.input.message, AppendEntries), "only AppendEntries carries entries"
     return turn.input.message
 
 
-def _rejection(trace: RunTrace, turn: Turn) -> Rejection | None:
+def _find_rejection_reason(trace: RunTrace, turn: Turn) -> Rejection | None:
     """Return why a follower rejected the AppendEntries of a turn, or None if the trace shows no rejection.
 
     The response may wait for a disk write, so this applies the follower's rules (§5.1, §5.3) to its state.
     """
-    message = _append_of(turn)
+    message = _received_append_entries(turn)
     if message.term < int(trace.value_before(turn, "term") or 0):
         return Rejection.STALE_TERM
     log = log_after(trace, turn)

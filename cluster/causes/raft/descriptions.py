@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from cluster.causes.raft.observations import effects_of, summarize_operation
-from cluster.causes.raft.rendering import membership_change_text
-from cluster.causes.rendering import operation_text
+from cluster.causes.raft.rendering import describe_role_membership_change
+from cluster.causes.rendering import format_operation
 from cluster.core.kv.ops import Stamped, decode_write
 from cluster.core.raft.membership import decode_membership
 from cluster.core.raft.messages import Entry, EntryKind
@@ -13,7 +13,7 @@ from cluster.telemetry.turns import Turn
 
 def describe_operation(operation: object) -> str:
     """Describe a client operation: `put colour blue`."""
-    return operation_text(summarize_operation(operation))
+    return format_operation(summarize_operation(operation))
 
 
 def describe_entry(entry: Entry) -> str:
@@ -34,4 +34,4 @@ def describe_entry(entry: Entry) -> str:
 
 def describe_membership_change(turn: Turn) -> str:
     """Describe how a turn changed the node's membership, or return "" if it did not."""
-    return membership_change_text(effects_of(turn).role)
+    return describe_role_membership_change(effects_of(turn).role)

@@ -12,9 +12,9 @@ from cluster.causes.explainer import Causes
 from cluster.causes.observations import describe_handled, gap_claim
 from cluster.causes.raft.claims import TimerExpiredBefore, TimerReset, VoteReceived
 from cluster.causes.raft.observations import effects_of, is_election_timeout
-from cluster.causes.raft.silence import explain_missing_votes, silent_peers, why_nothing_received
+from cluster.causes.raft.silence import explain_missing_votes, explain_silence, explain_silent_peers
 from cluster.causes.trace import Gap, RunTrace
-from cluster.causes.why import causes_back
+from cluster.causes.why import follow_causes
 from cluster.core.effects import Order
 from cluster.core.raft.messages import (
     AppendEntries,
@@ -28,49 +28,49 @@ from cluster.core.types import NodeId
 from cluster.telemetry.turns import DISK, PRE_VOTE_RESPONSE, TIMER, SentMessage, Turn
 
 
-def why_role_changed(trace: RunTrace, turn: Turn) -> Causes | None:
+def explain_role_change(trace: RunTrace, turn: Turn) -> Causes | None:
     """Explain a won election or pre-vote, a step-down or an election timeout. Return None for any other turn."""
     role = effects_of(turn).role
     if role is not None and role.after == "leader":
         began = None if turn.change("term") is not None else trace.change_before(turn, "term")
-        return Causes(_earlier_votes(trace, turn, began, pre=False), began)
+        return Causes(_earlier_votes(trace, turn, began, is_pre_vote=False), began)
     if role is not None and turn.input_kind == PRE_VOTE_RESPONSE and role.after == "candidate":
         began = trace.change_before(turn, "election_due_us")  # nothing resets the timer during a pre-vote
-        return Causes(_earlier_votes(trace, turn, began, pre=True), began)
+        return Causes(_earlier_votes(trace, turn, began, is_pre_vote=True), began)
     if role is not None and role.before == "leader" and not turn.sender:
-        return Causes(list(silent_peers(trace, turn, trace.change_before(turn, "role"))))
+        return Causes(list(explain_silent_peers(trace, turn, trace.change_before(turn, "role"))))
     if is_election_timeout(turn):
-        return Causes(list(_why_timer_expired(trace, turn)))
+        return Causes(list(_explain_timeout(trace, turn)))
     return None
 
 
-def find_raft_decision(trace: RunTrace, sent: SentMessage, sender: Turn) -> Turn | None:
-    """Find the turn that decided to send `sent`, which left the node in the turn `sender`.
+def find_raft_decision(trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
+    """Find the turn that decided to send `sent`, which left the node in the turn `sending_turn`.
 
     The two can differ for a TimeoutNow (leadership transfer), and for a vote request, vote or acknowledgement that
     waited for a disk write. Return None for any other message.
     """
     if isinstance(sent.message, TimeoutNow):
-        return _transfer_command(trace, sent, sender) or sender
-    if sender.input_kind != DISK:
+        return _find_transfer_command(trace, sent, sending_turn) or sending_turn
+    if sending_turn.input_kind != DISK:
         return None
     if isinstance(sent.message, RequestVoteResponse | AppendEntriesResponse):
-        requests = (turn for turn in trace.turns_before(sender) if turn.sender == sent.receiver)
+        requests = (turn for turn in trace.turns_before(sending_turn) if turn.sender == sent.receiver)
         return next((turn for turn in requests if _is_response(sent, trace, turn)), None)
     if isinstance(sent.message, RequestVote) and not sent.message.pre:
-        began = trace.change_before(sender, "term")
-        return began if isinstance(began, Turn) else sender
+        began = trace.change_before(sending_turn, "term")
+        return began if isinstance(began, Turn) else sending_turn
     return None
 
 
-def _transfer_command(trace: RunTrace, sent: SentMessage, sender: Turn) -> Turn | None:
+def _find_transfer_command(trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
     """Find the turn that handled the `transfer` command for which a leader sent this TimeoutNow.
 
     Return None if there is none, as when the leader hands over because it left the cluster.
     """
-    if sender.change("role") is not None:
+    if sending_turn.change("role") is not None:
         return None
-    for turn in (sender, *trace.turns_before(sender)):
+    for turn in (sending_turn, *trace.turns_before(sending_turn)):
         if turn.input == Order("transfer", sent.receiver):
             return turn
         if turn.change("role") is not None:
@@ -93,21 +93,28 @@ def _is_response(sent: SentMessage, trace: RunTrace, turn: Turn) -> bool:
     return False
 
 
-def _earlier_votes(trace: RunTrace, won: Turn, began: Turn | Gap | None, *, pre: bool) -> list[Claim]:
-    """List the votes (with `pre`, the pre-votes) granted before the deciding one, newest first, marking duplicates.
+def _earlier_votes(
+    trace: RunTrace, winning_turn: Turn, starting_turn: Turn | Gap | None, *, is_pre_vote: bool
+) -> list[Claim]:
+    """List the votes (with `is_pre_vote`, the pre-votes) granted before the deciding one, newest first, marking
+    duplicates.
 
-    `began` is the turn that started the election, and `won` the turn that received the deciding vote.
+    `starting_turn` is the turn that started the election, and `winning_turn` the turn that received the deciding vote.
     """
-    if not isinstance(began, Turn):
+    if not isinstance(starting_turn, Turn):
         return []
     votes: list[Claim] = []
     counted: dict[NodeId, int] = {}  # voter -> the message that carried its vote
-    for turn in trace.turns_between(began, won):
-        vote = next((report for report in turn.reports if isinstance(report, VoteHeard) and report.pre == pre), None)
+    for turn in trace.turns_between(starting_turn, winning_turn):
+        vote = next(
+            (report for report in turn.reports if isinstance(report, VoteHeard) and report.pre == is_pre_vote), None
+        )
         if vote is None:
             continue
         if not vote.granted:
-            if vote.term >= trace.int_value(turn.node, "term", began.step):  # rejections from older terms are ignored
+            if vote.term >= trace.int_value(
+                turn.node, "term", starting_turn.step
+            ):  # rejections from older terms are ignored
                 counted.pop(vote.voter, None)
             continue
         received = describe_handled(trace, turn).input
@@ -117,27 +124,27 @@ def _earlier_votes(trace: RunTrace, won: Turn, began: Turn | Gap | None, *, pre:
     return votes[::-1]
 
 
-def _why_timer_expired(trace: RunTrace, expired: Turn) -> Iterator[Claim]:
+def _explain_timeout(trace: RunTrace, timeout_turn: Turn) -> Iterator[Claim]:
     """Explain an election timeout: what last reset the timer, and what happened to the leader's messages since."""
-    node = expired.node
-    first = expired
+    node = timeout_turn.node
+    first = timeout_turn
     count = 0
-    reset = trace.change_before(expired, "election_due_us")
+    reset = trace.change_before(timeout_turn, "election_due_us")
     while isinstance(reset, Turn) and is_election_timeout(reset):
         first = reset
         count += 1
         reset = trace.change_before(reset, "election_due_us")
     if count:
-        yield TimerExpiredBefore(first.step, node, count, expired.step)
-        yield from explain_missing_votes(trace, node, first.step, expired.step)
+        yield TimerExpiredBefore(first.step, node, count, timeout_turn.step)
+        yield from explain_missing_votes(trace, node, first.step, timeout_turn.step)
     if reset is None:
         return
     if isinstance(reset, Gap):
-        yield gap_claim(reset, expired.step)
+        yield gap_claim(reset, timeout_turn.step)
         return
     yield TimerReset(reset.step, describe_handled(trace, reset), first.step, first.at_us - reset.at_us)
     awaited = trace.value(node, "leader", reset.step) or trace.value(node, "vote", reset.step)
     if reset.input_kind == TIMER:  # the node was leader and stepped down
-        yield from list(causes_back(trace, reset))[1:]
+        yield from list(follow_causes(trace, reset))[1:]
     elif isinstance(awaited, str) and awaited != node:
-        yield from why_nothing_received(trace, node, awaited, reset, first)
+        yield from explain_silence(trace, node, awaited, reset, first)

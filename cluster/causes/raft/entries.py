@@ -25,8 +25,8 @@ class HeldEntry(msgspec.Struct, frozen=True):
     """An entry in one node's log.
 
     Attributes:
-        got: The turn in which the node obtained the entry.
-        removal: The turn in which the node lost the entry, or None if the entry is still in the log.
+        append_turn: The turn in which the node obtained the entry.
+        removal_turn: The turn in which the node lost the entry, or None if the entry is still in the log.
         source: Where the entry came from, or None if a gap in the trace hides that.
     """
 
@@ -45,11 +45,11 @@ def log_after(trace: RunTrace, turn: Turn) -> LogState:
     )
 
 
-def entries_held_at(trace: RunTrace, node: NodeId, index: int, until: int) -> list[HeldEntry]:
-    """List the entries that `node` held at `index` up to step `until`, oldest first."""
+def entries_held_at(trace: RunTrace, node: NodeId, index: int, until_step: int) -> list[HeldEntry]:
+    """List the entries that `node` held at `index` up to step `until_step`, oldest first."""
     found: list[HeldEntry] = []
     current: HeldEntry | None = None
-    for state in trace.index(LogReplay).history(node, until):
+    for state in trace.index(LogReplay).history(node, until_step):
         assert state.turn is not None, "every replayed state has a turn"
         term = state.term_at(index)
         if current is not None and term != current.term:
@@ -78,7 +78,7 @@ class LeaderConfiguration(msgspec.Struct, frozen=True):
     membership: Membership
 
 
-def _configurations(turn: Turn) -> list[MembershipChanged]:
+def _membership_reports(turn: Turn) -> list[MembershipChanged]:
     return [report for report in turn.reports if isinstance(report, MembershipChanged)]
 
 
@@ -89,25 +89,25 @@ def configuration_of_commit(trace: RunTrace, turn: Turn) -> LeaderConfiguration 
     """
     role = turn.change("role")
     if role is not None and role.after == "leader":
-        return next((LeaderConfiguration(turn.node, report.membership) for report in _configurations(turn)), None)
+        return next((LeaderConfiguration(turn.node, report.membership) for report in _membership_reports(turn)), None)
     for earlier in trace.turns_before(turn):
-        if reports := _configurations(earlier):
+        if reports := _membership_reports(earlier):
             known = trace.gap(turn.node, earlier.step, turn.step) is None
             return LeaderConfiguration(turn.node, reports[-1].membership) if known else None
     return None
 
 
-def current_configuration(trace: RunTrace, node: NodeId, until: int) -> LeaderConfiguration | None:
-    """Return the last configuration reported by a leader whose term is not above that of `node` at step `until`.
+def current_configuration(trace: RunTrace, node: NodeId, until_step: int) -> LeaderConfiguration | None:
+    """Return the last configuration reported by a leader whose term is not above that of `node` at step `until_step`.
 
     Return None if there is none, or if a gap may hide a newer one.
     """
-    term = trace.int_value(node, "term", until)
+    term = trace.int_value(node, "term", until_step)
     reports = [
         (turn, report)
         for turn in trace.index(LogReplay).reconfigurations
-        if turn.step <= until
-        for report in _configurations(turn)
+        if turn.step <= until_step
+        for report in _membership_reports(turn)
     ]
     candidates = [(turn, report) for turn, report in reversed(reports) if report.term <= term]
     if not candidates:
@@ -115,15 +115,22 @@ def current_configuration(trace: RunTrace, node: NodeId, until: int) -> LeaderCo
     turn, report = max(candidates, key=lambda candidate: (candidate[1].term, candidate[0].node == node))
     # A later configuration could be hidden in a gap of that leader or, if its term is over, of any node.
     suspects = (turn.node,) if report.term == term else trace.nodes
-    if any(trace.gap(suspect, turn.step, until) is not None for suspect in suspects):
+    if any(trace.gap(suspect, turn.step, until_step) is not None for suspect in suspects):
         return None
     return LeaderConfiguration(turn.node, report.membership)
 
 
 def count_quorum(
-    trace: RunTrace, configuration: LeaderConfiguration | None, index: int, term: int, until: int, *, ever: bool
+    trace: RunTrace,
+    configuration: LeaderConfiguration | None,
+    index: int,
+    term: int,
+    until_step: int,
+    *,
+    at_any_time: bool,
 ) -> Quorum | None:
-    """Count the voters that hold an entry synced after step `until` or, with `ever`, at any time up to then.
+    """Count the voters that hold an entry synced after step `until_step` or, with `at_any_time`, at any time up to
+    then.
 
     Return None if the configuration or the entry's term is unknown.
     """
@@ -132,7 +139,8 @@ def count_quorum(
     sets = []
     for voters in configuration.membership.halves:
         synced = {
-            voter: (_ever_synced if ever else _holds_synced)(trace, voter, index, term, until) for voter in voters
+            voter: (_has_ever_synced if at_any_time else _holds_synced)(trace, voter, index, term, until_step)
+            for voter in voters
         }
         known = tuple([voter for voter in voters if synced[voter]])
         unknown = tuple([voter for voter in voters if synced[voter] is None])
@@ -140,36 +148,40 @@ def count_quorum(
     return Quorum(configuration.leader, tuple(sets))
 
 
-def _holds_synced(trace: RunTrace, node: NodeId, index: int, term: int, until: int) -> bool | None:
-    """Check whether `node` has the entry on disk after step `until`. Return None if the trace does not show it."""
-    if trace.gap_at(node, until) is not None:
+def _holds_synced(trace: RunTrace, node: NodeId, index: int, term: int, until_step: int) -> bool | None:
+    """Check whether `node` has the entry on disk after step `until_step`. Return None if the trace does not show it."""
+    if trace.gap_at(node, until_step) is not None:
         return None
-    state = trace.index(LogReplay).at(node, until)
+    state = trace.index(LogReplay).at(node, until_step)
     return None if state.has_synced(index, 0) else state.has_synced(index, term)
 
 
-def first_synced(trace: RunTrace, node: NodeId, index: int, term: int, until: int) -> int | None:
-    """Return the first step up to `until` at which the trace shows the entry synced by `node`."""
+def first_synced_step(trace: RunTrace, node: NodeId, index: int, term: int, until_step: int) -> int | None:
+    """Return the first step up to `until_step` at which the trace shows the entry synced by `node`."""
     return next(
-        (state.step for state in trace.index(LogReplay).history(node, until) if state.has_synced(index, term)), None
+        (state.step for state in trace.index(LogReplay).history(node, until_step) if state.has_synced(index, term)),
+        None,
     )
 
 
-def _ever_synced(trace: RunTrace, node: NodeId, index: int, term: int, until: int) -> bool | None:
-    """Check whether `node` synced the entry at any time up to `until`. Return None if the trace does not show it."""
-    if first_synced(trace, node, index, term, until) is not None:
+def _has_ever_synced(trace: RunTrace, node: NodeId, index: int, term: int, until_step: int) -> bool | None:
+    """Check whether `node` synced the entry at any time up to `until_step`.
+
+    Return None if the trace does not show it.
+    """
+    if first_synced_step(trace, node, index, term, until_step) is not None:
         return True
-    created = creation_step(trace, index, term, until)
-    if trace.gap(node, created, until) is not None or any(
-        state.has_synced(index, 0) for state in trace.index(LogReplay).history(node, until)
+    created = creation_step(trace, index, term, until_step)
+    if trace.gap(node, created, until_step) is not None or any(
+        state.has_synced(index, 0) for state in trace.index(LogReplay).history(node, until_step)
     ):
         return None
     return False
 
 
-def creation_step(trace: RunTrace, index: int, term: int, until: int) -> int:
+def creation_step(trace: RunTrace, index: int, term: int, until_step: int) -> int:
     """Return the step at which a leader created an entry, or 0 if the trace does not show it."""
-    entries = (entry for node in trace.nodes for entry in entries_held_at(trace, node, index, until))
+    entries = (entry for node in trace.nodes for entry in entries_held_at(trace, node, index, until_step))
     return min(
         (entry.got.step for entry in entries if entry.term == term and entry.source is EntrySource.PROPOSAL), default=0
     )
@@ -181,4 +193,4 @@ def configuration_reports(trace: RunTrace, node: NodeId, step: int) -> tuple[Mem
     turn = next((turn for turn in newest_first if turn.node == node and turn.step <= step), None)
     if turn is None or trace.value(node, "role", step) != "leader" or trace.gap(node, turn.step, step) is not None:
         return ()
-    return tuple(_configurations(turn)[-1:])
+    return tuple(_membership_reports(turn)[-1:])

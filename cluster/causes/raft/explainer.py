@@ -6,20 +6,20 @@ from collections.abc import Callable, Hashable, Sequence
 from typing import ClassVar, cast
 
 from cluster.causes.claims import Claim, Handled, MessageSummary
-from cluster.causes.explainer import Causes, Explainer, Listing, ViolationSubject
+from cluster.causes.explainer import Causes, Explainer, StateListing, ViolationSubject
 from cluster.causes.patterns import Pattern
 from cluster.causes.questions import resolve_targets
 from cluster.causes.raft import rendering  # noqa: F401 - registers the text of the claims
 from cluster.causes.raft.claims import NonVoter
-from cluster.causes.raft.commitment import why_committed
-from cluster.causes.raft.elections import find_raft_decision, why_role_changed
+from cluster.causes.raft.commitment import explain_commit
+from cluster.causes.raft.elections import explain_role_change, find_raft_decision
 from cluster.causes.raft.entries import configuration_reports, first_step_with_entry
 from cluster.causes.raft.log_replay import LogReplay
-from cluster.causes.raft.nodes import silent_peers_of_leader, why_raft_violation
-from cluster.causes.raft.observations import entries_carried, node_status, refine_handled, summarize_raft_message
+from cluster.causes.raft.nodes import explain_raft_violation, silent_peers_of_leader
+from cluster.causes.raft.observations import carried_entry_range, node_status, refine_handled, summarize_raft_message
 from cluster.causes.raft.patterns import RAFT_EVENTS, RAFT_MESSAGES
 from cluster.causes.raft.recorded_log import describe_recorded_log
-from cluster.causes.raft.vote_rejections import why_vote_rejected
+from cluster.causes.raft.vote_rejections import explain_newest_rejection
 from cluster.causes.silence import gap_claims
 from cluster.causes.trace import RunTrace
 from cluster.core.errors import UsageError
@@ -44,13 +44,13 @@ class RaftExplainer(Explainer):
         return summarize_raft_message(summary, cast(RaftMessage, payload))
 
     def grouping_key(self, sent: SentMessage) -> Hashable:
-        return sent.term, _is_rejection(sent), entries_carried(sent)
+        return sent.term, _is_rejection(sent), carried_entry_range(sent)
 
     def refine(self, handled: Handled, turn: Turn) -> Handled:
         return refine_handled(handled, turn)
 
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
-        return why_role_changed(trace, turn)
+        return explain_role_change(trace, turn)
 
     def find_decision(self, trace: RunTrace, sent: SentMessage, sender: Turn) -> Turn | None:
         return find_raft_decision(trace, sent, sender)
@@ -61,11 +61,11 @@ class RaftExplainer(Explainer):
         if pattern.event == "commit" and pattern.value:
             # Default to the leader, which decides what is committed.
             targets = resolve_targets(trace, pattern.at_nodes or ("leader",), nodes, step)
-            answer = [claim for node in targets for claim in why_committed(trace, node, int(pattern.value), step)]
+            answer = [claim for node in targets for claim in explain_commit(trace, node, int(pattern.value), step)]
             return answer if answer or pattern.at_nodes else None
         if pattern.event == "rejected":
             voters = resolve_targets(trace, pattern.at_nodes, nodes, step) if pattern.at_nodes else nodes
-            answer = why_vote_rejected(trace, tuple(voters), step) if voters else []
+            answer = explain_newest_rejection(trace, tuple(voters), step) if voters else []
             return answer and [*answer, *gap_claims(trace, voters, answer[0].step, step)]
         return None
 
@@ -85,7 +85,7 @@ class RaftExplainer(Explainer):
     def explain_violation(
         self, trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]
     ) -> list[Claim] | None:
-        return why_raft_violation(trace, violation, nodes)
+        return explain_raft_violation(trace, violation, nodes)
 
     def status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
         return [node_status(trace, node, step)]
@@ -96,10 +96,10 @@ class RaftExplainer(Explainer):
             return [NonVoter(step, node, str(role))]
         return silent_peers_of_leader(trace, node, step)
 
-    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> Listing:
+    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
         if part != "log":
             raise UsageError(f"'{part}' is available only in a simulated run; use 'show NODE log' instead")
-        return Listing(describe_recorded_log(trace, node, step))
+        return StateListing(describe_recorded_log(trace, node, step))
 
     def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
         return configuration_reports(trace, node, step)

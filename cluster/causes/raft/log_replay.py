@@ -22,7 +22,7 @@ from cluster.core.raft.ready import MembershipChanged, SnapshotInstalled
 from cluster.core.types import NodeId
 from cluster.telemetry.turns import RECORD, START, Turn
 
-_Runs = tuple[tuple[int, int], ...]  # (first index, term), oldest first
+_TermRuns = tuple[tuple[int, int], ...]  # (first index, term), oldest first
 _LOG_FIELDS: Final = frozenset({"last_index", "last_term", "durable_index"})
 _step = attrgetter("step")
 
@@ -31,14 +31,14 @@ class LogState(msgspec.Struct, frozen=True, gc=False):
     """A node's log after `turn`, including compacted entries.
 
     Attributes:
-        runs: The (first index, term) of each run, oldest first.
+        term_runs: The (first index, term) of each run, oldest first.
         durable_index: The highest index that the node knows to be on disk.
         source: Where the entries that `turn` added came from; None if it added none or their origin is unknown.
     """
 
     step: int
     turn: Turn | None
-    runs: _Runs
+    runs: _TermRuns
     last_index: int
     durable_index: int
     source: EntrySource | None
@@ -94,13 +94,13 @@ class LogReplay:
         return states[position - 1] if position else EMPTY_LOG
 
 
-def _installed(turn: Turn) -> SnapshotInstalled | None:
+def _installed_snapshot(turn: Turn) -> SnapshotInstalled | None:
     return next((report for report in turn.reports if isinstance(report, SnapshotInstalled)), None)
 
 
 def _runs_after(
     turn: Turn, fields: dict[str, int], logs: dict[NodeId, list[LogState]]
-) -> tuple[_Runs, EntrySource | None]:
+) -> tuple[_TermRuns, EntrySource | None]:
     """Compute the runs of a node's log after `turn`, and the source of its new entries.
 
     `fields` has the node's term and log indexes after the turn. `logs` has the earlier log states of every node.
@@ -112,23 +112,23 @@ def _runs_after(
         return _runs_ending_with(
             node_states, last_index, last_term
         ), EntrySource.DISK if turn.input_kind == START else None
-    if (snapshot := _installed(turn)) is not None:
+    if (snapshot := _installed_snapshot(turn)) is not None:
         return _runs_ending_with(logs.get(snapshot.leader, []), snapshot.index, snapshot.term), EntrySource.SNAPSHOT
     before = node_states[-1] if node_states else EMPTY_LOG
     kept = before.last_index if turn.truncated is None else turn.truncated[0] - 1
-    runs = before.runs if turn.truncated is None else _prefix(before.runs, kept)
+    runs = before.runs if turn.truncated is None else _runs_up_to(before.runs, kept)
     if last_index <= kept:
         return runs, None
     message = turn.input.message if isinstance(turn.input, FromPeer) else None
     if not isinstance(message, AppendEntries):
-        return _extended(runs, kept + 1, fields["term"]), EntrySource.PROPOSAL
+        return _runs_with_entry(runs, kept + 1, fields["term"]), EntrySource.PROPOSAL
     # A follower skips the entries that it already has, so the new ones are the end of the message.
     for index, entry in enumerate(message.entries[kept - last_index :], kept + 1):
-        runs = _extended(runs, index, entry.term)
+        runs = _runs_with_entry(runs, index, entry.term)
     return runs, EntrySource.LEADER
 
 
-def _runs_ending_with(states: Sequence[LogState], index: int, term: int) -> _Runs:
+def _runs_ending_with(states: Sequence[LogState], index: int, term: int) -> _TermRuns:
     """Return the runs of a log that ends with the entry (`index`, `term`).
 
     Logs that share an entry are identical up to it (Raft §5.3), so copy the runs from the newest of `states` that has
@@ -138,15 +138,15 @@ def _runs_ending_with(states: Sequence[LogState], index: int, term: int) -> _Run
         return ()
     source = next((state for state in reversed(states) if state.term_at(index) == term), None)
     if source is not None:
-        return _prefix(source.runs, index)
+        return _runs_up_to(source.runs, index)
     return ((1, 0), (index, term)) if index > 1 else ((1, term),)
 
 
-def _prefix(runs: _Runs, last_index: int) -> _Runs:
+def _runs_up_to(runs: _TermRuns, last_index: int) -> _TermRuns:
     """Return the runs of the entries up to `last_index`."""
     return runs[: bisect_right(runs, last_index, key=itemgetter(0))]
 
 
-def _extended(runs: _Runs, index: int, term: int) -> _Runs:
+def _runs_with_entry(runs: _TermRuns, index: int, term: int) -> _TermRuns:
     """Return the runs after appending an entry with `term` at `index`."""
     return runs if runs and runs[-1][1] == term else (*runs, (index, term))

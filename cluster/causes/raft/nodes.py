@@ -9,7 +9,7 @@ from cluster.causes.explainer import ViolationSubject
 from cluster.causes.observations import claim_of_external_event, claim_of_turn
 from cluster.causes.questions import resolve_targets
 from cluster.causes.raft.observations import node_status, operation_of, requests_of, summarize_operation
-from cluster.causes.raft.silence import silent_peers
+from cluster.causes.raft.silence import explain_silent_peers
 from cluster.causes.reasons import shorten_chain
 from cluster.causes.trace import RunTrace
 from cluster.core.kv.ops import Cas, Get, Put
@@ -19,7 +19,7 @@ from cluster.telemetry.turns import REQUEST, ExternalEvent
 from cluster.telemetry.violations import ViolationDetail
 
 
-def why_raft_violation(trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]) -> list[Claim] | None:
+def explain_raft_violation(trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]) -> list[Claim] | None:
     """List the client requests and node states that explain a violation.
 
     Return None if the checker cites evidence records and a node handled an input at the violation's step. The caller
@@ -31,7 +31,7 @@ def why_raft_violation(trace: RunTrace, violation: ViolationSubject, nodes: Sequ
     named = [node for node in nodes if node in violation.detail.nodes]
     leader = [node for node in resolve_targets(trace, ("leader",), nodes, step) if node not in named]
     return [
-        *_requests(trace, violation.detail, step),
+        *_relevant_requests(trace, violation.detail, step),
         *(node_status(trace, node, step) for node in leader if named),
         *shorten_chain([*describe_nodes(trace, named or nodes, step), *_elections_won(trace, named, step)]),
     ]
@@ -54,7 +54,7 @@ def silent_peers_of_leader(trace: RunTrace, node: NodeId, step: int) -> list[Cla
     turns = trace.turns_of(node, step)
     if not turns or trace.value(node, "role", step) != "leader" or trace.gap_at(node, step) is not None:
         return []
-    return list(silent_peers(trace, turns[-1], trace.last_change(node, "role", step)))
+    return list(explain_silent_peers(trace, turns[-1], trace.last_change(node, "role", step)))
 
 
 def _last_process_change(trace: RunTrace, node: NodeId, step: int) -> ExternalEvent | None:
@@ -64,7 +64,7 @@ def _last_process_change(trace: RunTrace, node: NodeId, step: int) -> ExternalEv
     )
 
 
-def _requests(trace: RunTrace, detail: ViolationDetail, step: int) -> Iterator[Claim]:
+def _relevant_requests(trace: RunTrace, detail: ViolationDetail, step: int) -> Iterator[Claim]:
     """List the newest write of each value and the newest read at each node that the violation names, newest first."""
     values = set(detail.values)
     readers = set(detail.nodes)

@@ -31,12 +31,12 @@ from cluster.core.types import NodeId
 from cluster.telemetry.turns import RECORD, START, TIMER, SentMessage, Turn
 
 
-def entries_carried(sent: SentMessage) -> tuple[int, int] | None:
+def carried_entry_range(sent: SentMessage) -> tuple[int, int] | None:
     """Return the first and last index of the entries in a message, or None if it has none."""
-    return _entry_range(sent.message)
+    return _entry_range_of_payload(sent.message)
 
 
-def _entry_range(message: object) -> tuple[int, int] | None:
+def _entry_range_of_payload(message: object) -> tuple[int, int] | None:
     if not isinstance(message, AppendEntries) or not message.entries:
         return None
     return message.prev_index + 1, message.prev_index + len(message.entries)
@@ -51,7 +51,7 @@ def summarize_raft_message(base: MessageSummary, message: RaftMessage) -> RaftMe
         case RequestVoteResponse():
             return replace(summary, granted=message.granted)
         case AppendEntries():
-            return replace(summary, entries=_entry_range(message), commit=message.commit)
+            return replace(summary, entries=_entry_range_of_payload(message), commit=message.commit)
         case AppendEntriesResponse():
             return replace(summary, accepted=message.accepted, match_index=message.match_index)
         case InstallSnapshot():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from cluster.causes.explainer import Argument, EventType, MessageKind, Traffic
+from cluster.causes.explainer import ArgumentType, EventType, MessageKind, Prominence
 from cluster.causes.patterns import Pattern
 from cluster.causes.raft.observations import operation_of, requests_of
 from cluster.core.kv.ops import Cas, Get, Put
@@ -71,14 +71,16 @@ RAFT_EVENTS: Final = (
         choices=("leader", "candidate", "precandidate", "follower"),
         shorthands=(("leader", "leader"), ("candidate", "candidate"), ("election", "candidate")),
     ),
-    EventType("term", "a node enters a term", _changes_field, argument=Argument.NUMBER),
+    EventType("term", "a node enters a term", _changes_field, argument=ArgumentType.NUMBER),
     EventType("vote", "a node grants a vote", _decides_vote),
     EventType("rejected", "a node rejects a vote request", _decides_vote, aliases=("refused", "reject")),
-    EventType("commit", "a node's commit index reaches an entry", _commits, argument=Argument.NUMBER),
+    EventType("commit", "a node's commit index reaches an entry", _commits, argument=ArgumentType.NUMBER),
     EventType("truncate", "a node truncates its log", _truncates, aliases=("cut", "truncated")),
-    EventType("get", "a node receives a read", _receives_operation, argument=Argument.KEY, is_input=True),
-    EventType("put", "a node receives a write", _receives_operation, argument=Argument.KEY, is_input=True),
-    EventType("cas", "a node receives a compare-and-swap", _receives_operation, argument=Argument.KEY, is_input=True),
+    EventType("get", "a node receives a read", _receives_operation, argument=ArgumentType.KEY, is_input=True),
+    EventType("put", "a node receives a write", _receives_operation, argument=ArgumentType.KEY, is_input=True),
+    EventType(
+        "cas", "a node receives a compare-and-swap", _receives_operation, argument=ArgumentType.KEY, is_input=True
+    ),
 )
 # The aliases are etcd's names.
 RAFT_MESSAGES: Final = (
@@ -86,11 +88,11 @@ RAFT_MESSAGES: Final = (
     MessageKind(VOTE_RESPONSE, alias="MsgVoteResp", is_response=True, awaited_by="candidate"),
     MessageKind(PRE_VOTE, alias="MsgPreVote"),
     MessageKind(PRE_VOTE_RESPONSE, alias="MsgPreVoteResp", is_response=True, awaited_by="precandidate"),
-    MessageKind(APPEND, Traffic.ROUTINE, alias="MsgApp"),
-    MessageKind(APPEND_RESPONSE, Traffic.ROUTINE, alias="MsgAppResp", is_response=True),
-    MessageKind(HEARTBEAT, Traffic.PERIODIC, alias="MsgHeartbeat"),
-    MessageKind(HEARTBEAT_RESPONSE, Traffic.PERIODIC, alias="MsgHeartbeatResp", is_response=True),
-    MessageKind(SNAPSHOT, Traffic.ROUTINE, alias="MsgSnap"),
-    MessageKind(SNAPSHOT_RESPONSE, Traffic.ROUTINE, is_response=True),
+    MessageKind(APPEND, Prominence.ROUTINE, alias="MsgApp"),
+    MessageKind(APPEND_RESPONSE, Prominence.ROUTINE, alias="MsgAppResp", is_response=True),
+    MessageKind(HEARTBEAT, Prominence.PERIODIC, alias="MsgHeartbeat"),
+    MessageKind(HEARTBEAT_RESPONSE, Prominence.PERIODIC, alias="MsgHeartbeatResp", is_response=True),
+    MessageKind(SNAPSHOT, Prominence.ROUTINE, alias="MsgSnap"),
+    MessageKind(SNAPSHOT_RESPONSE, Prominence.ROUTINE, is_response=True),
     MessageKind(TIMEOUT_NOW, alias="MsgTimeoutNow"),
 )

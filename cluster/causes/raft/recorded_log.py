@@ -18,8 +18,8 @@ from cluster.core.raft.messages import AppendEntries, Entry
 from cluster.core.types import NodeId
 from cluster.telemetry.turns import Turn
 
-SHOWN_MAX: Final = 20  # newest entries
-UNKNOWN: Final = "content unknown: written before tracing began, or not yet replicated"
+ENTRIES_SHOWN_MAX: Final = 20  # the newest ones
+UNKNOWN_CONTENT_TEXT: Final = "content unknown: written before tracing began, or not yet replicated"
 
 
 def describe_recorded_log(trace: RunTrace, node: NodeId, step: int) -> list[str]:
@@ -32,30 +32,34 @@ def describe_recorded_log(trace: RunTrace, node: NodeId, step: int) -> list[str]
     )
     log = trace.index(LogReplay).at(node, step)
     entries = {
-        (index, entry.term): entry for turn in trace.turns_of(node, step) for index, entry in _carried(turn).items()
+        (index, entry.term): entry
+        for turn in trace.turns_of(node, step)
+        for index, entry in _entries_in_messages(turn).items()
     }
     lines = []
-    for index in range(max(first, last - SHOWN_MAX + 1), last + 1):
+    for index in range(max(first, last - ENTRIES_SHOWN_MAX + 1), last + 1):
         term = log.term_at(index) or 0
         entry = entries.get((index, term))
         lines.append(
-            format_entry_line(index, term, commit, durable, UNKNOWN if entry is None else describe_entry(entry))
+            format_entry_line(
+                index, term, commit, durable, UNKNOWN_CONTENT_TEXT if entry is None else describe_entry(entry)
+            )
         )
     return lines or [f"no entries after index {last}"]
 
 
-def format_entry_line(index: int, term: int, commit: int, durable: int, description: str) -> str:
+def format_entry_line(index: int, term: int, commit_index: int, durable_index: int, description: str) -> str:
     """Format one log entry as a line. `description` is its content, and term 0 means unknown."""
-    if index <= commit:
+    if index <= commit_index:
         state = "committed"
-    elif index <= durable:
+    elif index <= durable_index:
         state = "on disk"
     else:
         state = "in memory"
     return f"{index:>6}  term {term or '?'}  {state:<9}  {description}"
 
 
-def _carried(turn: Turn) -> dict[int, Entry]:
+def _entries_in_messages(turn: Turn) -> dict[int, Entry]:
     """Return the entries in the messages that a turn received or sent, by index. Received ones take precedence."""
     received = [turn.input.message] if isinstance(turn.input, FromPeer) else []
     appends = [

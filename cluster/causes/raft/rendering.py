@@ -7,15 +7,15 @@ from typing import Final
 from cluster.causes.raft import claims
 from cluster.causes.raft.claims import EntrySource, Obstacle, Rejection, Removal
 from cluster.causes.rendering import (
-    GAP_PERIODS,
-    counted,
+    GAP_PERIOD_TEXTS,
+    describe_losses,
+    describe_reception,
     effect_phrases,
     effect_reasons,
+    format_count,
+    format_loss_cause,
     input_text,
-    loss_cause,
-    losses_text,
     message_details,
-    reception_text,
     render,
 )
 from cluster.core.raft.descriptions import describe_role_change, describe_vote
@@ -23,30 +23,30 @@ from cluster.core.raft.reasons import VoteReason
 from cluster.core.types import MS, NodeId
 
 _VOTER_ROLES: Final = ("follower", "precandidate", "candidate", "leader")
-_REMOVALS: Final = {
+_REMOVAL_TEXTS: Final = {
     Removal.TRUNCATED: "truncates {entry}",
     Removal.RESTART: "restarts without {entry}",
     Removal.SNAPSHOT: "installs a snapshot that discards {entry}",
 }
-_SOURCES: Final = {
+_SOURCE_TEXTS: Final = {
     EntrySource.PROPOSAL: "appends {entry} as leader",
     EntrySource.LEADER: "appends {entry}",
     EntrySource.SNAPSHOT: "installs a snapshot that includes {entry}",
     EntrySource.DISK: "recovers {entry} from disk",
 }
-_OBSTACLES: Final = {
+_OBSTACLE_TEXTS: Final = {
     Obstacle.OLDER_TERM: "An entry from an earlier term commits only together with a current-term entry",
     Obstacle.ACKS_PENDING: "{node} has not received enough acknowledgements yet",
     Obstacle.NOT_LEADER: "{node} is not the leader, and its commit index is still {commit}",
 }
-_REJECTIONS: Final = {
+_REJECTION_TEXTS: Final = {
     Rejection.STALE_TERM: "it is already in a later term",
     Rejection.MISSING_ENTRY: "it lacks entry {prev_index}",
     Rejection.CONFLICT: "its entry {prev_index} is from a different term",
 }
 
 
-def entry_range(first: int, last: int) -> str:
+def format_entry_range(first: int, last: int) -> str:
     """Format a range of log indexes, such as `entry 3` or `entries 3 to 5`."""
     return f"entry {first}" if first == last else f"entries {first} to {last}"
 
@@ -59,7 +59,7 @@ def _message_details(message: claims.RaftMessageSummary) -> str:
     if message.granted is not None:
         return f"{'granted' if message.granted else 'rejected'}, {term}"
     if message.entries is not None:
-        return f"{term}, {entry_range(*message.entries)}"
+        return f"{term}, {format_entry_range(*message.entries)}"
     if message.commit is not None:
         return f"{term}, commit index {message.commit}"
     if message.accepted is not None:
@@ -69,7 +69,7 @@ def _message_details(message: claims.RaftMessageSummary) -> str:
     return term if message.term else ""
 
 
-def membership_change_text(role: claims.RoleChange | None) -> str:
+def describe_role_membership_change(role: claims.RoleChange | None) -> str:
     """Describe a change of membership (voter, learner or removed), or return "" if there was none."""
     if role is None:
         return ""
@@ -80,7 +80,7 @@ def membership_change_text(role: claims.RoleChange | None) -> str:
     return "" if role.before in _VOTER_ROLES else "becomes a voter"
 
 
-def _role_change_text(role: claims.RoleChange | None) -> str:
+def _describe_role_change(role: claims.RoleChange | None) -> str:
     if role is None:
         return ""
     if role.after == "precandidate":
@@ -91,27 +91,27 @@ def _role_change_text(role: claims.RoleChange | None) -> str:
         return f"becomes leader of term {role.term}"
     if role.before == "leader":
         return "steps down" if role.cause is None else f"steps down: “{describe_role_change(role.cause)}”"
-    return membership_change_text(role)
+    return describe_role_membership_change(role)
 
 
-def _vote_text(vote: claims.VoteCast) -> str:
+def _describe_vote(vote: claims.VoteCast) -> str:
     if vote.pre:
         return f"{'grants' if vote.granted else 'rejects'} {vote.candidate}'s pre-vote"
     return f"votes for {vote.candidate}" if vote.granted else f"rejects {vote.candidate}'s vote request"
 
 
-def _vote_reason(cause: VoteReason | None) -> str:
+def _describe_vote_reason(cause: VoteReason | None) -> str:
     return "" if cause is None else f": “{describe_vote(cause)}”"
 
 
 @effect_phrases.register
 def _raft_effects(effects: claims.RaftEffects) -> list[str]:
-    phrases = [_role_change_text(effects.role)]
+    phrases = [_describe_role_change(effects.role)]
     if effects.follows is not None:
         phrases.append(f"follows {effects.follows}")
-    phrases += map(_vote_text, effects.votes)
+    phrases += map(_describe_vote, effects.votes)
     if effects.truncated is not None:
-        phrases.append(f"truncates {entry_range(*effects.truncated)}")
+        phrases.append(f"truncates {format_entry_range(*effects.truncated)}")
     if effects.commit is not None:
         phrases.append(f"commits up to {effects.commit}")
     return [phrase for phrase in phrases if phrase]
@@ -119,7 +119,7 @@ def _raft_effects(effects: claims.RaftEffects) -> list[str]:
 
 @effect_reasons.register
 def _rejection_reasons(effects: claims.RaftEffects) -> str:
-    return "".join([_vote_reason(vote.cause) for vote in effects.votes if not vote.granted])
+    return "".join([_describe_vote_reason(vote.cause) for vote in effects.votes if not vote.granted])
 
 
 @input_text.register
@@ -147,24 +147,26 @@ def _node_status(claim: claims.NodeStatus) -> str:
 @render.register
 def _peer_silent(claim: claims.PeerSilent) -> str:
     parts = [f"{claim.node} receives nothing from {claim.peer} for the next {claim.silent_us // MS} ms"]
-    parts += [losses_text(losses, "between them") for losses in claim.losses]
+    parts += [describe_losses(losses, "between them") for losses in claim.losses]
     if claim.pending:
-        parts.append(f"{counted(len(claim.pending), 'message')} between them still in flight")
+        parts.append(f"{format_count(len(claim.pending), 'message')} between them still in flight")
     return "; ".join(parts)
 
 
 @render.register
 def _vote_received(claim: claims.VoteReceived) -> str:
     if claim.duplicate_of is None:
-        return reception_text(claim.message)
+        return describe_reception(claim.message)
     original = f"m{claim.duplicate_of}" if claim.duplicate_of else "an earlier vote"
-    return f"{reception_text(claim.message)}: duplicate of {original}, not counted again"
+    return f"{describe_reception(claim.message)}: duplicate of {original}, not counted again"
 
 
 @render.register
 def _vote_rejected(claim: claims.VoteRejected) -> str:
     request = "pre-vote" if claim.pre else "vote request"
-    return f"{claim.node} rejects {claim.candidate}'s {request} for term {claim.term}{_vote_reason(claim.cause)}"
+    return (
+        f"{claim.node} rejects {claim.candidate}'s {request} for term {claim.term}{_describe_vote_reason(claim.cause)}"
+    )
 
 
 @render.register
@@ -179,34 +181,42 @@ def _timer_expired_before(claim: claims.TimerExpiredBefore) -> str:
     return f"{claim.node}'s election timer has already expired {times} without contact with a leader"
 
 
-def _entry(index: int, term: int) -> str:
+def _format_entry(index: int, term: int) -> str:
     return f"entry {index} (term {term})" if term else f"entry {index}"
 
 
-def _voter_set(voters: claims.VoterSet) -> str:
+def _describe_voter_set(voters: claims.VoterSet) -> str:
     names = f" ({', '.join(voters.synced)})" if voters.synced else ""
     unknown = f", unknown for {', '.join(voters.unknown)}" if voters.unknown else ""
-    return f"{len(voters.synced)} of {counted(len(voters.voters), 'voter')}{names}{unknown}, quorum {voters.needed}"
+    return (
+        f"{len(voters.synced)} of {format_count(len(voters.voters), 'voter')}{names}{unknown}, quorum {voters.needed}"
+    )
 
 
-def _quorum(quorum: claims.Quorum | None) -> str:
+def _describe_quorum(quorum: claims.Quorum | None) -> str:
     if quorum is None:
         return "the trace does not show which voters had the entry"
     if len(quorum.sets) == 1:
-        return f"synced by {_voter_set(quorum.sets[0])}"
+        return f"synced by {_describe_voter_set(quorum.sets[0])}"
     new, old = quorum.sets
-    return f"synced by {_voter_set(new)} in the new configuration, and by {_voter_set(old)} in the old one"
+    return (
+        f"synced by {_describe_voter_set(new)} in the new configuration, "
+        f"and by {_describe_voter_set(old)} in the old one"
+    )
 
 
 @render.register
 def _entry_committed(claim: claims.EntryCommitted) -> str:
     unsafe = " WITHOUT A QUORUM" if claim.quorum is not None and claim.quorum.missed else ""
-    return f"leader {claim.node} commits {_entry(claim.index, claim.term)}{unsafe}: {_quorum(claim.quorum)}"
+    return (
+        f"leader {claim.node} commits {_format_entry(claim.index, claim.term)}{unsafe}: "
+        f"{_describe_quorum(claim.quorum)}"
+    )
 
 
 @render.register
 def _commit_learned(claim: claims.CommitLearned) -> str:
-    entry = _entry(claim.index, claim.term)
+    entry = _format_entry(claim.index, claim.term)
     if claim.source is EntrySource.DISK:
         return f"{entry} is committed at {claim.node}, which starts from a snapshot containing the entry"
     if claim.source is EntrySource.SNAPSHOT:
@@ -216,27 +226,29 @@ def _commit_learned(claim: claims.CommitLearned) -> str:
 
 @render.register
 def _commit_not_traced(claim: claims.CommitNotTraced) -> str:
-    entry = _entry(claim.index, claim.term)
-    return f"{entry} was committed at {claim.node} {GAP_PERIODS[claim.cause]}, so the trace does not show how"
+    entry = _format_entry(claim.index, claim.term)
+    return f"{entry} was committed at {claim.node} {GAP_PERIOD_TEXTS[claim.cause]}, so the trace does not show how"
 
 
 @render.register
 def _entry_not_committed(claim: claims.EntryNotCommitted) -> str:
-    text = f"{_entry(claim.index, claim.term)} is not committed at {claim.node}: {_quorum(claim.quorum)}"
+    text = (
+        f"{_format_entry(claim.index, claim.term)} is not committed at {claim.node}: {_describe_quorum(claim.quorum)}"
+    )
     if claim.obstacle is None:
         return text
-    return f"{text}. {_OBSTACLES[claim.obstacle].format(node=claim.node, commit=claim.commit)}"
+    return f"{text}. {_OBSTACLE_TEXTS[claim.obstacle].format(node=claim.node, commit=claim.commit)}"
 
 
 @render.register
 def _entry_removed(claim: claims.EntryRemoved) -> str:
-    removal = _REMOVALS[claim.removal].format(entry=_entry(claim.index, claim.term))
-    return f"{claim.node} {removal}: {'' if claim.quorum is None else 'it had been '}{_quorum(claim.quorum)}"
+    removal = _REMOVAL_TEXTS[claim.removal].format(entry=_format_entry(claim.index, claim.term))
+    return f"{claim.node} {removal}: {'' if claim.quorum is None else 'it had been '}{_describe_quorum(claim.quorum)}"
 
 
 @render.register
 def _entry_appended(claim: claims.EntryAppended) -> str:
-    return f"{claim.node} {_SOURCES[claim.source].format(entry=_entry(claim.index, claim.term))}"
+    return f"{claim.node} {_SOURCE_TEXTS[claim.source].format(entry=_format_entry(claim.index, claim.term))}"
 
 
 @render.register
@@ -251,7 +263,7 @@ def _entry_replicated(claim: claims.EntryReplicated) -> str:
 
 @render.register
 def _entry_rejected(claim: claims.EntryRejected) -> str:
-    why = _REJECTIONS[claim.rejection].format(prev_index=claim.prev_index)
+    why = _REJECTION_TEXTS[claim.rejection].format(prev_index=claim.prev_index)
     return f"{claim.node} rejects entry {claim.index} in m{claim.message}: {why}"
 
 
@@ -259,5 +271,5 @@ def _entry_rejected(claim: claims.EntryRejected) -> str:
 def _entry_lost(claim: claims.EntryLost) -> str:
     first, *others = claim.losses.messages
     messages = f"m{first} and {len(others)} more" if others else f"m{first}"
-    cause = loss_cause(claim.losses.cause, claim.losses.fault)
+    cause = format_loss_cause(claim.losses.cause, claim.losses.fault)
     return f"{messages} to {claim.node} with entry {claim.index} {'are' if others else 'is'} lost: {cause}"

@@ -12,7 +12,7 @@ from cluster.causes.claims import Claim, TrafficLost, TrafficPending
 from cluster.causes.observations import claim_of_turn, gap_claim
 from cluster.causes.raft.claims import PeerSilent
 from cluster.causes.raft.observations import effects_of
-from cluster.causes.silence import active_faults, classify_undelivered, gap_claims
+from cluster.causes.silence import classify_undelivered, gap_claims, relevant_fault_claims
 from cluster.causes.trace import Gap, RunTrace, TracedMessage
 from cluster.core.types import MS, Micros, NodeId, sorted_by_number
 from cluster.telemetry.turns import GOSSIP, Turn
@@ -21,58 +21,62 @@ from cluster.telemetry.turns import GOSSIP, Turn
 _SILENCE_MIN_US: Final[Micros] = 100 * MS
 
 
-def why_nothing_received(trace: RunTrace, node: NodeId, other: NodeId, since: Turn, until: Turn) -> Iterator[Claim]:
-    """Explain why `node` received nothing more from `other` between two of its turns."""
-    last = trace.message(since.trigger)
-    begin = since.step if last is None else last.sent.step
+def explain_silence(trace: RunTrace, node: NodeId, peer: NodeId, since_turn: Turn, until_turn: Turn) -> Iterator[Claim]:
+    """Explain why `node` received nothing more from `peer` between two of its turns."""
+    last = trace.message(since_turn.trigger)
+    begin = since_turn.step if last is None else last.sent.step
     deliveries = [
         delivery
-        for delivery in _raft_messages_between(trace, other, node, begin, until.step)
+        for delivery in _raft_messages_between(trace, peer, node, begin, until_turn.step)
         if last is None or delivery.sent.number > last.sent.number
     ]
-    missing = classify_undelivered(trace, deliveries, until.step)
+    missing = classify_undelivered(trace, deliveries, until_turn.step)
     for step, losses in missing.lost:
-        yield TrafficLost(step, other, node, losses)
+        yield TrafficLost(step, peer, node, losses)
     if missing.pending:
-        yield TrafficPending(until.step, other, node, missing.pending)
-    for turn in trace.turns_of(other, until.step):
+        yield TrafficPending(until_turn.step, peer, node, missing.pending)
+    for turn in trace.turns_of(peer, until_turn.step):
         # The leader may have stepped down before its last, delayed message arrived.
         if turn.step > begin and (role := effects_of(turn).role) is not None and role.before == "leader":
             yield claim_of_turn(trace, turn)
             break
-    yield from gap_claims(trace, (node, other), begin, until.step)
-    yield from active_faults(trace, (node, other), since.step, until.step, missing.faults, late=bool(missing.pending))
+    yield from gap_claims(trace, (node, peer), begin, until_turn.step)
+    yield from relevant_fault_claims(
+        trace, (node, peer), since_turn.step, until_turn.step, missing.faults, include_delays=bool(missing.pending)
+    )
 
 
-def silent_peers(trace: RunTrace, until: Turn, elected: Turn | Gap | None) -> Iterator[Claim]:
+def explain_silent_peers(trace: RunTrace, leader_turn: Turn, election_turn: Turn | Gap | None) -> Iterator[Claim]:
     """List the peers from which a leader had received nothing for a long time, and what happened to the messages.
 
-    `until` is the leader's turn at which the silence is measured. `elected` is the turn in which it became leader, or
-    the gap in the trace that hides that turn.
+    `leader_turn` is the leader's turn at which the silence is measured. `election_turn` is the turn in which it became
+    leader, or the gap in the trace that hides that turn.
     """
-    leader = until.node
-    gap = trace.gap(leader, 0, until.step)
-    since = elected.step if isinstance(elected, Turn) else 0
+    leader = leader_turn.node
+    gap = trace.gap(leader, 0, leader_turn.step)
+    since = election_turn.step if isinstance(election_turn, Turn) else 0
     turns = [
-        turn for turn in (until, *trace.turns_before(until)) if gap is None or not gap.overlaps(turn.step, until.step)
+        turn
+        for turn in (leader_turn, *trace.turns_before(leader_turn))
+        if gap is None or not gap.overlaps(turn.step, leader_turn.step)
     ]
     peers = {sent.receiver for turn in turns if turn.step >= since for sent in turn.sent if sent.kind != GOSSIP}
     silent = [leader]
-    first = turns[1].step if len(turns) > 1 else until.step
+    first = turns[1].step if len(turns) > 1 else leader_turn.step
     faults: set[int] = set()
     late = False
     for peer in sorted_by_number(peers):
         last_received = next((turn for turn in turns if turn.sender == peer and turn.input_kind != GOSSIP), None)
         if last_received is None:
-            yield from gap_claims(trace, (leader,), since, until.step)
+            yield from gap_claims(trace, (leader,), since, leader_turn.step)
             continue
-        if until.at_us - last_received.at_us < _SILENCE_MIN_US:
+        if leader_turn.at_us - last_received.at_us < _SILENCE_MIN_US:
             continue
         deliveries = [
-            *_raft_messages_between(trace, leader, peer, last_received.step, until.step),
-            *_raft_messages_between(trace, peer, leader, last_received.step, until.step),
+            *_raft_messages_between(trace, leader, peer, last_received.step, leader_turn.step),
+            *_raft_messages_between(trace, peer, leader, last_received.step, leader_turn.step),
         ]
-        missing = classify_undelivered(trace, deliveries, until.step)
+        missing = classify_undelivered(trace, deliveries, leader_turn.step)
         message = last_received.trigger if trace.message(last_received.trigger) is not None else 0
         lost = tuple([losses for _, losses in missing.lost])
         yield PeerSilent(
@@ -80,37 +84,37 @@ def silent_peers(trace: RunTrace, until: Turn, elected: Turn | Gap | None) -> It
             leader,
             peer,
             message,
-            until.step,
-            until.at_us - last_received.at_us,
+            leader_turn.step,
+            leader_turn.at_us - last_received.at_us,
             lost,
             missing.pending,
         )
-        yield from gap_claims(trace, (peer,), last_received.step, until.step)
+        yield from gap_claims(trace, (peer,), last_received.step, leader_turn.step)
         silent.append(peer)
         first = min(first, last_received.step)
         faults |= missing.faults
         late |= bool(missing.pending)
-    yield from active_faults(trace, silent, first, until.step, faults, late=late)
+    yield from relevant_fault_claims(trace, silent, first, leader_turn.step, faults, include_delays=late)
 
 
-def explain_missing_votes(trace: RunTrace, node: NodeId, since: int, until: int) -> Iterator[Claim]:
+def explain_missing_votes(trace: RunTrace, node: NodeId, since_step: int, until_step: int) -> Iterator[Claim]:
     """List the Raft messages from or to a candidate that were lost between two steps."""
-    lost = (trace.message(record.number) for record in trace.losses if since <= record.step <= until)
+    lost = (trace.message(record.number) for record in trace.losses if since_step <= record.step <= until_step)
     deliveries = [
         record
         for record in lost
         if record is not None and record.sent.kind != GOSSIP and node in (record.sent.sender, record.sent.receiver)
     ]
-    missing = classify_undelivered(trace, deliveries, until)
+    missing = classify_undelivered(trace, deliveries, until_step)
     for step, losses in missing.lost:
         yield TrafficLost(step, node, None, losses)
-    yield from [gap_claim(gap, until) for gap in missing.gaps]
-    yield from active_faults(trace, (), until, until, missing.faults)
+    yield from [gap_claim(gap, until_step) for gap in missing.gaps]
+    yield from relevant_fault_claims(trace, (), until_step, until_step, missing.faults)
 
 
 def _raft_messages_between(
-    trace: RunTrace, sender: NodeId, receiver: NodeId, since: int, until: int
+    trace: RunTrace, sender: NodeId, receiver: NodeId, since_step: int, until_step: int
 ) -> list[TracedMessage]:
-    sent = [sent for turn in trace.turns_of(sender, until) if turn.step >= since for sent in turn.sent]
+    sent = [sent for turn in trace.turns_of(sender, until_step) if turn.step >= since_step for sent in turn.sent]
     message_ids = [outgoing.number for outgoing in sent if outgoing.receiver == receiver and outgoing.kind != GOSSIP]
     return [delivery for number in message_ids if (delivery := trace.message(number)) is not None]

@@ -18,7 +18,7 @@ from cluster.telemetry.turns import Turn
 
 # Maps each rule for rejecting a vote to the traced node field that the rule tests. The answer cites the last change of
 # that field.
-RULES: Final[dict[VoteRule, str]] = {
+FIELD_BY_RULE: Final[dict[VoteRule, str]] = {
     VoteRule.LOG_BEHIND: "last_index",
     VoteRule.ALREADY_VOTED: "vote",
     VoteRule.LEADER_KNOWN: "leader",
@@ -30,21 +30,21 @@ RULES: Final[dict[VoteRule, str]] = {
 }
 
 
-def why_vote_rejected(trace: RunTrace, nodes: tuple[NodeId, ...], step: int) -> list[Claim]:
+def explain_newest_rejection(trace: RunTrace, nodes: tuple[NodeId, ...], step: int) -> list[Claim]:
     """Explain the newest rejection by one of `nodes` (empty: by any node) up to `step`, if there was one."""
     for turn in reversed(trace.turns):
         if turn.step > step or (nodes and turn.node not in nodes):
             continue
         for report in turn.reports:
             if isinstance(report, VoteDecided) and not report.granted:
-                return _why_rejected(trace, turn, report)
+                return _explain_rejection(trace, turn, report)
     return []
 
 
-def _why_rejected(trace: RunTrace, turn: Turn, report: VoteDecided) -> list[Claim]:
+def _explain_rejection(trace: RunTrace, turn: Turn, report: VoteDecided) -> list[Claim]:
     message = turn.trigger if trace.message(turn.trigger) is not None else 0
     rejected = VoteRejected(turn.step, turn.node, report.candidate, report.term, report.pre, message, report.cause)
-    field = None if report.cause is None else RULES.get(report.cause.code)
+    field = None if report.cause is None else FIELD_BY_RULE.get(report.cause.code)
     changed = None if field is None else trace.change_before(turn, field)
     if changed is None:
         return [rejected]

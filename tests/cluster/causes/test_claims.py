@@ -14,7 +14,7 @@ from cluster.causes.detector import suspicions
 from cluster.causes.gossip import heartbeats
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.own.claims import FaultDropped, NodeObserved
-from cluster.causes.patterns import BECOMES, MESSAGE, event_types
+from cluster.causes.patterns import MESSAGE, ROLE_OR_LEADER_CHANGE, event_types
 from cluster.causes.raft import claims as raft_claims
 from cluster.causes.raft import commitment, entries
 from cluster.causes.reasons import render_reasons
@@ -154,7 +154,7 @@ def test_sample_has_every_kind_of_claim_and_question_and_survives_json(sample):
         "show phi",
         "show gossip",
         MESSAGE,
-        BECOMES,
+        ROLE_OR_LEADER_CHANGE,
         *event_types(PROTOCOLS),
     }
     reasons = render_reasons(claim for examples in sample.examples.values() for claim, _ in examples)
@@ -268,7 +268,7 @@ def test_reporting_a_rejected_append_as_accepted_is_caught(monkeypatch):
     def accepted(trace, turn, index, term):
         return raft_claims.EntryReplicated(turn.step, turn.node, index, term, turn.trigger, None, turn.step)
 
-    monkeypatch.setattr(commitment, "_refusal", accepted)
+    monkeypatch.setattr(commitment, "_describe_rejection", accepted)
     with pytest.raises(FalseClaim, match="did not accept"):
         check_runs(SAMPLE, 200)
 
@@ -287,9 +287,9 @@ def test_reporting_the_initial_threshold_after_tuning_is_caught(monkeypatch):
 @pytest.mark.exhaustive
 def test_skipping_a_hop_of_the_relay_path_is_caught(monkeypatch):
     def first_and_last_hop(trace, arrival, subject):
-        path = list(heartbeats.relay_path(trace, arrival, subject))
+        path = list(heartbeats.trace_relay_path(trace, arrival, subject))
         return [path[0], path[-1]]
 
-    monkeypatch.setattr(suspicions, "relay_path", first_and_last_hop)
+    monkeypatch.setattr(suspicions, "trace_relay_path", first_and_last_hop)
     with pytest.raises(FalseClaim, match="the relay path is"):
         check_runs([WITH_TUNING], 200)

@@ -8,10 +8,10 @@ from unittest.mock import patch
 from hypothesis import example, given, settings
 
 from cluster.causes.chrome import export_chrome
-from cluster.causes.export_notes import notes_for
+from cluster.causes.export_notes import export_hints
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.mermaid import export_mermaid
-from cluster.causes.shiviz import PARSER, export_shiviz
+from cluster.causes.shiviz import PARSER_REGEX, export_shiviz
 from cluster.causes.trace import RunTrace
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import CheckStatusChanged
@@ -53,7 +53,8 @@ def test_mermaid_keeps_its_statements(text):
 def test_shiviz_keeps_its_hosts_and_clocks(text):
     def clocks(export):
         return [
-            (host, json.loads(clock)) for _, host, clock in re.findall(PARSER.replace("?<", "?P<"), export.document)
+            (host, json.loads(clock))
+            for _, host, clock in re.findall(PARSER_REGEX.replace("?<", "?P<"), export.document)
         ]
 
     with patch("cluster.causes.shiviz.describe_turn", return_value=text):
@@ -84,11 +85,11 @@ def test_svg_is_well_formed_and_has_only_its_own_elements(text):
 
 def test_svg_notes_come_from_the_row_count_and_not_from_the_text(monkeypatch):
     trace = story_with(" and 7 more rows ")
-    assert list(notes_for("svg", export_svg(trace, 0, LAST))) == []
+    assert list(export_hints("svg", export_svg(trace, 0, LAST))) == []
     monkeypatch.setattr("tui.modes.debugger.svg_export.ROWS_MAX", 2)
     omitted = export_svg(trace, 0, LAST).rows_omitted
     monkeypatch.setattr("tui.modes.debugger.svg_export.ROWS_MAX", 1)
     export = export_svg(trace, 0, LAST)
     assert export.rows_omitted == omitted + 1 > 1
-    (note,) = notes_for("svg", export)
+    (note,) = export_hints("svg", export)
     assert str(export.rows_omitted) in note

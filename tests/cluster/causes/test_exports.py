@@ -12,10 +12,10 @@ import msgspec
 import pytest
 
 from cluster.causes.chrome import export_chrome
-from cluster.causes.export_notes import notes_for
+from cluster.causes.export_notes import export_hints
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.mermaid import CHARACTERS_MAX, export_mermaid
-from cluster.causes.shiviz import PARSER, export_shiviz
+from cluster.causes.shiviz import PARSER_REGEX, export_shiviz
 from cluster.causes.trace import RunTrace
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import CheckStatusChanged, ProcessChanged
@@ -28,7 +28,7 @@ LAST = COURSE.world.steps
 ROUGH = Setup(seed=7, steps=5_000)
 LEADER = election_wins(TRACE)[1]
 Event = dict[str, Any]
-EVENT = re.compile(PARSER.replace("?<", "?P<") + r"\n")
+EVENT = re.compile(PARSER_REGEX.replace("?<", "?P<") + r"\n")
 
 
 def _chrome_events(first: int, last: int) -> list[Event]:
@@ -75,7 +75,7 @@ def test_shiviz_arrows_match_received_messages() -> None:
 def test_shiviz_file_starts_with_its_parser_expression() -> None:
     """“Select a file” reads the first line as the regular expression, the second as a delimiter, then the events."""
     parser, delimiter, event, clock, *_ = export_shiviz(TRACE, 0, LAST).document.splitlines()
-    assert (parser, delimiter) == (PARSER, "")
+    assert (parser, delimiter) == (PARSER_REGEX, "")
     assert event.endswith("starts a pre-vote for term 1")
     assert clock == 'n1 {"n1": 1}'
 
@@ -249,9 +249,9 @@ def test_notes_name_the_viewer_and_what_was_left_out() -> None:
     longer, course = traced_run(msgspec.structs.replace(PARTITIONED, steps=12_000))
     whole = export_mermaid(longer, 0, course.world.steps)
     assert whole.document.endswith(f" {whole.ends_before_step}\n")
-    (note,) = notes_for("mermaid", whole)
+    (note,) = export_hints("mermaid", whole)
     assert f"'from {whole.ends_before_step}'" in note
-    assert not list(notes_for("mermaid", export_mermaid(TRACE, 830, 900)))
-    assert len(list(notes_for("shiviz", export_shiviz(TRACE, 0, LAST)))) == 1
-    assert len(list(notes_for("shiviz", export_shiviz(longer, 0, course.world.steps)))) == 2
-    assert "ui.perfetto.dev" in next(notes_for("chrome", export_chrome(TRACE, 0, LAST)))
+    assert not list(export_hints("mermaid", export_mermaid(TRACE, 830, 900)))
+    assert len(list(export_hints("shiviz", export_shiviz(TRACE, 0, LAST)))) == 1
+    assert len(list(export_hints("shiviz", export_shiviz(longer, 0, course.world.steps)))) == 2
+    assert "ui.perfetto.dev" in next(export_hints("chrome", export_chrome(TRACE, 0, LAST)))

@@ -13,7 +13,7 @@ from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
-from cluster.causes.why import why_turn
+from cluster.causes.why import explain_turn
 from cluster.core.errors import ProtocolError
 from cluster.core.raft.messages import TimeoutNow
 from cluster.core.raft.ready import Tick
@@ -43,7 +43,7 @@ def _causes(trace: RunTrace, turn: Turn) -> list[str]:
     """Render a turn's causes without message ids, which depend on where the trace begins."""
     return [
         " ".join(word for word in render(claim).split() if not word.strip(",;:").startswith("m"))
-        for claim in why_turn(trace, turn)
+        for claim in explain_turn(trace, turn)
     ]
 
 
@@ -124,7 +124,7 @@ def test_turn_from_before_tracing_is_reported_as_a_gap() -> None:
     told.report("n1", capture_turn(START_US + 1, 0, RECORD, ("leader", *[1] * (MANY - 1))))
     (turn,) = told.settle().turns
     assert turn.input_kind == RECORD
-    assert why_turn(told.trace, turn)[0] == TraceIncomplete(turn.step, "n1", GapCause.BEFORE_TRACE, 0, turn.step)
+    assert explain_turn(told.trace, turn)[0] == TraceIncomplete(turn.step, "n1", GapCause.BEFORE_TRACE, 0, turn.step)
 
 
 @pytest.mark.parametrize(

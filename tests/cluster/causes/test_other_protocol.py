@@ -11,7 +11,7 @@ import pytest
 from cluster.causes import claims
 from cluster.causes.debugger import ReadOnlyDebugger
 from cluster.causes.diagram import build_rows
-from cluster.causes.explainer import Causes, EventType, Explainer, Listing, MessageKind, ProtocolSet
+from cluster.causes.explainer import Causes, EventType, Explainer, MessageKind, ProtocolSet, StateListing
 from cluster.causes.patterns import find_hits
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
@@ -49,7 +49,7 @@ class TokenRing(Explainer):
         return None
 
     def show(self, trace, node, part, step):
-        return Listing([f"lap {trace.value(node, 'lap', step)}"])
+        return StateListing([f"lap {trace.value(node, 'lap', step)}"])
 
 
 class RingRun:

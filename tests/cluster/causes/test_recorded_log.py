@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.causes.raft.recorded_log import UNKNOWN, describe_recorded_log
+from cluster.causes.raft.recorded_log import UNKNOWN_CONTENT_TEXT, describe_recorded_log
 from cluster.sim.debugger import Debugger
 from cluster.sim.setup import Setup
 from tests.cluster.causes.runs import PARTITIONED
@@ -41,5 +41,5 @@ def test_entries_from_before_tracing_are_unknown() -> None:
     debugger.run.finish()
     later = debugger.run.trace.trimmed_to(1_500, debugger.run.nodes)
     lines = describe_recorded_log(later, "n1", 1_600)
-    assert any(UNKNOWN in line and "term ?" in line for line in lines)
+    assert any(UNKNOWN_CONTENT_TEXT in line and "term ?" in line for line in lines)
     assert "put" in lines[-1] or "time" in lines[-1]

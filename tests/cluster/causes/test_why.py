@@ -8,18 +8,18 @@ import pytest
 from cluster.causes import claims
 from cluster.causes.debug_commands import parse_command
 from cluster.causes.lab.protocols import PROTOCOLS
-from cluster.causes.questions import why_newest, writes_submitted_at
+from cluster.causes.questions import explain_newest_match, writes_submitted_at
 from cluster.causes.raft import claims as raft_claims
-from cluster.causes.raft.commitment import why_committed
+from cluster.causes.raft.commitment import explain_commit
 from cluster.causes.raft.entries import entries_held_at
 from cluster.causes.raft.log_replay import LogReplay
 from cluster.causes.raft.nodes import describe_nodes
 from cluster.causes.raft.observations import effects_of
-from cluster.causes.raft.vote_rejections import RULES, why_vote_rejected
+from cluster.causes.raft.vote_rejections import FIELD_BY_RULE, explain_newest_rejection
 from cluster.causes.reasons import REASONS_MAX, render_reasons, shorten_chain
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
-from cluster.causes.why import direct_cause, why_message, why_step
+from cluster.causes.why import direct_cause, explain_message, explain_step
 from cluster.core.raft.ready import MembershipChanged, VoteDecided
 from cluster.core.raft.reasons import VoteRule
 from cluster.core.raft.roles import RoleEvent
@@ -65,7 +65,7 @@ def counts(claim):
 def test_election_is_explained_by_votes_timer_and_partition():
     trace, _ = traced_run(PARTITIONED)
     first, second = election_wins(trace)
-    answer = why_step(trace, second.step)
+    answer = explain_step(trace, second.step)
     assert [type(claim) for claim in answer] == [
         claims.Handled,
         raft_claims.VoteReceived,
@@ -88,7 +88,7 @@ def test_duplicate_votes_are_marked():
     trace, _ = traced_run(Setup(seed=110, steps=6_000))
     votes = [
         claim
-        for claim in of_type(why_step(trace, 4_981), raft_claims.VoteReceived)
+        for claim in of_type(explain_step(trace, 4_981), raft_claims.VoteReceived)
         if claim.message.kind == VOTE_RESPONSE
     ]
     assert [(vote.message.sender, vote.message.id, vote.duplicate_of) for vote in votes] == [
@@ -119,7 +119,7 @@ def test_unrecorded_loss_is_not_claimed():
     trace = RunTrace(PROTOCOLS)
     for record in sorted([*whole.turns, *whole.events], key=lambda record: record.step):
         trace.add(record)
-    answer = why_step(trace, election_wins(trace)[1].step)
+    answer = explain_step(trace, election_wins(trace)[1].step)
     assert of_type(answer, raft_claims.TimerReset)
     assert not of_type(answer, claims.TrafficLost | claims.FaultStarted)
 
@@ -127,7 +127,7 @@ def test_unrecorded_loss_is_not_claimed():
 def test_election_after_a_crash_names_the_crash():
     trace, _ = with_schedule("at 1 crash leader for 2s")
     first, second = election_wins(trace)[:2]
-    answer = why_step(trace, second.step)
+    answer = explain_step(trace, second.step)
     assert [(claim.node, claim.state) for claim in of_type(answer, claims.ProcessStateChanged)] == [
         (first.node, "down")
     ]
@@ -136,7 +136,7 @@ def test_election_after_a_crash_names_the_crash():
 
 def test_step_down_lists_the_silent_peers():
     trace, _ = traced_run(PARTITIONED)
-    answer = why_step(trace, first_step_down(trace).step)
+    answer = explain_step(trace, first_step_down(trace).step)
     assert (answer[0].node, answer[0].effects.role.cause.code) == (election_wins(trace)[0].node, RoleEvent.QUORUM_LOST)
     silent = of_type(answer, raft_claims.PeerSilent)
     assert [[(losses.cause, losses.fault) for losses in claim.losses] for claim in silent] == [[("cut", 1)]] * 3
@@ -145,7 +145,7 @@ def test_step_down_lists_the_silent_peers():
 def test_step_down_is_reported_although_the_last_heartbeat_arrived_later():
     trace, _ = traced_run(Setup(seed=22, steps=7_000))
     first, second = election_wins(trace)
-    answer = why_step(trace, second.step)
+    answer = explain_step(trace, second.step)
     (reset,) = of_type(answer, raft_claims.TimerReset)
     assert (reset.cause.input.message.kind, reset.cause.input.message.sender) == ("Heartbeat", first.node)
     step_downs = [
@@ -159,7 +159,7 @@ def test_step_down_is_reported_although_the_last_heartbeat_arrived_later():
 
 def test_clock_jump_is_named_when_no_message_was_lost():
     trace, _ = with_schedule("at 1 skew leader +900ms for 1s")
-    answer = why_step(trace, first_step_down(trace).step)
+    answer = explain_step(trace, first_step_down(trace).step)
     assert [claim.fault for claim in of_type(answer, claims.FaultStarted)] == [1]
     assert not any(claim.losses for claim in of_type(answer, raft_claims.PeerSilent))
 
@@ -167,7 +167,7 @@ def test_clock_jump_is_named_when_no_message_was_lost():
 def test_leadership_transfer_ends_with_the_command():
     trace, _ = with_schedule("at 1 transfer followers.1")
     first, second = election_wins(trace)
-    command = why_step(trace, second.step)[-1]
+    command = explain_step(trace, second.step)[-1]
     assert (command.node, command.input) == (first.node, claims.OperatorInput("transfer", second.node))
 
 
@@ -178,14 +178,14 @@ def test_repeated_timeouts_are_counted():
         for turn in trace.turns
         if turn.input_kind == TIMER and any(sent.kind == PRE_VOTE for sent in turn.sent) and turn.at_us > 10**6
     ]
-    answer = why_step(trace, asks[3].step)
+    answer = explain_step(trace, asks[3].step)
     assert answer[1] == raft_claims.TimerExpiredBefore(asks[0].step, asks[3].node, 3, asks[3].step)
     assert (answer[2].node, answer[2].peer, answer[2].losses.fault) == (asks[3].node, None, 1)
 
 
 def test_every_rejecting_rule_has_a_field():
-    assert set(RULES) == set(VoteRule) - {VoteRule.LOG_UP_TO_DATE}
-    assert set(RULES.values()) <= set(FIELDS)
+    assert set(FIELD_BY_RULE) == set(VoteRule) - {VoteRule.LOG_UP_TO_DATE}
+    assert set(FIELD_BY_RULE.values()) <= set(FIELDS)
 
 
 @pytest.mark.parametrize("seed", range(40, 46))
@@ -193,10 +193,11 @@ def test_rejection_leads_to_the_change_that_its_rule_read(seed):
     trace, _ = traced_run(Setup(seed=seed, steps=3_000))
     for turn in trace.turns:
         if any(isinstance(report, VoteDecided) and not report.granted for report in turn.reports):
-            rejected, changed = why_vote_rejected(trace, (turn.node,), turn.step)
+            rejected, changed = explain_newest_rejection(trace, (turn.node,), turn.step)
             assert rejected.step == turn.step
             assert any(
-                one.node == turn.node and one.change(RULES[rejected.cause.code]) for one in trace.turns_at(changed.step)
+                one.node == turn.node and one.change(FIELD_BY_RULE[rejected.cause.code])
+                for one in trace.turns_at(changed.step)
             )
 
 
@@ -208,7 +209,7 @@ def test_entry_behind_a_partition_lists_each_follower():
     old = election_wins(trace)[0].node
     index = next(turn for turn in trace.turns if turn.node == old and turn.truncated is not None).truncated[0]
     healed = next(one.step for one in trace.events if isinstance(one.event, FaultEnded))
-    answer = why_committed(trace, old, index, healed)
+    answer = explain_commit(trace, old, index, healed)
     assert (
         render(answer[0])
         == f"entry {index} (term 1) is not committed at n1: synced by 2 of 5 voters (n1, n2), quorum 3"
@@ -220,7 +221,7 @@ def test_entry_behind_a_partition_lists_each_follower():
         ("n4", 1),
         ("n5", 1),
     ]
-    later = why_committed(trace, old, index, course.world.steps)
+    later = explain_commit(trace, old, index, course.world.steps)
     assert (type(later[0]), later[0].term) == (raft_claims.CommitLearned, 2)
     (removed,) = of_type(later, raft_claims.EntryRemoved)
     assert (removed.term, removed.removal, counts(removed)) == (1, raft_claims.Removal.TRUNCATED, [(2, 5, 3)])
@@ -228,7 +229,7 @@ def test_entry_behind_a_partition_lists_each_follower():
 
 def test_rejected_append_is_not_reported_as_replicated():
     trace, _ = traced_run(Setup(seed=109, steps=6_000))
-    answer = why_committed(trace, "n4", 10, 1_754)
+    answer = explain_commit(trace, "n4", 10, 1_754)
     assert not of_type(answer, raft_claims.EntryReplicated)
     (rejected,) = of_type(answer, raft_claims.EntryRejected)
     assert rejected == raft_claims.EntryRejected(1_538, "n5", 10, 1, 1_576, raft_claims.Rejection.MISSING_ENTRY, 9)
@@ -238,10 +239,10 @@ def test_rejected_append_is_not_reported_as_replicated():
 def test_commit_lists_its_quorum_and_acknowledgements():
     trace, course = traced_run(PARTITIONED)
     first = election_wins(trace)[0].node
-    committed, *acknowledgements = why_committed(trace, first, 3, course.world.steps)
+    committed, *acknowledgements = explain_commit(trace, first, 3, course.world.steps)
     assert (committed.node, committed.term, counts(committed)) == (first, 1, [(5, 5, 3)])
     assert [claim.input.message.kind for claim in acknowledgements] == ["AppendResponse"] * 2
-    assert why_committed(trace, first, 10_000, course.world.steps) == []
+    assert explain_commit(trace, first, 10_000, course.world.steps) == []
 
 
 def test_joint_configuration_counts_both_majorities():
@@ -255,7 +256,7 @@ def test_joint_configuration_counts_both_majorities():
     ]
     joint, final = [report.index for report in reports if report.index and not report.committed]
     sizes = [
-        [count[1:] for count in counts(why_committed(trace, leader, index, course.world.steps)[0])]
+        [count[1:] for count in counts(explain_commit(trace, leader, index, course.world.steps)[0])]
         for index in (joint, final)
     ]
     assert sizes == [[(3, 2), (5, 3)], [(3, 2)]]
@@ -265,7 +266,7 @@ def test_commit_is_counted_in_the_configuration_of_its_time():
     """A paused follower learns of an old commit after two voters have been removed."""
     trace, course = with_schedule("at 0.5 pause n2 for 1.5s", "at 1 remove n4,n5")
     paused = next(one.step for one in trace.events if getattr(one.event, "state", "") == "paused")
-    answer = why_committed(trace, "n2", trace.int_value("n2", "last_index", paused) + 1, course.world.steps)
+    answer = explain_commit(trace, "n2", trace.int_value("n2", "last_index", paused) + 1, course.world.steps)
     (committed,) = of_type(answer, raft_claims.EntryCommitted)
     shrunk = trace.index(LogReplay).reconfigurations[-1]
     assert committed.step < shrunk.step < answer[0].step
@@ -277,7 +278,7 @@ def test_commit_without_a_quorum_is_flagged():
     trace, _ = traced_run(
         Setup(seed=3, steps=3_000, faults=("crash", "cut"), mistakes=("credit_acks_to_wrong_follower",))
     )
-    answers = [why_committed(trace, turn.node, effects_of(turn).commit, turn.step)[0] for turn in commits(trace)]
+    answers = [explain_commit(trace, turn.node, effects_of(turn).commit, turn.step)[0] for turn in commits(trace)]
     unsafe = [claim for claim in of_type(answers, raft_claims.EntryCommitted) if claim.quorum.missed]
     assert [(2, 5, 3)] in map(counts, unsafe)
     assert all(("WITHOUT A QUORUM" in render(claim)) == (claim in unsafe) for claim in answers)
@@ -319,7 +320,7 @@ def test_status_of_an_isolated_leader_lists_the_silent_peers():
 def test_every_chain_is_short_and_goes_back_in_time(seed):
     trace, course = traced_run(Setup(seed=seed, steps=2_000))
     for step in range(0, course.world.steps, 7):
-        reasons = render_reasons(why_step(trace, step))
+        reasons = render_reasons(explain_step(trace, step))
         assert len(reasons) <= REASONS_MAX
         assert all(reason.step <= step for reason in reasons)
         assert all(reason.message == 0 or trace.message(reason.message) is not None for reason in reasons)
@@ -336,13 +337,16 @@ def test_shortening_keeps_every_claim_and_never_hides_a_gap():
 
 def test_lost_message_names_its_fault():
     trace, _ = traced_run(PARTITIONED)
-    lost, fault, *_ = why_message(trace, trace.losses[0].number)
+    lost, fault, *_ = explain_message(trace, trace.losses[0].number)
     assert (lost.cause, lost.fault, fault.fault) == ("cut", 1, 1)
-    assert why_message(trace, 10**9) == []
+    assert explain_message(trace, 10**9) == []
 
 
 def test_pattern_question_explains_the_newest_match():
     trace, course = traced_run(PARTITIONED)
     pattern = parse_command("why role leader", PROTOCOLS).pattern
-    assert why_newest(trace, pattern, PARTITIONED.members, course.world.steps)[0].step == election_wins(trace)[-1].step
-    assert why_newest(trace, pattern, PARTITIONED.members, 1) == []
+    assert (
+        explain_newest_match(trace, pattern, PARTITIONED.members, course.world.steps)[0].step
+        == election_wins(trace)[-1].step
+    )
+    assert explain_newest_match(trace, pattern, PARTITIONED.members, 1) == []

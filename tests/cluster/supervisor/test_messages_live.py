@@ -8,7 +8,7 @@ from cluster.causes.lab.merging import TraceMerger
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
-from cluster.causes.why import why_turn
+from cluster.causes.why import explain_turn
 from cluster.clock.monotonic import now_us
 from cluster.telemetry.control import LabSpec, TraceBatch
 from cluster.telemetry.roster import leader_of
@@ -49,13 +49,13 @@ async def test_election_is_traced_back_to_the_leader_crash(labs: Labs) -> None:
         merger.add_event(event)
     merger.settle(now_us())
     won = next(turn for turn in reversed(election_wins(trace)) if turn.node == new)
-    told = "\n".join(map(render, why_turn(trace, won)))
+    told = "\n".join(map(render, explain_turn(trace, won)))
     assert f"{new}'s election timer expires" in told
     # On a busy machine, an election or two may fail first. The crash caused the first of them.
     crashed_us = view.nodes[old].since_us - view.lab.at_us
     later = (turn for turn in trace.turns if turn.at_us >= crashed_us)
     stood = next(turn for turn in later if (role := turn.change("role")) is not None and role.after == "precandidate")
-    assert f"{old} is down: SIGKILL" in "\n".join(map(render, why_turn(trace, stood)))
+    assert f"{old} is down: SIGKILL" in "\n".join(map(render, explain_turn(trace, stood)))
     assert not [
         turn
         for turn in trace.turns

@@ -45,7 +45,7 @@ _WORDS_AFTER_VERB = {
     "break": ("off", *(f"on {word}" for word in _PATTERN_NAMES)),
     "find": _PATTERN_NAMES,
     "why": ("violation", *_PATTERN_NAMES),
-    "export": debug_commands.FORMATS,
+    "export": debug_commands.EXPORT_FORMATS,
 }
 
 

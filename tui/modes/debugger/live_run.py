@@ -29,7 +29,7 @@ _REDRAW_TIME_DIVISOR: Final = 8  # redrawing takes at most 1/8 of the time
 STATUS_FROZEN = "live cluster: FROZEN"
 STATUS_RUNNING = "live cluster: running"
 STATUS_STOPPED = "live cluster: stopped"
-_RESUMING_COMMANDS: Final = (debug_commands.GoTo, debug_commands.Continue, debug_commands.Move)
+_RESUMING_COMMANDS: Final = (debug_commands.GoTo, debug_commands.Continue, debug_commands.MoveBySteps)
 
 
 class LiveDebugRun:

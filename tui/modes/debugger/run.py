@@ -21,7 +21,7 @@ from cluster.causes import debug_commands
 from cluster.causes.debugger import Answer, DebuggableRun, ReadOnlyDebugger
 from cluster.causes.diagram import HELD, Diagram, DiagramRow
 from cluster.causes.reasons import Reason
-from cluster.causes.rendering import violation_text
+from cluster.causes.rendering import format_violation
 from cluster.core.errors import EnvironmentFailed
 from cluster.sim.debugger import Debugger
 from tui.modes.debugger.blame_process import BlameWorker
@@ -135,7 +135,7 @@ class DebugRun:
             debugger.answer(f"to m{command.message}")  # just before its delivery
         branch_name = debugger.run.name
         answer = debugger.answer(line) if blame_answer is None else replace(blame_answer, branch=branch_name)
-        if isinstance(command, debug_commands.GoTo | debug_commands.Move | debug_commands.Continue):
+        if isinstance(command, debug_commands.GoTo | debug_commands.MoveBySteps | debug_commands.Continue):
             number = (
                 command.position.number
                 if isinstance(command, debug_commands.GoTo) and command.position.kind == "message"
@@ -182,5 +182,5 @@ def build_branch(run: DebuggableRun, held_messages: tuple[int, ...] = (), diagra
         parent=run.parent,
         fork_step=run.fork_step,
         fork_command=run.branch_command,
-        violation="" if violation is None else violation_text(violation.check_name, violation.evidence),
+        violation="" if violation is None else format_violation(violation.check_name, violation.evidence),
     )

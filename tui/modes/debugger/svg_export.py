@@ -29,12 +29,15 @@ _LINE_HEIGHT = 18.0
 _MARGIN = 12.0
 
 
-def export_svg(trace: RunTrace, first: int, last: int) -> Export:
-    """Export steps `first` to `last` as SVG. Rows beyond `ROWS_MAX` are omitted and counted in the last line."""
-    diagram_rows = rows_between(build_rows(trace), first, last)
+def export_svg(trace: RunTrace, first_step: int, last_step: int) -> Export:
+    """Export steps `first_step` to `last_step` as SVG.
+
+    Rows beyond `ROWS_MAX` are omitted and counted in the last line.
+    """
+    diagram_rows = rows_between(build_rows(trace), first_step, last_step)
     nodes = tuple(sort_participants(trace.nodes))
     lines = render_all_rows(
-        Branch(name="a", trace=trace, nodes=nodes, rows=tuple(diagram_rows[:ROWS_MAX]), steps=last), DIAGRAM_WIDTH
+        Branch(name="a", trace=trace, nodes=nodes, rows=tuple(diagram_rows[:ROWS_MAX]), steps=last_step), DIAGRAM_WIDTH
     )
     omitted = max(0, len(diagram_rows) - ROWS_MAX)
     if omitted:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from cluster.causes.raft.log_replay import LogReplay
-from cluster.causes.rendering import violation_text
+from cluster.causes.rendering import format_violation
 from cluster.causes.violations import list_violations
 from cluster.core.types import NodeId
 from tui.modes.debugger.panes import lifelines, selection
@@ -53,7 +53,7 @@ def render_violation(branch: Branch, step: int) -> list[Span]:
     """Describe the latest violation up to `step`, else the step of the first one."""
     violations = list_violations(branch.trace)
     if so_far := [check for at, check in violations if at <= step]:
-        return [(f"✖ {violation_text(so_far[-1].check_name, so_far[-1].evidence)}", "bad")]
+        return [(f"✖ {format_violation(so_far[-1].check_name, so_far[-1].evidence)}", "bad")]
     return [(f"invariant violated at step {violations[0][0]:,}", "warn")] if violations else []
 
 

@@ -15,10 +15,10 @@ from cluster.causes.diagram import DiagramRow, count_messages
 from cluster.causes.gossip.state import reports_of
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.own.rendering import describe_leadership
-from cluster.causes.raft.observations import effects_of, entries_carried
-from cluster.causes.rendering import violation_text
+from cluster.causes.raft.observations import carried_entry_range, effects_of
+from cluster.causes.rendering import format_violation
 from cluster.causes.trace import RunTrace
-from cluster.causes.why import turn_that_decided
+from cluster.causes.why import find_deciding_turn
 from cluster.commands import display_command
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.gossip.ready import RumourReceived
@@ -82,7 +82,7 @@ def arrow_labels(sent: SentMessage, *, is_late: bool = False) -> tuple[str, ...]
             texts = ("vote: yes", "yes") if granted else ("vote: no", "no")
             return (f"{texts[0]}, late", f"{texts[1]}, late", *texts) if is_late else texts
         case AppendEntries(prev_index=last, entries=entries) if entries:
-            carried = entries_carried(sent)
+            carried = carried_entry_range(sent)
             assert carried is not None, "it has entries"
             index_range = str(carried[0]) if len(entries) == 1 else f"{carried[0]}–{last + len(entries)}"
             return f"{APPEND} {index_range}", f"Append {index_range}", f"AE {index_range}"
@@ -153,7 +153,7 @@ def describe_external_events(external_events: Sequence[ExternalEvent]) -> str:
             case FaultEnded(id=number, reason=why):
                 faults.append(f"#{number} ended ({why})")
             case CheckStatusChanged(check_name=check_name, evidence=evidence):
-                faults.append(f"✖ {violation_text(check_name, evidence)}")
+                faults.append(f"✖ {format_violation(check_name, evidence)}")
             case ProcessChanged(node=node, state=state):
                 processes.setdefault(
                     "resumed" if state == "up" and external_event.previous_state == "paused" else state, []
@@ -210,6 +210,6 @@ def describe_vote_reason(trace: RunTrace, sent: SentMessage) -> str:
     """Describe the rule by which the sender of a vote response granted or rejected the request."""
     assert isinstance(sent.message, RequestVoteResponse), "only a vote response has a vote reason"
     sender = trace.sender_of(sent.number)
-    votes = () if sender is None else effects_of(turn_that_decided(trace, sent, sender)).votes
+    votes = () if sender is None else effects_of(find_deciding_turn(trace, sent, sender)).votes
     causes = (vote.cause for vote in votes if vote.candidate == sent.receiver and vote.granted == sent.message.granted)
     return next((describe_vote(cause) for cause in causes if cause is not None), "reason not traced")

@@ -15,9 +15,9 @@ from cluster.causes.descriptions import (
     describe_external_event,
     describe_input,
     describe_loss,
+    describe_message_fields,
     describe_sent_messages,
     format_seconds,
-    message_content,
 )
 from cluster.causes.diagram import FAULT, FOLD, count_messages
 from cluster.causes.lab.protocols import PROTOCOLS
@@ -82,7 +82,7 @@ def _render_delivery_rows(trace: RunTrace, message_record: TracedMessage, width:
     sending_turn = trace.sender_of(sent.number)
     yield ((f"{sent.kind} ", "title"), (f"m{sent.number}  ", "dim"), (f"{sent.sender} → {sent.receiver}", "accent"))
     reason = f": “{labels.describe_vote_reason(trace, sent)}”" if isinstance(sent.message, RequestVoteResponse) else ""
-    yield from wrap_to_rows(message_content(PROTOCOLS, sent) + reason, width, "text", lines_max=3)
+    yield from wrap_to_rows(describe_message_fields(PROTOCOLS, sent) + reason, width, "text", lines_max=3)
     disk_note = "  after a disk write" if sending_turn is not None and sending_turn.input_kind == DISK else ""
     yield from wrap_to_rows(
         f"{format_seconds(sent.at_us)}  step {sent.step}{disk_note}", width, "text", "sent".ljust(_LABEL_WIDTH)

@@ -16,8 +16,8 @@ from cluster.causes.gossip.state import reports_of
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.raft.descriptions import describe_membership_change
 from cluster.causes.raft.entries import current_configuration
-from cluster.causes.raft.observations import entries_carried
-from cluster.causes.raft.rendering import entry_range
+from cluster.causes.raft.observations import carried_entry_range
+from cluster.causes.raft.rendering import format_entry_range
 from cluster.causes.trace import RunTrace
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.raft.messages import AppendEntriesResponse, InstallSnapshot, RequestVoteResponse, TimeoutNow
@@ -231,7 +231,8 @@ def _explain_append(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
     if truncation is not None and truncation.truncated is not None:
         first, last = truncation.truncated
         entries_text = (
-            f"{truncation.node} has {entry_range(first, last)} from another term, in conflict with {leader}'s log"
+            f"{truncation.node} has {format_entry_range(first, last)} from another term, "
+            f"in conflict with {leader}'s log"
         )
         pronoun = "it" if first == last else "them"
         return f"{entries_text}. {truncation.node} truncates {pronoun} and appends {leader}'s entries."
@@ -244,8 +245,8 @@ def _explain_append(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
         return f"{leader} sends {sent[0].kind} to {receivers} as leader of term {sent[0].term}: {followers}."
     if sent[0].kind == HEARTBEAT:
         return f"{leader} sends a heartbeat to {receivers}. Heartbeats reset election timers."
-    carried = entries_carried(sent[0])
-    entries_text = entry_range(*carried) if carried is not None else "no entries"
+    carried = carried_entry_range(sent[0])
+    entries_text = format_entry_range(*carried) if carried is not None else "no entries"
     if changes := [f"{turn.node} {text}" for turn in row.turns if (text := describe_membership_change(turn))]:
         return f"{leader} sends {entries_text} to {receivers}: {'; '.join(changes)}."
     return (

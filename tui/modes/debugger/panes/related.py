@@ -16,7 +16,7 @@ from cluster.causes.diagram import FAULT, FOLD, LOSS, NOTE, DiagramRow
 from cluster.causes.reasons import Reason, render_reasons
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import direct_cause as one_step_back
-from cluster.causes.why import turn_that_caused, why_message, why_turn
+from cluster.causes.why import explain_message, explain_turn, find_causing_turn
 from cluster.core.raft.ready import Persisted
 from cluster.telemetry.turns import PRE_VOTE_RESPONSE, VOTE_RESPONSE, Turn
 from tui.modes.debugger.panes import selection
@@ -42,7 +42,7 @@ def why_entries(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
 def _chain_of_message(trace: RunTrace, message: int, step: int, node: str) -> tuple[Reason, ...]:
     """Return the chain of the turn of `node` at `step` or, if there is no such turn, the chain of `message`."""
     turn = next((turn for turn in trace.turns_at(step) if turn.node == node and message in (0, turn.trigger)), None)
-    return render_reasons(why_turn(trace, turn) if turn is not None else why_message(trace, message))
+    return render_reasons(explain_turn(trace, turn) if turn is not None else explain_message(trace, message))
 
 
 def _chain_of_row(branch: Branch, row: DiagramRow, message: int) -> tuple[Reason, ...]:
@@ -116,7 +116,7 @@ def _request_for_vote(trace: RunTrace, message: int) -> int:
     turn = trace.handler_of(message) if message else None
     if turn is None or turn.input_kind not in (VOTE_RESPONSE, PRE_VOTE_RESPONSE):
         return 0
-    voter = turn_that_caused(trace, turn)
+    voter = find_causing_turn(trace, turn)
     return 0 if voter is None else voter.trigger
 
 

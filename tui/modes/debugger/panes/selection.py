@@ -84,7 +84,7 @@ def row_index_of_step(branch: Branch, expanded_folds: ExpandedFolds, step: int) 
 def _index_of_fold(row_index: RowIndex, step: int, is_wanted: Callable[[DiagramRow], bool]) -> int | None:
     """Return the index of the fold that contains a row for which `is_wanted` is true, or None.
 
-    A row starts shortly before the steps that it shows, so only the rows just before `selected_step` are tested.
+    A row starts shortly before the steps that it shows, so only the rows just before `step` are tested.
     """
     for index, fold in row_index.folds.items():
         begun = fold.inside[: bisect_right(fold.inside, step, key=attrgetter("step"))]
@@ -178,7 +178,7 @@ def select_step(branch: Branch, state: DebuggerState, to_step: int, to_message: 
 
 
 def _last_step_with_row(branch: Branch, step: int) -> int:
-    """Return the last step up to `selected_step` that has a row. Client, timer and disk steps may have none."""
+    """Return the last step up to `step` that has a row. Client, timer and disk steps may have none."""
     last = 0
     for row in branch.rows:
         for inner in row.inside or (row,):

@@ -51,7 +51,7 @@ def complete_query(text: str, branch: Branch) -> list[str]:
     name = debug_commands.command_name(text)
     words: tuple[str, ...]
     if name == "export":
-        words = debug_commands.FORMATS if len(stem.split()) == 1 else ()
+        words = debug_commands.EXPORT_FORMATS if len(stem.split()) == 1 else ()
     elif name == "show" or stem.split()[-1] in ("from", "to"):
         words = (*branch.nodes, *(["stderr"] if name == "show" else []))
     else:
