@@ -6,9 +6,9 @@ the option, the hooks do nothing and nothing else is imported.
 
 from __future__ import annotations
 
-import importlib.util
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, nullcontext
+from importlib.util import find_spec
 from typing import TYPE_CHECKING
 
 import click
@@ -28,7 +28,7 @@ _CONTEXT_KEY = "faultline.metrics"
 def _start_server(context: click.Context, parameter: click.Parameter, port: int | None) -> None:
     if port is None or context.resilient_parsing:
         return
-    if importlib.util.find_spec("prometheus_client") is None:
+    if find_spec("prometheus_client") is None:
         from cluster.runtime.extras import install_command
 
         raise EnvironmentFailed(

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 from cluster.commands import display_command
 from cluster.core.types import SECOND
+from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import NodeState
 from cluster.telemetry.servers import LEADER
 from cluster.telemetry.traffic import NodeTraffic
@@ -59,7 +60,9 @@ def sample_lab(view: ClusterView) -> Iterator[Sample]:
     for kind, count in Counter(display_command(active.fault.kind) for active in view.faults.values()).items():
         yield ACTIVE_FAULTS.sample(count, kind)
     for name, check in view.checks.items():
-        yield from (CHECK_STATUS.sample(check.state == status, name, status) for status in _CHECK_STATUSES)
+        yield from (
+            CHECK_STATUS.sample(check.state == status, display_check(name), status) for status in _CHECK_STATUSES
+        )
     yield from _sample_clients(view, run)
     for node in view.nodes.values():
         name = view.name_of(node.node)
