@@ -45,8 +45,8 @@ ALLOWED = {
     "compares an enumerated value, which is a code although it looks like words": (
         "scenarios/watch/reducer.py: goes on",
         # Parts of the keys of `passed_over`, which are released in JSON.
-        "tui/cli/check_report.py: fields called ",
-        "tui/cli/check_report.py: , so that the lines' order counts",
+        "cluster/check/reporting/registers.py: fields called ",
+        "cluster/check/reporting/registers.py: , so that the lines' order counts",
     ),
     "converts units and symbols in finished text for display or speech": (
         "cluster/telemetry/durations.py",

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator
 from typing import TextIO
 
 from cluster.check.formats.entry import HistoryEntry
+from cluster.session.history_files import CheckObserver
 
 QUIET_S = 2.0
 _TERMINAL_INTERVAL_S = 0.2
@@ -20,7 +21,7 @@ _LINE_INTERVAL_S = 10.0
 _RECORDS_PER_CHECK = 10_000
 
 
-class Progress:
+class Progress(CheckObserver):
     """Reports progress on one history. Call `end` before writing any other output."""
 
     def __init__(self, source: str, file: TextIO | None = None, clock: Callable[[], float] = time.monotonic) -> None:

@@ -23,15 +23,16 @@ from typing import Any
 import click
 import msgspec
 
-from cluster.commands import settings
 from cluster.commands.script import ScriptLine
 from cluster.commands.tuning import TuningChange
 from cluster.core.types import NodeId
 from cluster.processes.limits import check_limits
 from cluster.runtime import native
-from cluster.sim.repro import build_repro, encode_repro
 from cluster.sim.script_run import encode_script, parse_simulated_script
-from cluster.sim.setup import FAULT_ALIASES, FAULTS, STEPS_DEFAULT, Setup, check_setup, display_fault_kind
+from cluster.sim.setup import FAULTS, STEPS_DEFAULT, display_fault_kind
+from cluster.sweep.options import build_template
+from cluster.sweep.options import parse_fault_kinds as parse_fault_kinds
+from cluster.sweep.repro_files import write_repros
 from cluster.sweep.seeds import Engine, Totals, build_report, process_pool_engine, serial_engine, sweep
 from cluster.telemetry.check_names import display_check
 from cluster.text.escaping import quote_path
@@ -39,10 +40,9 @@ from cluster.text.input_files import read_script
 from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error
 from tui.cli.launcher_name import with_launcher_name
-from tui.cli.output_files import write_atomically
 from tui.cli.script_report import format_rows, script_rows
 from tui.cli.sim_repro import replay_repro
-from tui.option_types import NumberRange, corrected_spelling, set_option
+from tui.option_types import NumberRange, set_option
 
 EPILOG = """\b
 Examples:
@@ -187,26 +187,22 @@ def command(
     """
     if repro:
         return replay_repro(repro, range(seeds[0], seeds[1] + 1), Path(out), as_json=as_json)
-    default_faults = "none" if script else "all"
-    default_steps = 1 if script else STEPS_DEFAULT
-    known = settings.bug_settings()
-    template = Setup(
-        seed=0,
+    template = build_template(
         nodes=nodes,
-        steps=default_steps if steps is None else steps,
-        faults=parse_fault_kinds(faults or default_faults),
-        mistakes=tuple(corrected_spelling(name, known) for name in bugs),
+        steps=steps,
+        faults=faults,
+        bugs=bugs,
         calm=calm,
         tuning=tuning,
         gossip_checks=gossip_checks,
+        has_script=bool(script),
     )
-    check_setup(template)
     lines = _script(script, template.members) if script else []
     template = msgspec.structs.replace(template, script=encode_script(lines))
     progress = _Progress(seeds[1] - seeds[0] + 1)
     totals = sweep(template, *seeds, _engine(engine, jobs), stop_after=stop_after, progress=progress.show, script=lines)
     progress.end()
-    repros, write_error = _write_repros(totals, Path(out))
+    repros, write_error = write_repros(totals, Path(out))
     code, reason = _exit_status(totals, seeds[1] - seeds[0] + 1)
     report = {**build_report(totals, repros), "exit_code": code}
     print(
@@ -236,15 +232,6 @@ def _engine(address: str, jobs: int) -> Engine:
     return process_pool_engine(jobs)
 
 
-def parse_fault_kinds(text: str) -> tuple[str, ...]:
-    """Parse a list such as "crash,partition", or "all" or "none", into stored fault names."""
-    names = (corrected_spelling(part.strip(), (*FAULTS, *FAULT_ALIASES, "all", "none")) for part in text.split(","))
-    wanted = tuple(dict.fromkeys(FAULT_ALIASES.get(name, name) for name in names))
-    if wanted == ("all",):
-        return tuple(FAULTS)
-    return () if wanted == ("none",) else wanted
-
-
 def _exit_status(totals: Totals, seeds: int) -> tuple[int, str]:
     """Return the exit code, and the line for standard error if it needs one."""
     if not totals.interrupted:
@@ -252,21 +239,6 @@ def _exit_status(totals: Totals, seeds: int) -> tuple[int, str]:
         return int(verdict.code), verdict.reason
     progress = f"interrupted after {totals.seeds:,} of {seeds:,} seeds"
     return (ENVIRONMENT, f"{totals.error_message}: {progress}") if totals.error_message else (INTERRUPTED, progress)
-
-
-def _write_repros(totals: Totals, folder: Path) -> tuple[dict[int, str], str]:
-    """Save a repro for each failure. Return the paths by seed, and the error that stopped the saving, or ""."""
-    repros: dict[int, str] = {}
-    for failure in totals.failures:
-        seed = failure.outcome.setup.seed
-        path = folder / "-".join(("repro", *failure.outcome.setup.mistakes, f"{seed}.json"))
-        try:
-            folder.mkdir(parents=True, exist_ok=True)
-            write_atomically(path, encode_repro(build_repro(failure.smallest)))
-        except OSError as error:
-            return repros, f"{path}: {error.strerror}"
-        repros[seed] = str(path)
-    return repros, ""
 
 
 # ---- text output ----------------------------------------------------------------------------------------------------

@@ -20,10 +20,10 @@ from cluster.sim.setup import display_fault_kind
 from cluster.sim.shrink import shrink
 from cluster.telemetry.check_names import display_check
 from cluster.text.escaping import quote_path
+from cluster.text.output_files import write_atomically
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
 from tui.cli.launcher_name import with_launcher_name
-from tui.cli.output_files import write_atomically
 from tui.cli.repro_files import describe_divergence, has_usable_recording, load_repro
 
 

@@ -1,25 +1,15 @@
-"""Word wrapping for command-line output. `wrap_words` does all of it; the other functions choose widths and indents."""
+"""Word wrapping for command-line output: the widths and indents to pass to `wrap_words`."""
 
 from __future__ import annotations
 
 import re
 import shutil
-from textwrap import wrap
+
+from cluster.text.wrapping import wrap_words as wrap_words
 
 COLUMNS_MAX = 100  # longer lines are hard to read, however wide the terminal is
 _LABEL_CELLS_MAX = 20
 _LABEL = re.compile(r"\s*\S.*?\s{2,}")
-
-
-def wrap_words(text: str, width: int, *, first: str = "", rest: str = "", split_long: bool = False) -> list[str]:
-    """Wrap at spaces, never at hyphens. `first` and `rest` are the prefixes of the first and the following lines.
-
-    A word that is longer than a line stays whole, so that it can be copied, unless `split_long` is set.
-    """
-    lines = wrap(
-        text, width, initial_indent=first, subsequent_indent=rest, break_long_words=split_long, break_on_hyphens=False
-    )
-    return lines or [""]
 
 
 def columns() -> int:

@@ -17,9 +17,9 @@ from cluster.sim.repro import decode_repro, replay
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from cluster.telemetry.turns import DISK, REQUEST
+from cluster.text.output_files import write_atomically
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
 from tests.marks import exhaustive_except
-from tui.cli.output_files import write_atomically
 
 FAILING = Setup(seed=3, steps=3_000, faults=("crash", "cut"), mistakes=("credit_acks_to_wrong_follower",))
 

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from cluster.sweep.options import parse_fault_kinds
 from tui.cli import SECTIONS, run
-from tui.cli.sim import parse_fault_kinds
 
 
 def parse(command: str, *arguments: str) -> dict[str, Any]:

@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
+from cluster.check.reporting import registers
 from cluster.session.journal import HistoryFile, Journal
 from cluster.telemetry.control import RESET, HistoryLine
 from cluster.telemetry.events import Heartbeat
 from tests.cluster.check.objects import Store, text
 from tests.cluster.telemetry.sample_events import opened
 from tests.marks import exhaustive_except
-from tui.cli import check as check_command
 from tui.cli import run
 
 # In the form of Jepsen's etcd histories: five clients, small integers, timeouts, and operations open at the end.
@@ -288,9 +288,9 @@ def test_the_verdict_comes_before_the_explanation(
 ) -> None:
     """Building the witness can be slow."""
     said: list[str] = []
-    found = check_command.build_witness
+    found = registers.build_witness
     monkeypatch.setattr(
-        check_command, "build_witness", lambda *given: said.append(capsys.readouterr().out) or found(*given)
+        registers, "build_witness", lambda *given: said.append(capsys.readouterr().out) or found(*given)
     )
     assert check(tmp_path, BAD) == 1
     assert said[0].splitlines()[1:] == []

@@ -1,4 +1,4 @@
-"""Formats the report of `faultline check` for every workload except `lin-kv`, which `check_report` covers.
+"""Formats the report of `faultline check` for every workload except `lin-kv`, which `registers` covers.
 
 A *workload* is the kind of system that a history exercises, such as transactions, a counter or a broadcast. It selects
 the checker.
@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
+from cluster.check.reporting.registers import format_count, format_elapsed, format_skipped
 from cluster.check.workloads.report import explain_anomaly, result_document, summarize_result
 from cluster.check.workloads.result import Result
-from tui.cli.check_report import format_count, format_elapsed, format_skipped
-from tui.cli.wrapping import wrap_words
+from cluster.text.wrapping import wrap_words
 
 
 class WorkloadReport(NamedTuple):

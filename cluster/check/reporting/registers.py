@@ -7,7 +7,7 @@ result the others cannot explain. A key is *undecided* if the checker could neit
 from __future__ import annotations
 
 import shlex
-from typing import Any
+from typing import Any, NamedTuple
 
 from cluster.check.excerpt import observed_value
 from cluster.check.formats.records import LINE_ORDER_SUFFIX, UNKNOWN_FIELD_PREFIX
@@ -15,8 +15,7 @@ from cluster.check.history_checker import HistoryResult
 from cluster.check.models import State
 from cluster.check.operations import Operations
 from cluster.check.reasons import FAILED, INITIAL, LATER, OVERWRITTEN, UNWRITTEN, Reason
-from cluster.check.witness import Witness
-from tui.cli.witness_diagram import (
+from cluster.check.reporting.witness_diagram import (
     WIDTH,
     describe_operation,
     draw_witness,
@@ -24,6 +23,7 @@ from tui.cli.witness_diagram import (
     format_value,
     wrap_to_width,
 )
+from cluster.check.witness import Witness, build_witness
 
 _UNDECIDED_SHOWN = 5
 # Display names for the categories of skipped input. The JSON report keeps the original names, under `passed_over`.
@@ -40,6 +40,18 @@ _FAIL_HINT = "(`fail` means that the operation had no effect; record an unknown 
 _SEPARATE_FILES_HINT = (
     "(each file is checked separately; to combine the clients of one run: `cat FILE… | faultline check -`)"
 )
+
+
+class RegisterReport(NamedTuple):
+    """The result for one history of registers."""
+
+    operations: Operations
+    result: HistoryResult
+    elapsed_ms: float
+
+    def build_witnesses(self) -> list[Witness]:
+        """Build the witness of the first violation, if there is one. This can be slow."""
+        return [build_witness(finding, self.operations.by_key[finding.key]) for finding in self.result.findings[:1]]
 
 
 def format_verdict(source: str, operations: Operations, result: HistoryResult, elapsed_ms: float) -> str:

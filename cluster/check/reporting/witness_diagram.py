@@ -17,7 +17,7 @@ from collections.abc import Iterable, Sequence
 
 from cluster.check.models import State
 from cluster.check.witness import Witness, WitnessOperation
-from tui.cli.wrapping import wrap_words
+from cluster.text.wrapping import wrap_words
 
 WIDTH = 80
 LANES_MAX = 12

@@ -1,0 +1,1 @@
+"""The results of checking a history, as text for people and as JSON."""

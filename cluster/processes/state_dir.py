@@ -1,0 +1,49 @@
+"""Locates the user's state directory, and creates it if it is missing."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+
+from cluster.processes.rundir import base_dir, is_utf8
+
+
+def runs_home() -> Path:
+    """Create and return the directory for incident runs, which is `runs` in the user's state directory.
+
+    If that is not writable, use a sibling of the labs' base directory, named with the suffix `-runs` (see
+    `cluster.processes.rundir.base_dir`).
+    """
+    home = _state_path()
+    return home / "runs" if home is not None and _writable(home / "runs") else base_dir(purpose="runs")
+
+
+def state_home() -> Path | None:
+    """Create and return the user's state directory. Return None if it is unavailable or not writable."""
+    home = _state_path()
+    return home if home is not None and _writable(home) else None
+
+
+def _state_path() -> Path | None:
+    import platformdirs
+
+    return user_dir(platformdirs.user_state_path)
+
+
+def user_dir(folder_of: Callable[[str], Path]) -> Path | None:
+    """Return faultline's directory according to a function of `platformdirs`, or None if there is no usable one."""
+    try:
+        path = folder_of("faultline")
+    except RuntimeError:  # no HOME and no passwd entry, as in some containers
+        return None
+    # In that case, older versions of platformdirs return a relative path that starts with `~`.
+    return path if path.is_absolute() and is_utf8(path) else None
+
+
+def _writable(path: Path) -> bool:
+    """Create the directory if it is missing, and return whether it is writable."""
+    with suppress(OSError):
+        path.mkdir(mode=0o700, parents=True, exist_ok=True)
+    return os.access(path, os.W_OK)

@@ -1,0 +1,137 @@
+"""Drives a live lab without a user: follows its events, waits for conditions, and runs the final checks."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+
+from cluster.commands.script import ScriptLine
+from cluster.core.types import NodeId
+from cluster.session.live import LiveSession, LostSupervisor
+from cluster.telemetry.events import Event
+from cluster.telemetry.report import Reporter
+from cluster.telemetry.script.results import ScriptTracker
+from cluster.telemetry.script.verdict import RunVerdict, derive_verdict
+from cluster.telemetry.view import ClusterView
+
+READY_DEADLINE_S = 20.0  # for all nodes to start and elect a leader
+COUNT_DEADLINE_S = 15.0  # for the final check of acknowledged writes
+RESUME_DEADLINE_S = 2.0  # for a frozen lab to resume
+
+
+class LabDriver:
+    """Feeds a session's events to a `Reporter`. The waits need `receive_events` to run in another task.
+
+    The methods for startup, the final check and the verdict apply only to the built-in nodes.
+
+    Attributes:
+        failed: Why the cluster did not start or the lab ended early, or "".
+        lost: The error if the supervisor connection was lost before the lab closed, or "".
+    """
+
+    def __init__(self, session: LiveSession, steps: Sequence[ScriptLine] = ()) -> None:
+        self.session = session
+        self.reporter = Reporter(session.initial, ScriptTracker(steps, session.name))
+        self.failed = ""
+        self.lost = ""
+        self._first_down: NodeId = ""
+        self._changed = asyncio.Event()
+
+    async def receive_events(self) -> None:
+        """Process events until the lab closes or the connection is lost."""
+        try:
+            async for batch in self.session.events():
+                self.reporter.feed(batch)
+                self.handle_batch(batch)
+                self.wake_waiters()
+        except LostSupervisor as error:
+            self.lost = str(error)
+
+    def handle_batch(self, batch: tuple[Event, ...]) -> None:
+        """Process events that `reporter` already includes. Subclasses override it."""
+
+    def wake_waiters(self) -> None:
+        self._changed.set()
+
+    async def wait_until(self, condition: Callable[[], object], deadline_s: float | None) -> None:
+        """Evaluate `condition` after each batch of events until it holds. Raise `TimeoutError` after `deadline_s`."""
+        async with asyncio.timeout(deadline_s):
+            while not condition():
+                self._changed.clear()
+                await self._changed.wait()
+
+    async def wait_until_ready(self) -> bool:
+        """Wait until all nodes are up and one of them leads. On failure, return False; `why_failed` has the reason."""
+        reporter = self.reporter
+        try:
+            await self.wait_until(
+                lambda: self._first_node_down() or (reporter.all_ready and reporter.has_leader), READY_DEADLINE_S
+            )
+        except TimeoutError:
+            missing = "no leader was elected" if reporter.all_ready else "not all nodes started"
+            self.failed = f"{missing} within {READY_DEADLINE_S:.0f} s"
+        self._first_down = self._first_node_down()
+        return not (self.failed or self._first_down)
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether the lab has stopped, cleanly or not."""
+        return bool(self.reporter.view.closed)
+
+    @property
+    def is_kept(self) -> bool:
+        """Whether the lab is still running and will outlive this command, because of `--keep`."""
+        return self.reporter.view.kept and not self.is_closed
+
+    def derive_verdict(self) -> RunVerdict:
+        reporter = self.reporter
+        unknown = reporter.inconclusive_reason and f"the run could not be fully checked: {reporter.inconclusive_reason}"
+        lines = reporter.script.results.snapshot()
+        return derive_verdict(
+            lines, violated=reporter.violated, environment=self._describe_environment_failure(), unknown=unknown
+        )
+
+    def _describe_environment_failure(self) -> str:
+        view = self.reporter.view
+        if not (self.is_kept or (view.closed and view.clean)):
+            return self.lost or f"the lab did not shut down cleanly: {view.closed or 'no reason reported'}"
+        return (
+            "a lab process failed; see the unexpected exits in the report" if self.reporter.has_failed_process else ""
+        )
+
+    def _first_node_down(self) -> NodeId:
+        """Return the first node that is down, or "". Used to detect failures before any fault is injected."""
+        return next((node.node for node in self.reporter.view.nodes.values() if node.process == "down"), "")
+
+    def why_failed(self) -> str:
+        """Return the reason why the run failed to start or ended early, or ""."""
+        if not self._first_down:
+            return self.failed
+        view = self.reporter.view
+        exit = next((exit for exit in view.exits if exit.process == self._first_down), None)
+        has_error_message = exit is not None and exit.log_tail and exit.crashed and not exit.signal
+        reason = exit.log_tail[-1] if exit is not None and has_error_message else view.nodes[self._first_down].reason
+        return f"{self._first_down} exited: {reason}"
+
+    async def resume_if_frozen(self) -> None:
+        """Resume a frozen lab, which could neither meet expectations nor be checked."""
+        if self.reporter.view.frozen:
+            await self.session.submit("thaw")
+            await self.wait_until(lambda: not self.reporter.view.frozen, RESUME_DEADLINE_S)
+
+    async def heal_and_audit(self) -> None:
+        """Heal all faults and wait for the final check of acknowledged writes."""
+        before = self.reporter.view
+        await self.session.submit("heal")
+        await self.wait_until(lambda: self._audited_since(before) or self.reporter.view.frozen, COUNT_DEADLINE_S)
+        if self.reporter.view.frozen:  # the script's last line froze the lab
+            await self.resume_if_frozen()
+            await self.session.submit("heal")
+            await self.wait_until(lambda: self._audited_since(before), COUNT_DEADLINE_S)
+
+    def _audited_since(self, before: ClusterView) -> bool:
+        """Return whether the check of acknowledged writes has finished, or proved impossible, since `before`."""
+        now = self.reporter.view
+        check = self.reporter.view.checks.get("acked")
+        impossible = check is not None and check.state == "unknown" and check is not before.checks.get("acked")
+        return impossible or now.acked is not before.acked

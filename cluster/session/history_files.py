@@ -1,0 +1,266 @@
+"""Reads a client history from a text file, standard input or a recording, and runs the checker of its workload.
+
+A *history* is a log of client operations with their invocations and results. A recording is recognized by the magic
+bytes `MARK`. The *workload*, such as `lin-kv` (registers) or `txn-list-append`, selects the checker.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Generator, Iterator
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from cluster.check.formats import detect_format, entries, jsonl
+from cluster.check.formats.entry import HistoryEntry, Malformed, SkipReasons
+from cluster.check.formats.line_limits import LineLimits
+from cluster.check.history_checker import STEPS_MAX, check_history
+from cluster.check.initial_values import UNSTATED
+from cluster.check.models import State
+from cluster.check.operations import Operations, build_operations, build_operations_streaming
+from cluster.check.reporting.registers import RegisterReport
+from cluster.check.reporting.workloads import WorkloadReport
+from cluster.check.workloads.loading import detect_workload, load_operations, peek_is_workload
+from cluster.check.workloads.registry import WORKLOADS, check_workload
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.session.recording_format import MARK
+from cluster.text.input_files import read_input, starts_with
+from cluster.text.input_limits import HISTORY_BYTES_MAX
+from cluster.text.plaintext import TextDecodeError, decode_text
+
+REGISTER_WORKLOAD = "lin-kv"
+_TEXT_SOURCE = "history"  # in messages, the name of a history that is not in a file
+_JEPSEN_MAGIC = b"JEPSEN"  # magic bytes of test.jepsen
+# Files in a Jepsen store directory, in order of preference.
+_JEPSEN_HISTORY_FILES = ("history.edn", "history.txt", "jepsen.log")
+
+
+class CheckOptions(NamedTuple):
+    """The options of one check.
+
+    Attributes:
+        model: The name of the data model of each key, or "" to infer it.
+        format: The name of the input format, or "" to detect it.
+        steps: The maximum number of search steps.
+        initial: The initial value of every key, or `UNSTATED` if the user gave none.
+        workload: The name of the workload, or "" to detect it.
+        consistency: The consistency models for transactions, if any.
+    """
+
+    model: str = ""
+    format: str = ""
+    steps: int = STEPS_MAX
+    initial: State = UNSTATED
+    workload: str = ""
+    consistency: tuple[str, ...] = ()
+
+
+class CheckObserver:
+    """Receives the progress and the warnings of a check. This base class ignores them."""
+
+    def loading(self) -> AbstractContextManager[None]:
+        """Return the context in which the history's many long-lived records are created."""
+        return nullcontext()
+
+    def track_reading(self, entries: Iterator[HistoryEntry]) -> Iterator[HistoryEntry]:
+        """Return an iterator that yields `entries` unchanged."""
+        return entries
+
+    def checker_callback(self, operations: int) -> Callable[[int, int], None]:
+        """Return the checker's progress callback, which takes the operations checked and the search steps so far."""
+        return lambda checked, steps: None
+
+    def report_checking(self, operations: int) -> None:
+        return
+
+    def warn(self, message: str) -> None:
+        return
+
+
+def check_file(path: str, options: CheckOptions, observer: CheckObserver) -> RegisterReport | WorkloadReport:
+    """Check the history in a file, or on standard input if `path` is "-". Raise `UsageError` if it is malformed."""
+    started_s = time.perf_counter()
+    with translate_errors(source_name(path)):
+        skipped = SkipReasons()
+        with observer.loading():
+            parser, recording = _read_entries(path, options.format, skipped, observer)
+        return _check(_Input(path, parser, skipped, recording, parser), options, observer, started_s)
+
+
+def check_text(text: str, options: CheckOptions, observer: CheckObserver) -> RegisterReport | WorkloadReport:
+    """Check the history in `text`. Raise `UsageError` if it is malformed."""
+    started_s = time.perf_counter()
+    with translate_errors(_TEXT_SOURCE):
+        skipped = SkipReasons()
+        parser = entries(text, options.format, skipped)
+        return _check(_Input("", parser, skipped, None, parser), options, observer, started_s)
+
+
+@contextmanager
+def translate_errors(source: str) -> Iterator[None]:
+    """Turn a parse error into `UsageError`, and a lack of memory into `EnvironmentFailed`. Both name `source`."""
+    try:
+        yield
+    except (Malformed, TextDecodeError) as error:
+        raise UsageError(f"{source}:{error.line}: {error.reason}") from None
+    except MemoryError:
+        raise EnvironmentFailed(f"{source}: not enough memory to check this history") from None
+
+
+def _check(
+    history: _Input, options: CheckOptions, observer: CheckObserver, started_s: float
+) -> RegisterReport | WorkloadReport:
+    if not options.workload and history.recording is not None and history.recording.workload in WORKLOADS:
+        options = options._replace(workload=history.recording.workload)
+    if options.workload:
+        is_workload = options.workload != REGISTER_WORKLOAD
+    else:
+        is_workload, records = peek_is_workload(history.entries)
+        history = history._replace(entries=records)
+    check = _check_workload if is_workload else _check_registers
+    return check(history, options, observer, started_s)
+
+
+def _check_workload(
+    history: _Input, options: CheckOptions, observer: CheckObserver, started_s: float
+) -> WorkloadReport:
+    with observer.loading():
+        operations = load_operations(observer.track_reading(history.entries), history.skipped)
+        workload = options.workload or detect_workload(operations)
+        _reject_unused_options(history.source, workload, options)
+        observer.report_checking(len(operations))
+        recorded_models = history.recording.consistency if history.recording else ()
+        result = check_workload(workload, operations, options.consistency or recorded_models)
+    return WorkloadReport(workload, len(operations), result, dict(history.skipped), _elapsed_ms(started_s))
+
+
+def _check_registers(
+    history: _Input, options: CheckOptions, observer: CheckObserver, started_s: float
+) -> RegisterReport:
+    _reject_unused_options(history.source, REGISTER_WORKLOAD, options)
+    with observer.loading():
+        operations = _load_registers(history, options, observer)
+    # A lab begins with an empty store.
+    initial = None if history.recording is not None and options.initial == UNSTATED else options.initial
+    result = check_history(operations, options.steps, initial, observer.checker_callback(operations.count))
+    return RegisterReport(operations, result, _elapsed_ms(started_s))
+
+
+def _elapsed_ms(started_s: float) -> float:
+    return round((time.perf_counter() - started_s) * 1_000, 3)
+
+
+# ---- input ----------------------------------------------------------------------------------------------------------
+
+
+class _RecordedRun(NamedTuple):
+    """The workload and consistency models that a recording names. Both are empty for the built-in lab."""
+
+    workload: str = ""
+    consistency: tuple[str, ...] = ()
+
+
+class _Input(NamedTuple):
+    """An opened history. `path` is "" if it is not read from a file. `skipped` is filled as the entries are read."""
+
+    path: str
+    entries: Iterator[HistoryEntry]
+    skipped: SkipReasons
+    recording: _RecordedRun | None
+    parser: Iterator[HistoryEntry]  # the source of `entries`
+
+    def close(self) -> None:
+        """Free the text of a partly read history."""
+        if isinstance(self.parser, Generator):
+            self.parser.close()
+
+    @property
+    def source(self) -> str:
+        return source_name(self.path) or _TEXT_SOURCE
+
+
+def source_name(history: str) -> str:
+    return "standard input" if history == "-" else history
+
+
+def _reject_unused_options(source: str, workload: str, options: CheckOptions) -> None:
+    """Raise `UsageError` for an option that would have no effect on this workload."""
+    if options.consistency and (workload not in WORKLOADS or "txn" not in WORKLOADS[workload].functions):
+        raise UsageError(f"{source}: --consistency applies only to transactions, not to workload {workload}: omit it")
+    if workload != REGISTER_WORKLOAD and (options.model or options.initial != UNSTATED):
+        option = "--model" if options.model else "--initial"
+        raise UsageError(f"{source}: {option} applies only to registers, not to workload {workload}: omit it")
+
+
+def _load_registers(history: _Input, options: CheckOptions, observer: CheckObserver) -> Operations:
+    records = history.entries
+    skipped = history.skipped
+    # A regular file can be reread if the fast path fails.
+    if history.recording is None and history.path and Path(history.path).is_file():
+        operations = build_operations_streaming(observer.track_reading(records), options.model, skipped)
+        if operations is not None:
+            return operations
+        history.close()
+        skipped = SkipReasons()
+        records, _ = _read_entries(history.path, options.format, skipped, observer)
+    return build_operations(observer.track_reading(records), options.model, skipped)
+
+
+def _read_entries(
+    history: str, format_name: str, skipped: SkipReasons, observer: CheckObserver
+) -> tuple[Iterator[HistoryEntry], _RecordedRun | None]:
+    """Return a history's records, and its workload and consistency models if it is a recording (else None).
+
+    The input text is freed after the last record has been read.
+    """
+    if Path(history).is_dir():
+        inside = next(
+            (str(path) for format_name in _JEPSEN_HISTORY_FILES if (path := Path(history, format_name)).is_file()), ""
+        )
+        raise UsageError(f"{history} is a directory{f': check {inside} instead' if inside else ', not a history file'}")
+    if history != "-" and starts_with(history, MARK):
+        return _read_recording(history, skipped, observer)
+    data = read_input(history, HISTORY_BYTES_MAX, LineLimits().check)
+    if data.startswith(MARK):
+        if history == "-" or not Path(history).is_file():
+            raise UsageError("a recording cannot be read from standard input or a pipe: pass its file name")
+        raise UsageError(f"{history} is a compressed recording: decompress it first")
+    if data.startswith(_JEPSEN_MAGIC):
+        raise Malformed(1, "Jepsen's binary format is not supported: check history.edn in the same directory")
+    return entries(_decode(data, format_name), format_name, skipped), None
+
+
+def _decode(data: bytes, format_name: str) -> str:
+    """Decode a history. Tolerate invalid bytes in a Jepsen log, which also contains other programs' output.
+
+    The log parser still rejects invalid bytes inside an operation.
+    """
+    try:
+        return decode_text(data)
+    except TextDecodeError:
+        text = decode_text(data, keep_invalid=True)
+        with suppress(Malformed):
+            if (format_name or detect_format(text)) == "jepsen-log":
+                return text
+        raise
+
+
+def _read_recording(
+    path: str, skipped: SkipReasons, observer: CheckObserver
+) -> tuple[Iterator[HistoryEntry], _RecordedRun]:
+    """Return a recording's client history, and its workload and consistency models.
+
+    Record numbers serve as line numbers.
+    """
+    from cluster.session.playback import Recording
+    from cluster.telemetry.events import LabOpened
+
+    with closing(Recording(path)) as recording:
+        if recording.history_gaps:
+            raise UsageError(f"{recording.damage_warning}: a history with gaps cannot be checked")
+        if recording.damage_warning:
+            observer.warn(recording.damage_warning)
+        first = recording.event(0) if recording.count else None
+        run = _RecordedRun(first.workload, first.consistency) if isinstance(first, LabOpened) else _RecordedRun()
+        return iter(list(jsonl.entries_of_recording(recording.history(), skipped))), run

@@ -1,0 +1,97 @@
+"""Interprets the options of a lab of user-supplied nodes: node IDs, clients, the leader message and the program."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import shutil
+
+from cluster.core.errors import UsageError
+from cluster.core.types import NODES_MAX, NodeId, is_node_id
+
+DEFAULT_NODES = 5
+
+_CLIENTS = re.compile(r"([0-9]{1,6})(n?)\Z")
+
+
+def parse_nodes(count: int | None, names: str) -> tuple[NodeId, ...]:
+    """Return the node IDs from `--node-count` and `--nodes`, which is a count or a list."""
+    names = names.strip().lower()
+    if not names:
+        return tuple(f"n{number}" for number in range(count or DEFAULT_NODES))
+    if names.isascii() and names.isdigit():
+        if not 1 <= int(names[:9]) <= NODES_MAX:
+            raise UsageError(f"--nodes: a lab must have 1 to {NODES_MAX} nodes, not {names[:20]}")
+        nodes = tuple(f"n{number}" for number in range(int(names)))
+    else:
+        nodes = tuple(names.replace(",", " ").split())
+    for node in nodes or (names,):
+        if node != "n0" and not is_node_id(node):
+            raise UsageError(f"--nodes: invalid node ID {node[:40]!r}; use n and a number, as in n1,n2,n3")
+    if len(set(nodes)) < len(nodes):
+        raise UsageError(f"--nodes: {next(node for node in nodes if nodes.count(node) > 1)} is listed twice")
+    if count is not None and count != len(nodes):
+        raise UsageError(f"--node-count is {count}, but --nodes has {len(nodes)}; pass only one of them")
+    return nodes
+
+
+def parse_clients(text: str, nodes: int) -> int:
+    """Return the number of clients from `--clients`: a count, or a count per node such as `2n`."""
+    found = _CLIENTS.match(text.strip().lower())
+    if found is None:
+        raise UsageError(f"--clients: expected a number, or a number per node such as 2n, got {text[:40]!r}")
+    return int(found[1]) * (nodes if found[2] else 1)
+
+
+def parse_leader(text: str) -> tuple[str, str]:
+    """Return the message type and the term field of `--leader TYPE[.FIELD]`."""
+    if not text:
+        return "", "term"
+    kind, dot, field = text.strip().partition(".")
+    if not kind or (dot and not field.replace("-", "_").isidentifier()):
+        raise UsageError(f"--leader: expected TYPE or TYPE.FIELD, such as append_entries.term, got {text[:40]!r}")
+    return kind, field
+
+
+def resolve_command(words: list[str]) -> tuple[bytes, ...]:
+    """Return the command line of a node. Raise `UsageError` if its program is missing or not executable.
+
+    Unlike in a shell, a file in the current directory needs no `./`.
+    """
+    if not words or not words[0]:
+        raise UsageError("no program given; for example: faultline own ./node.py -w echo")
+    name = words[0]
+    if name.endswith(".toml"):
+        raise UsageError(f"{name} is not a program; pass one that speaks the Maelstrom protocol on stdin and stdout")
+    if "/" not in name and os.path.isfile(name) and (os.access(name, os.X_OK) or not shutil.which(name)):
+        name = f"./{name}"
+    if " " in name.strip() and not os.path.exists(name) and not shutil.which(name):
+        raise UsageError(f"program not found: {name!r}; if this includes arguments, pass them as separate words")
+    if "/" not in name:
+        if not shutil.which(name):
+            raise UsageError(f"program not found: {name} is neither in the current directory nor on PATH")
+    elif not os.path.exists(name):
+        raise UsageError(f"program not found: {name} does not exist")
+    elif os.path.isdir(name):
+        raise UsageError(f"{name} is a directory; pass the program's file")
+    elif not os.access(name, os.X_OK):
+        raise UsageError(
+            f"{name} is not executable; run chmod +x {shlex.quote(name)}, or put its interpreter before it"
+        )
+    elif _has_crlf_shebang(name):
+        raise UsageError(f"{name} has Windows line endings, which break its #! line; convert it to LF")
+    return tuple(map(os.fsencode, (name, *words[1:])))
+
+
+def _has_crlf_shebang(path: str) -> bool:
+    if not os.path.isfile(path) or not os.access(path, os.R_OK):
+        return False
+    with open(path, "rb") as file:
+        first_line = file.readline(256)
+    return first_line.startswith(b"#!") and first_line.endswith(b"\r\n")
+
+
+def user_python_path() -> bytes:
+    """Return PYTHONPATH as it was before the launcher of a source checkout replaced it."""
+    return os.environb.get(b"FAULTLINE_PYTHONPATH", os.environb.get(b"PYTHONPATH", b""))

@@ -1,0 +1,51 @@
+"""Builds the setup that all seeds of a sweep share from the user's options."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from cluster.commands.normalization import match_name
+from cluster.commands.settings import bug_settings
+from cluster.commands.tuning import TuningChange
+from cluster.sim.setup import FAULT_ALIASES, FAULTS, STEPS_DEFAULT, Setup, check_setup
+
+
+def build_template(
+    *,
+    nodes: int,
+    steps: int | None,
+    faults: str | None,
+    bugs: Iterable[str],
+    calm: bool,
+    tuning: tuple[TuningChange, ...],
+    gossip_checks: bool,
+    has_script: bool,
+) -> Setup:
+    """Return the setup without its seed and script. Raise `UsageError` if an option is invalid.
+
+    With a script, the default is to inject no random faults and to end the run when the script ends.
+    """
+    default_faults = "none" if has_script else "all"
+    default_steps = 1 if has_script else STEPS_DEFAULT
+    template = Setup(
+        seed=0,
+        nodes=nodes,
+        steps=default_steps if steps is None else steps,
+        faults=parse_fault_kinds(faults or default_faults),
+        mistakes=tuple(match_name(name, bug_settings()) or name for name in bugs),
+        calm=calm,
+        tuning=tuning,
+        gossip_checks=gossip_checks,
+    )
+    check_setup(template)
+    return template
+
+
+def parse_fault_kinds(text: str) -> tuple[str, ...]:
+    """Parse a list such as "crash,partition", or "all" or "none", into stored fault names."""
+    known = (*FAULTS, *FAULT_ALIASES, "all", "none")
+    names = (match_name(part, known) or part for part in map(str.strip, text.split(",")))
+    wanted = tuple(dict.fromkeys(FAULT_ALIASES.get(name, name) for name in names))
+    if wanted == ("all",):
+        return tuple(FAULTS)
+    return () if wanted == ("none",) else wanted

@@ -1,0 +1,96 @@
+"""The verdict and the JSON report of a run of user-supplied nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.report import Reporter
+from cluster.telemetry.script.results import LineResult
+from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
+from cluster.telemetry.traffic import FAILED
+from cluster.telemetry.view import ClusterView
+
+_UNFINISHED = (CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE, CommandOutcome.CANCELLED)
+_SHARED_FIELDS = (
+    *("run", "version", "seed", "nodes", "ready_ms", "leader_ms", "leaders", "faults", "unexpected_exits", "script"),
+    *("other_commands", "expectations", "ops", "unavailable_ms", "unavailable_total_ms", "closed", "clean_exit"),
+)
+
+
+def derive_own_verdict(
+    view: ClusterView, lines: Sequence[LineResult], *, is_interactive: bool = False, environment: str = ""
+) -> RunVerdict:
+    """Return the exit code and its reason.
+
+    `lines` are the results of the script's lines. `environment` describes an environment failure, if there was one.
+    If the user quit before the final checks (`is_interactive`), only what has failed so far counts.
+    """
+    traffic = view.traffic
+    if traffic.phase == FAILED:
+        return RunVerdict(ExitCode.ENVIRONMENT, traffic.failure)
+    if is_interactive:
+        lines = [line for line in lines if line.overall.outcome not in _UNFINISHED]
+    unknown = ""
+    if traffic.result is not None and traffic.result.vacuous:
+        unknown = f"vacuous run: {traffic.result.vacuous}"
+    elif traffic.result is not None:
+        undecided = (check for check in view.checks.values() if check.state == "unknown")
+        unknown = next((f"{display_check(check.check_name)} is unknown: {check.evidence}" for check in undecided), "")
+    elif not is_interactive:
+        unknown = "the run ended before the final checks"
+    violated = [check for check in view.checks.values() if check.state == "violated"]
+    verdict = derive_verdict(lines, violated=bool(violated), environment=environment, unknown=unknown)
+    if violated and not verdict.reason:
+        return RunVerdict(verdict.code, f"{display_check(violated[0].check_name)} violated: {violated[0].evidence}")
+    return verdict
+
+
+def name_verdict(view: ClusterView, code: int) -> str:
+    """Return "pass", "violation", "vacuous", "unknown" or "error"."""
+    if code == ExitCode.UNKNOWN and view.traffic.result is not None and view.traffic.result.vacuous:
+        return "vacuous"
+    return {0: "pass", 1: "violation", 4: "error"}.get(code, "unknown")
+
+
+def build_own_document(reporter: Reporter, verdict: RunVerdict, exit_code: int) -> dict[str, Any]:
+    """Return the headless report as JSON-compatible data."""
+    view = reporter.view
+    lab = view.lab
+    assert lab is not None, "a session begins with `LabOpened`"
+    shared = reporter.document()
+    traffic = view.traffic
+    counts = traffic.counts
+    result = traffic.result
+
+    def to_ms(at_us: int) -> float:
+        return round((at_us - lab.at_us) / 1000, 1)
+
+    warnings = [line for line in view.log if line.kind == "WARN"]
+    return {
+        **{name: shared[name] for name in _SHARED_FIELDS},
+        "program": lab.program,
+        "workload": lab.workload,
+        "node_ids": list(lab.nodes),
+        "log_dir": lab.log_dir,
+        "started_ms": to_ms(traffic.started_us) if traffic.started_us else None,
+        "ops": {**shared["ops"], "timeouts": counts.timeouts, "late": counts.late},
+        "messages": {"total": counts.messages, "server": counts.server_messages, "dropped": counts.dropped},
+        "metrics": dict(result.metrics) if result else {},
+        "checks": {
+            name: {"state": check.state, "evidence": check.evidence, "checked": check.checked}
+            for name, check in view.checks.items()
+        },
+        "witness": list(result.witness) if result else [],
+        "warnings": [{"at_ms": to_ms(line.at_us), "node": line.node, "text": line.text} for line in warnings],
+        "interventions": [
+            {"at_ms": to_ms(each.at_us), "text": each.text, "by": each.by} for each in traffic.interventions
+        ],
+        "notes": list(result.notes) if result else [],
+        "verdict": name_verdict(view, exit_code),
+        "reason": verdict.reason,
+        "vacuous": result.vacuous if result else "",
+        "exit_code": exit_code,
+    }
