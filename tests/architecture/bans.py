@@ -40,7 +40,9 @@ PURE = (
 DETERMINISTIC = (*PURE, "cluster/sim/")
 
 # Files that may create a task outside a TaskGroup, with the reason.
-LOOSE_TASKS: dict[str, str] = {}
+LOOSE_TASKS: dict[str, str] = {
+    "api/faultline/_client.py": "a pytest fixture starts and stops its lab in different tasks",
+}
 # Test files that may poll (always with a deadline), with the reason why there is no event to await.
 POLLS = {
     "tests/scenarios/drill/evaluation/real.py": "a command-line tool that plays a drill in real time; no test runs it",

@@ -20,14 +20,16 @@ _MODULE_LIST_KEYS = ("source_modules", "forbidden_modules", "containers")
 def check_contracts(tree: Path, config: str, scratch: Path) -> str:
     """Check `tree` against `config`, the text of a pyproject.toml. Return the linter's output on failure, else ""."""
     linter = tomllib.loads(config)["tool"]["importlinter"]
-    linter["root_packages"] = [name for name in linter["root_packages"] if (tree / name).is_dir()]
-    contracts = (_prune(contract, linter["root_packages"], tree) for contract in linter["contracts"])
+    roots = linter["root_packages"]
+    linter["root_packages"] = [name for name in roots if _exists(name, roots, tree)]
+    contracts = (_prune(contract, roots, tree) for contract in linter["contracts"])
     linter["contracts"] = [contract for contract in contracts if contract]
     path = scratch / "contracts.toml"
     path.write_text("\n".join(_format_toml(linter)))
     lint = [sys.executable, "-c", "from importlinter.cli import lint_imports_command; lint_imports_command()"]
+    environment = {"PATH": "", "PYTHONPATH": str(tree / "api")}
     done = subprocess.run(
-        [*lint, "--config", path, "--no-cache"], cwd=tree, capture_output=True, text=True, check=False, env={"PATH": ""}
+        [*lint, "--config", path, "--no-cache"], cwd=tree, capture_output=True, text=True, check=False, env=environment
     )
     return "" if done.returncode == 0 else done.stdout + done.stderr
 
@@ -46,7 +48,8 @@ def _prune(contract: Mapping[str, Any], roots: list[str], tree: Path) -> dict[st
 def _exists(module: str, roots: list[str], tree: Path) -> bool:
     is_first_party = module.split(".")[0] in roots
     stem = module.replace(".", "/")
-    return not is_first_party or any(any(tree.glob(pattern)) for pattern in (f"{stem}.py", f"{stem}/__init__.py"))
+    patterns = (f"{stem}.py", f"{stem}/__init__.py", f"api/{stem}/__init__.py")
+    return not is_first_party or any(any(tree.glob(pattern)) for pattern in patterns)
 
 
 def _format_toml(linter: dict[str, Any]) -> Iterator[str]:

@@ -16,7 +16,7 @@ from functools import cache, cached_property
 from pathlib import Path
 
 CHECKOUT = Path(__file__).resolve().parents[2]
-PRODUCT = ("cluster/", "scenarios/", "tui/")
+PRODUCT = ("api/", "cluster/", "scenarios/", "tui/")
 _LEAVES = {ast.Name, ast.Constant, ast.alias}
 
 

@@ -75,6 +75,7 @@ PLANTED = [
     ("tui/modes/lab/state.py", "import tui.modes.lab.panes", "parts of a mode"),
     ("tui/modes/lab/panes/__init__.py", "import time", "pure code"),
     ("tui/modes/lab/panes/__init__.py", "import tui.shell.store", "rendering does not"),
+    ("api/faultline/__init__.py", "def f():\n    import tui.app", "the Python API"),
     ("cluster/node/__init__.py", "import rich.text", "no terminal"),
     ("cluster/supervisor/__init__.py", "def f():\n    import redis.asyncio", "no heavy packages"),
     ("cluster/processes/zygote.py", "import threading", "the zygote"),

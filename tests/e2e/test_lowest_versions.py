@@ -76,7 +76,7 @@ def wheel(tmp_path_factory):
     """Build the wheel with the lowest allowed setuptools, from a copy of the sources."""
     builder = Installation(tmp_path_factory.mktemp("build"))
     source = builder.folder / "source"
-    for package in PACKAGES:
+    for package in (*PACKAGES, "api"):
         shutil.copytree(CHECKOUT / package, source / package, ignore=shutil.ignore_patterns("__pycache__"))
     for name in ("pyproject.toml", "README.md", "LICENSE", "faultline_start.py"):
         shutil.copy(CHECKOUT / name, source)

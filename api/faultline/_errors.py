@@ -1,0 +1,39 @@
+"""The exceptions of the Python API. All derive from `FaultlineError`."""
+
+from __future__ import annotations
+
+from cluster.core.errors import EnvironmentFailed as EnvironmentFailed
+from cluster.core.errors import FaultlineError as FaultlineError
+from cluster.core.errors import UsageError as UsageError
+
+
+class LabStopped(EnvironmentFailed):
+    """The lab stopped while it was in use, for example because its supervisor process was killed."""
+
+
+class WaitTimeout(FaultlineError, TimeoutError):
+    """The cluster did not reach the awaited state in time."""
+
+
+class CommandError(FaultlineError):
+    """A valid command did not succeed. `command` is its text, and `detail` is the lab's explanation."""
+
+    def __init__(self, command: str, detail: str) -> None:
+        super().__init__(command, detail)
+        self.command = command
+        self.detail = detail
+
+    def __str__(self) -> str:
+        return f"{self.command[:200]}: {self.detail}"
+
+
+class CommandRejected(CommandError):
+    """The command had no effect, because its target matched no node or a precondition did not hold."""
+
+
+class CommandFailed(CommandError):
+    """The command was attempted but not confirmed. A write or a membership change may still take effect."""
+
+
+class ExpectationMissed(CommandError, AssertionError):
+    """The condition of an `expect` command did not hold."""

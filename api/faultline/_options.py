@@ -1,0 +1,141 @@
+"""Converts the keyword arguments of the Python API to the options of the command line, and to a `LabSpec`."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, fields
+
+from cluster.commands.normalization import match_name
+from cluster.commands.settings import bug_settings
+from cluster.commands.tuning import TuningChange, parse_assignment
+from cluster.commands.words import did_you_mean
+from cluster.core.types import NODES_MAX
+from cluster.supervisor.profiles import DEFAULT_NODES, PROFILES, check_spec
+from cluster.telemetry.control import LabSpec, OwnSpec
+from faultline._errors import UsageError
+
+StrPath = str | os.PathLike[str]
+
+_BUILT_IN_RATE = 40.0
+_OWN_RATE = 20.0
+_SHARED_OPTIONS = ("rate", "seed", "record", "log_dir")
+
+
+@dataclass(frozen=True, kw_only=True)
+class LabOptions:
+    """The arguments of `Lab`, which documents them. None selects the default."""
+
+    nodes: int | None
+    program: StrPath | Sequence[StrPath] | None
+    servers: StrPath | None
+    workload: str | None
+    rate: float | None
+    seed: int | None
+    record: StrPath | None
+    log_dir: StrPath | None
+    voters: int | None
+    profile: str | None
+    bugs: str | Sequence[str] | None
+    tuning: Mapping[str, str | float] | None
+    leader_message: str | None
+    consistency: str | None
+
+    def build_spec(self) -> LabSpec:
+        """Raise `UsageError` if an option is invalid, or `EnvironmentFailed` if a server's program is missing."""
+        if self.servers is not None:
+            spec = self._build_server_spec(self.servers)
+        elif self.program is not None:
+            spec = self._build_program_spec(self.program)
+        else:
+            spec = self._build_built_in_spec()
+        check_spec(spec)
+        return spec
+
+    def _reject_other_options(self, kind: str, *accepted: str) -> None:
+        for option in fields(self):
+            if option.name not in (*accepted, *_SHARED_OPTIONS) and getattr(self, option.name) is not None:
+                raise UsageError(f"{option.name}= does not apply to {kind}: omit it")
+
+    def _build_built_in_spec(self) -> LabSpec:
+        self._reject_other_options("the built-in cluster", "nodes", "voters", "profile", "bugs", "tuning")
+        profile = "demo" if self.profile is None else self.profile
+        return LabSpec(
+            nodes=DEFAULT_NODES if self.nodes is None else self.nodes,
+            voters=self.voters or 0,
+            seed=self.seed,
+            profile=match_name(profile, PROFILES) or profile,
+            injected_bugs=tuple(match_name(name, bug_settings()) or name for name in as_names(self.bugs or ())),
+            record=_absolute(self.record),
+            workload_rate=_BUILT_IN_RATE if self.rate is None else self.rate,
+            tuning=parse_tuning(self.tuning),
+        )
+
+    def _build_program_spec(self, program: StrPath | Sequence[StrPath]) -> LabSpec:
+        from cluster.check.workloads.consistency import parse_consistency
+        from cluster.maelstrom.workloads import WORKLOADS
+        from cluster.supervisor.own import options
+
+        self._reject_other_options("a program", "program", "nodes", "workload", "leader_message", "consistency")
+        if self.nodes is not None and not 1 <= self.nodes <= NODES_MAX:
+            raise UsageError(f"a lab must have 1 to {NODES_MAX} nodes, not {self.nodes}")
+        nodes = options.parse_nodes(self.nodes, "")
+        words = [program] if isinstance(program, str | os.PathLike) else program
+        if words and os.fspath(words[0]).endswith(".toml"):
+            raise UsageError(f"{os.fspath(words[0])} is a server file, not a program: pass it as servers=")
+        leader_type, leader_field = options.parse_leader(self.leader_message or "")
+        return LabSpec(
+            nodes=len(nodes),
+            members=nodes,
+            initial_voters=nodes,
+            seed=self.seed,
+            record=_absolute(self.record),
+            workload_rate=_OWN_RATE if self.rate is None else self.rate,
+            clients=options.parse_clients("2n", len(nodes)),
+            preloads=("cluster.router.process",),
+            own=OwnSpec(
+                command=options.resolve_command([os.fspath(word) for word in words]),
+                workload=choose("workload", self.workload or "lin-kv", list(WORKLOADS)),
+                python_path=options.user_python_path(),
+                log_dir=_absolute(self.log_dir),
+                consistency=parse_consistency(self.consistency) if self.consistency else (),
+                leader_type=leader_type,
+                leader_field=leader_field,
+            ),
+        )
+
+    def _build_server_spec(self, path: StrPath) -> LabSpec:
+        from cluster.session.server_spec import build_server_spec
+        from cluster.supervisor.own.options import user_python_path
+
+        self._reject_other_options("a server file", "servers", "workload")
+        return build_server_spec(
+            os.fspath(path),
+            workload=self.workload,
+            rate=_OWN_RATE if self.rate is None else self.rate,
+            seed=self.seed,
+            record=_absolute(self.record),
+            options=OwnSpec(command=(), python_path=user_python_path(), log_dir=_absolute(self.log_dir)),
+        )
+
+
+def choose(option: str, text: str, choices: Sequence[str]) -> str:
+    """Return the choice that `text` is a spelling of. Raise `UsageError` if there is none."""
+    found = match_name(text, choices)
+    if found is None:
+        hint = did_you_mean(text, choices) or f" (choose from {', '.join(choices)})"
+        raise UsageError(f"unknown {option} {text[:40]!r}{hint}")
+    return found
+
+
+def as_names(names: str | Sequence[str]) -> Sequence[str]:
+    """Treat a single string as one name rather than as a sequence of characters."""
+    return (names,) if isinstance(names, str) else names
+
+
+def parse_tuning(tuning: Mapping[str, str | float] | None) -> tuple[TuningChange, ...]:
+    return tuple(parse_assignment(f"{name}={value}") for name, value in (tuning or {}).items())
+
+
+def _absolute(path: StrPath | None) -> str:
+    return "" if path is None else os.path.abspath(path)

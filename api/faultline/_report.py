@@ -1,0 +1,104 @@
+"""The report of a finished lab."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import cast
+
+from cluster.session.driver import LabDriver
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.own_report import build_own_document, derive_own_verdict, name_verdict
+from cluster.telemetry.script.verdict import ExitCode
+from cluster.telemetry.server_names import name_servers
+from faultline._events import CheckState
+from faultline._verdicts import BaseReport, Verdict, Violation
+
+
+@dataclass(frozen=True)
+class CheckStatus:
+    """The final state of one check. `checked` is the number of operations or events that it examined."""
+
+    state: CheckState
+    evidence: str
+    checked: int
+
+
+@dataclass(frozen=True)
+class Operations:
+    """The number of workload operations by outcome. An `unknown` operation may or may not have taken effect."""
+
+    ok: int
+    failed: int
+    unknown: int
+
+
+@dataclass(frozen=True, kw_only=True)
+class Report(BaseReport):
+    """The result of `Lab.finish`.
+
+    Attributes:
+        linearizable: Whether the workload's history is linearizable. None if that was not checked or not decided.
+        witness: The operations that prove a violation of a program or of servers, as lines of text.
+        leaders: The node of each leader election, in order.
+    """
+
+    linearizable: bool | None
+    violations: tuple[Violation, ...]
+    operations: Operations
+    leaders: tuple[str, ...]
+    seed: int
+    checks: Mapping[str, CheckStatus] = field(repr=False)
+    witness: tuple[str, ...] = field(repr=False)
+
+
+def build_report(driver: LabDriver) -> Report:
+    """Build the report of a lab that has run its final checks and stopped."""
+    reporter = driver.reporter
+    view = reporter.view
+    if view.is_own:
+        environment = driver.lost or ("" if view.clean else f"the lab did not shut down cleanly: {view.closed}")
+        verdict = derive_own_verdict(view, (), environment=environment)
+        details = build_own_document(reporter, verdict, int(verdict.code))
+    else:
+        verdict = driver.derive_verdict()
+        details = {**reporter.document(), "exit_code": int(verdict.code)}
+    name = cast("Verdict", name_verdict(view, verdict.code))
+    ops = details["ops"]
+    if verdict.code is ExitCode.UNKNOWN and not ops["ok"]:
+        name = "vacuous"
+    checks = {
+        display_check(check.check_name): CheckStatus(
+            cast("CheckState", check.state), name_servers(view, check.evidence), check.checked
+        )
+        for check in view.checks.values()
+    }
+    violations = [Violation(check, status.evidence) for check, status in checks.items() if status.state == "violated"]
+    reason = verdict.reason
+    if name == "violation" and not violations:  # a node crashed, or a `reset` has since cleared the check
+        crashes = (
+            Violation("no crashes", f"{exit.process}: {exit.description}") for exit in view.exits if exit.crashed
+        )
+        violations = list(crashes)
+    if name == "violation":
+        reason = str(violations[0]) if violations else "a check was violated earlier in the run"
+    return Report(
+        verdict=name,
+        reason=reason,
+        details=details,
+        linearizable=_is_linearizable(checks.get(display_check("linearizable")), name),
+        violations=tuple(violations),
+        operations=Operations(ops["ok"], ops["failed"], ops["unknown"]),
+        leaders=tuple(view.name_of(leader["node"]) for leader in details["leaders"]),
+        seed=details["seed"],
+        checks=checks,
+        witness=tuple(name_servers(view, line) for line in details.get("witness", ())),
+    )
+
+
+def _is_linearizable(status: CheckStatus | None, verdict: Verdict) -> bool | None:
+    if status is None or status.state == "unknown":
+        return None
+    if status.state == "violated":
+        return False
+    return True if status.checked and verdict != "vacuous" else None

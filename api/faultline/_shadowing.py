@@ -1,0 +1,31 @@
+"""Detects a user's module that hides one of faultline's top-level packages, whose names are common words.
+
+Only this process is affected. Child processes get faultline's directory first on their import path.
+"""
+
+from __future__ import annotations
+
+import sys
+from importlib.util import find_spec
+from pathlib import Path
+
+_MARKER = b'PROJECT = "faultline"'  # a line of each package's `__init__.py`
+
+
+def require_own_package(name: str) -> None:
+    """Raise `ImportError` unless `import NAME` yields faultline's package. The other module is never executed."""
+    if name in sys.modules:
+        module = sys.modules[name]
+        if getattr(module, "PROJECT", "") == "faultline":
+            return
+        location = getattr(module, "__file__", None) or repr(module)
+    else:
+        spec = find_spec(name)
+        if spec is None or spec.origin is None:
+            raise ImportError(f"faultline's package {name!r} is not on the import path: install faultline with pip")
+        location = spec.origin
+        if Path(location).is_file() and _MARKER in Path(location).read_bytes():
+            return
+    raise ImportError(
+        f"{location} hides faultline's own package {name!r}: rename it, or move it into a package of yours", name=name
+    )
