@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 import shutil
 import urllib.request
+from collections.abc import Sequence
 from typing import Final
 
 from cluster.core.errors import EnvironmentFailed
 from tui.tools.bench.baselines.grpc_load import GrpcLoad
-from tui.tools.bench.baselines.interface import LoadCounter, LoadResult, slots_per_connection
+from tui.tools.bench.baselines.interface import WARM_UP_S, LoadCounter, LoadResult, slots_per_connection
 from tui.tools.bench.baselines.measure import measure_load
 from tui.tools.bench.baselines.sandbox import ServerProcesses
 
@@ -80,20 +81,27 @@ class Etcd:
 
     async def load(self, inflight: int, for_s: float) -> LoadResult:
         assert self._servers is not None, "start() must be called first"
-        counter = LoadCounter()
-        loop = asyncio.get_running_loop()
-        loads = [GrpcLoad(PUT, share, counter) for share in slots_per_connection(inflight)]
-        for load in loads:
-            await loop.create_connection(lambda load=load: load, "127.0.0.1", self._leader_port)  # type: ignore[misc]
-            load.begin()
-        result = await measure_load(counter, self._servers.pids, for_s)
-        for load in loads:
-            load.close()
-        return result
+        return await put_load(self._leader_port, inflight, for_s, self._servers.pids)
 
     async def stop(self) -> None:
         if self._servers is not None:
             self._servers.close()
+
+
+async def put_load(
+    port: int, inflight: int, for_s: float, pids: Sequence[int] = (), warm_up_s: float = WARM_UP_S
+) -> LoadResult:
+    """Keep `inflight` puts in flight to the member at `port`, and measure them and the CPU time of `pids`."""
+    counter = LoadCounter()
+    loop = asyncio.get_running_loop()
+    loads = [GrpcLoad(PUT, share, counter) for share in slots_per_connection(inflight)]
+    for load in loads:
+        await loop.create_connection(lambda load=load: load, "127.0.0.1", port)  # type: ignore[misc]
+        load.begin()
+    result = await measure_load(counter, pids, for_s, warm_up_s)
+    for load in loads:
+        load.close()
+    return result
 
 
 def _is_leader(port: int) -> bool:

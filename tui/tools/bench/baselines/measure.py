@@ -9,12 +9,14 @@ from collections.abc import Sequence
 from tui.tools.bench.baselines.interface import WARM_UP_S, LoadCounter, LoadResult, cpu_s
 
 
-async def measure_load(counter: LoadCounter, pids: Sequence[int], for_s: float) -> LoadResult:
+async def measure_load(
+    counter: LoadCounter, pids: Sequence[int], for_s: float, warm_up_s: float = WARM_UP_S
+) -> LoadResult:
     """Let a running load warm up, measure it for `for_s` seconds, and then stop it from sending.
 
     The load reports its completed requests to `counter`. `pids` are the server processes, whose CPU time is measured.
     """
-    await asyncio.sleep(WARM_UP_S)
+    await asyncio.sleep(warm_up_s)
     servers_before = cpu_s(pids)
     load_before = time.process_time()
     began = time.perf_counter()

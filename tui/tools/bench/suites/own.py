@@ -1,13 +1,15 @@
-"""The router of `faultline own`: throughput, client latency, behavior in a flood, and startup time.
+"""The router of `faultline own`: throughput, client latency, behavior in a flood, startup time and proxy overhead.
 
 Three small Python nodes pass messages around a ring, serve echo requests, or flood a slow reader. The latencies are
-those of a client of a node that takes no part in the flood.
+those of a client of a node that takes no part in the flood. If etcd is installed, it is then measured with and
+without the proxy of server files.
 """
 
 from __future__ import annotations
 
 import asyncio
 import os
+import shutil
 import sys
 from pathlib import Path
 
@@ -22,6 +24,7 @@ from cluster.telemetry.fold import fold_all
 from cluster.telemetry.traffic import FINISHED, RUNNING, TrafficCounted
 from cluster.telemetry.view import ClusterView
 from tui.option_types import Duration
+from tui.tools.bench.proxy_overhead import IN_FLIGHT, measure_overhead
 from tui.tools.bench.report import Progress, Report, Target, table
 
 _NODE = Path(__file__).parents[1] / "own_node.py"
@@ -84,6 +87,37 @@ def _measure_load(run: _Run) -> tuple[float, float]:
 
 def measure(tell: Progress, for_us: Micros) -> Report:
     for_us = max(for_us, _RUN_MIN_US)
+    router = _measure_router(tell, for_us)
+    proxy = measure_proxy(tell, for_us)
+    return Report(router.document | proxy.document, router.lines + proxy.lines, router.targets + proxy.targets)
+
+
+def measure_proxy(tell: Progress, for_us: Micros) -> Report:
+    """Compare etcd with and without the proxy, or report that etcd is not installed."""
+    if shutil.which("etcd") is None:
+        skipped = "  Proxy overhead skipped: etcd is not on PATH (apt install etcd-server, or brew install etcd)"
+        return Report({"etcd": None}, (skipped, ""))
+    tell("etcd with and without the proxy")
+    overhead = asyncio.run(measure_overhead(for_us))
+    rows = [
+        ("Median put latency (ms)", f"{overhead.direct_latency_ms:.2f}", f"{overhead.proxied_latency_ms:.2f}"),
+        (
+            f"Puts per second, {IN_FLIGHT} in flight",
+            f"{overhead.direct_puts_per_s:,.0f}",
+            f"{overhead.proxied_puts_per_s:,.0f}",
+        ),
+    ]
+    return Report(
+        {"etcd": {name: round(value, 3) for name, value in msgspec.structs.asdict(overhead).items()}},
+        (*table(("etcd, 3 members", "Direct", "Proxied"), rows), ""),
+        (
+            Target("median etcd latency added by the proxy", 0.5, overhead.added_latency_ms, "ms"),
+            Target("etcd throughput with the proxy", 70, 100 * overhead.throughput_ratio, "%", at_least=True),
+        ),
+    )
+
+
+def _measure_router(tell: Progress, for_us: Micros) -> Report:
     tell("throughput")
     messages_per_s, cpu_us = _measure_load(asyncio.run(_run("ring", 3, 0, for_us)))
     tell("client round trip")

@@ -1,0 +1,62 @@
+"""The etcd part of `bench own`: its arithmetic, its two labs, and its behavior without etcd."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from cluster.core.errors import EnvironmentFailed
+from cluster.session.server_spec import NO_WORKLOAD, build_server_spec
+from tui.tools.bench.baselines.interface import LoadResult
+from tui.tools.bench.proxy_overhead import SERVER_FILE, Overhead, Round, compare, without_proxies
+from tui.tools.bench.suites.own import measure_proxy
+
+needs_etcd = pytest.mark.skipif(shutil.which("etcd") is None, reason="etcd is not installed")
+
+
+def load(done: int = 1, latency_us: int = 1_000, failed: int = 0) -> LoadResult:
+    return LoadResult(done, failed, 0.5, [latency_us] * done, 0.0, 0.0)
+
+
+def test_labs_are_compared_within_each_round() -> None:
+    latencies = [(1_000, 1_250), (9_000, 9_250), (2_000, 50_000)]
+    counts = [(100, 75), (20, 15), (80, 1)]
+    overhead = compare(
+        [Round(load(latency_us=direct), load(latency_us=proxied)) for direct, proxied in latencies],
+        [Round(load(direct), load(proxied)) for direct, proxied in counts],
+    )
+    assert overhead == Overhead(2.0, 9.25, 0.25, 160.0, 30.0, 0.75)
+
+
+@pytest.mark.parametrize("bad", [load(done=0), load(failed=1)])
+def test_stalled_or_failed_round_gives_no_figure(bad: LoadResult) -> None:
+    with pytest.raises(EnvironmentFailed):
+        compare([Round(load(), load())], [Round(load(), bad)])
+
+
+def test_missing_etcd_is_skipped(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.setenv("PATH", str(tmp_path))
+    report = measure_proxy(print, 1)
+    assert (report.document, report.targets) == ({"etcd": None}, ())
+    assert len([line for line in report.lines if line]) == 1
+
+
+@needs_etcd
+def test_only_one_lab_has_proxies() -> None:
+    proxied = build_server_spec(str(SERVER_FILE), workload=NO_WORKLOAD)
+    for spec, has_proxies in ((proxied, True), (without_proxies(proxied), False)):
+        for server in spec.own.servers.servers:
+            assert bool(server.proxied) is has_proxies
+            assert ("{peer.proxy}" in server.each["member"].text) is has_proxies
+
+
+@needs_etcd
+@pytest.mark.slow
+@pytest.mark.processes
+def test_both_labs_are_measured() -> None:
+    report = measure_proxy(print, 1)
+    assert report.document["etcd"]["direct_puts_per_s"] > 0
+    assert report.document["etcd"]["proxied_puts_per_s"] > 0
+    assert len(report.targets) == 2

@@ -1,0 +1,145 @@
+"""Measures the cost of the server proxy: the example etcd cluster with and without proxies between its members.
+
+Both labs run at the same time, and receive the load in alternating rounds. Each figure is the median over the rounds,
+and the comparison is made within each round, so that other load on the machine affects both labs alike.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager
+from pathlib import Path
+from statistics import median
+from typing import Final, NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+import cluster
+from cluster.core.errors import EnvironmentFailed
+from cluster.core.types import MS, SECOND, Micros
+from cluster.servers.model import LOOPBACK, Server
+from cluster.session.live import LiveSession
+from cluster.session.server_spec import NO_WORKLOAD, build_server_spec
+from cluster.telemetry.control import LabSpec
+from cluster.telemetry.fold import fold_all
+from cluster.telemetry.roster import leader_of
+from cluster.telemetry.traffic import RUNNING
+from tui.tools.bench.baselines.etcd import put_load
+from tui.tools.bench.baselines.interface import LoadResult
+
+IN_FLIGHT: Final = 64  # puts, when measuring throughput; latency is measured with one
+
+SERVER_FILE: Final = Path(cluster.__file__).parent / "examples" / "etcd.toml"
+_ROUND_US: Final[Micros] = 500 * MS
+_WARM_UP_S: Final = 0.1
+
+
+class Round(NamedTuple):
+    """The results of the same load on both labs."""
+
+    direct: LoadResult
+    proxied: LoadResult
+
+
+class Overhead(msgspec.Struct, frozen=True):
+    """Median put latency and throughput of both labs. `throughput_ratio` is proxied over direct."""
+
+    direct_latency_ms: float
+    proxied_latency_ms: float
+    added_latency_ms: float
+    direct_puts_per_s: float
+    proxied_puts_per_s: float
+    throughput_ratio: float
+
+
+async def measure_overhead(for_us: Micros) -> Overhead:
+    """Measure latency and throughput for `for_us` each on each lab. Raise `EnvironmentFailed` if etcd fails."""
+    spec = build_server_spec(str(SERVER_FILE), workload=NO_WORKLOAD)
+    count = max(1, for_us // _ROUND_US)
+    async with _running_lab(without_proxies(spec)) as direct, _running_lab(spec) as proxied:
+        latency_rounds = await _run_rounds(direct, proxied, 1, count)
+        throughput_rounds = await _run_rounds(direct, proxied, IN_FLIGHT, count)
+    return compare(latency_rounds, throughput_rounds)
+
+
+def compare(latency_rounds: Sequence[Round], throughput_rounds: Sequence[Round]) -> Overhead:
+    """Summarize the rounds. Raise `EnvironmentFailed` if a put failed, or if none completed in some round."""
+    if any(result.failed or not result.done for pair in (*latency_rounds, *throughput_rounds) for result in pair):
+        raise EnvironmentFailed("etcd stalled or failed puts during the benchmark; retry on a less busy machine")
+    latencies = [[median(result.latencies_us) / MS for result in pair] for pair in latency_rounds]
+    rates = [[result.done / result.took_s for result in pair] for pair in throughput_rounds]
+    return Overhead(
+        direct_latency_ms=median(direct for direct, _ in latencies),
+        proxied_latency_ms=median(proxied for _, proxied in latencies),
+        added_latency_ms=median(proxied - direct for direct, proxied in latencies),
+        direct_puts_per_s=median(direct for direct, _ in rates),
+        proxied_puts_per_s=median(proxied for _, proxied in rates),
+        throughput_ratio=median(proxied / direct for direct, proxied in rates),
+    )
+
+
+def without_proxies(spec: LabSpec) -> LabSpec:
+    """Return the same etcd lab with members that connect to each other directly."""
+    assert spec.own is not None, "a server file's lab has own options"
+    assert spec.own.servers is not None, "a server file's lab has servers"
+    file = replace(spec.own.servers, servers=tuple(map(_connect_directly, spec.own.servers.servers)))
+    return replace(spec, own=replace(spec.own, servers=file))
+
+
+def _connect_directly(server: Server) -> Server:
+    return replace(
+        server,
+        proxied=(),
+        command=tuple(argument.replace(".proxy}", "}") for argument in server.command),
+        each={name: replace(each, text=each.text.replace(".proxy}", "}")) for name, each in server.each.items()},
+    )
+
+
+class _Lab:
+    """Follows a lab's events, to know its current leader."""
+
+    def __init__(self, session: LiveSession) -> None:
+        self._session = session
+        self._view = session.initial
+        self.has_started = asyncio.Event()  # also set if the lab has failed
+
+    async def follow(self) -> None:
+        try:
+            async for batch in self._session.events():
+                self._view = fold_all(self._view, batch)
+                if self._view.traffic.phase == RUNNING:
+                    self.has_started.set()
+        finally:
+            self.has_started.set()
+
+    async def load(self, in_flight: int) -> LoadResult:
+        view = self._view
+        leader = next((server for server in view.servers if server.node == leader_of(view)), None)
+        if leader is None or view.closed:
+            raise EnvironmentFailed(f"the etcd lab failed: {view.traffic.failure or view.closed or 'no leader'}")
+        port = int(leader.client_address.removeprefix(f"{LOOPBACK}:"))
+        return await put_load(port, in_flight, _ROUND_US / SECOND, warm_up_s=_WARM_UP_S)
+
+
+@asynccontextmanager
+async def _running_lab(spec: LabSpec) -> AsyncIterator[_Lab]:
+    session = await LiveSession.open(spec)
+    lab = _Lab(session)
+    following = asyncio.create_task(lab.follow())  # a TaskGroup would wrap the caller's errors in a group
+    try:
+        await lab.has_started.wait()
+        yield lab
+    finally:
+        following.cancel()
+        await session.close()
+
+
+async def _run_rounds(direct: _Lab, proxied: _Lab, in_flight: int, count: int) -> list[Round]:
+    rounds = []
+    for number in range(count):
+        order = (direct, proxied) if number % 2 else (proxied, direct)
+        results = {lab: await lab.load(in_flight) for lab in order}
+        rounds.append(Round(results[direct], results[proxied]))
+    return rounds
