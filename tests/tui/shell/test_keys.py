@@ -4,7 +4,7 @@ import pytest
 
 from cluster.commands import BY_NAME, parse
 from tests.tui.builders import MODES, SCREENS, keys_in_scope
-from tui.modes.lab.keys import MENUS
+from tui.modes.lab.fault_menus import MENUS
 from tui.shell.action import Action
 from tui.state import UiState
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.tui.modes.lab.test_controller import Bench
-from tui.modes.lab.keys import MENUS
+from tui.modes.lab.fault_menus import MENUS
 
 
 def test_tab_completes_a_unique_match_or_the_common_prefix() -> None:

@@ -28,7 +28,7 @@ from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.roster import build_roster
 from tui.modes.lab import tuning_prompt
-from tui.modes.lab.keys import MENUS, find_choice
+from tui.modes.lab.fault_menus import MENUS, find_choice
 from tui.modes.lab.panes.fault_preview import build_partition_command, preview_command, target_nodes
 from tui.modes.lab.panes.live.nodes import nodes_in_display_order
 from tui.modes.lab.panes.log_lines import filtered_groups, key_after_move

@@ -1,13 +1,13 @@
-"""The keys, fault menus and footer of the lab mode."""
+"""Declares the keys of the lab mode, each as an `Action` with its label, help text and command.
+
+A *scope* is a set of keys that are active together. A *group* is a section of the help screen.
+"""
 
 from __future__ import annotations
 
-import msgspec
-
+from tui.modes.lab.replay_keys import REPLAY_ACTIONS
 from tui.shell.action import Action
-from tui.shell.keys import GENERAL_KEYS, SHELL_SCOPES
-from tui.shell.mode import Footer
-from tui.state import UiState
+from tui.shell.keys import SHELL_SCOPES
 
 # The help heading of each action group.
 TOPICS = {"recording": "Replay", "break": "Inject faults", "repair": "Recover", "steer": "Control the lab"}
@@ -15,34 +15,6 @@ TOPICS = {"recording": "Replay", "break": "Inject faults", "repair": "Recover", 
 SCOPES = SHELL_SCOPES | {"lab", "cluster"}
 # The "detector" scope has the keys that exist only on the Phi screen.
 DETECTOR_SCOPES = SCOPES | {"detector"}
-
-# The footer's groups of keys. Each maps action names to priorities; a narrow footer keeps the lowest numbers.
-_FOOTER_GROUPS: tuple[dict[str, int], ...] = (
-    {
-        "cut": 1,
-        "isolate": 5,
-        "pause": 2,
-        "crash": 2,
-        "degrade": 5,
-        "clock": 8,
-        "disk": 8,
-        "restart": 4,
-        "transfer": 9,
-        "rumour": 9,
-    },
-    {"undo": 3, "heal": 6, "heal-all": 2, "freeze": 4, "tune": 9},
-    {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
-    {"mark": 6, "inspect": 7, "detector": 7, "command": 4, "filter": 9, **GENERAL_KEYS},
-)
-# The keys that matter more on the Gossip screen.
-_GOSSIP_PRIORITIES = {"detector": 1, "tune": 2, "rumour": 3}
-_DETECTOR_FOOTER_GROUPS = (
-    {"pause": 1, "crash": 4, "isolate": 6, "degrade": 5, "restart": 7},
-    {"tune": 1, "undo": 3, "heal-all": 5, "freeze": 2},
-    {"play": 1, "chapter-on": 2, "second-back": 3, "slower": 5},
-    {"next-observer": 6, "chart-span": 3, "why-suspected": 3},
-    {"command": 8, **GENERAL_KEYS},
-)
 
 # In a command template (`text`), {T} stands for the target nodes.
 ACTIONS: tuple[Action, ...] = (
@@ -490,183 +462,5 @@ ACTIONS: tuple[Action, ...] = (
         description="Type a display command, such as `copy screen` or `theme`.",
         order=-1,
     ),
-    Action(
-        name="play",
-        scope="lab",
-        keys=("space",),
-        key_label="space",
-        group="recording",
-        label="Play/pause",
-        role="replay",
-        description="Play or pause the recording.",
-        keywords="play the recording",
-    ),
-    Action(
-        name="chapter-on",
-        scope="lab",
-        keys=("n",),
-        key_label="n N",
-        group="recording",
-        label="Chapter",
-        role="replay",
-        description="Jump to the next (n) or previous (N) chapter. "
-        "A chapter covers one command or fault and its effects.",
-        keywords="find out what happened, chapter by chapter",
-    ),
-    Action(
-        name="chapter-back",
-        scope="lab",
-        keys=("N", "shift+n"),
-        key_label="N",
-        group="recording",
-        role="replay",
-        label="Previous chapter",
-        description="Jump to the previous chapter.",
-    ),
-    Action(
-        name="line-back",
-        scope="lab",
-        keys=("left",),
-        key_label="← →",
-        group="recording",
-        label="Line",
-        role="replay",
-        description="Step to the previous (←) or next (→) log line that matches the filter, if one is set.",
-    ),
-    Action(
-        name="line-on",
-        scope="lab",
-        keys=("right",),
-        key_label="→",
-        group="recording",
-        role="replay",
-        label="Next line",
-        description="Step to the next log line.",
-        keywords="step through the log",
-    ),
-    Action(
-        name="step-back",
-        scope="lab",
-        keys=("comma",),
-        key_label=",",
-        group="recording",
-        role="replay",
-        label="Previous event",
-        description="Step back one event of any kind.",
-    ),
-    Action(
-        name="step-on",
-        scope="lab",
-        keys=("full_stop",),
-        key_label=".",
-        group="recording",
-        role="replay",
-        label="Next event",
-        description="Step forward one event of any kind.",
-    ),
-    Action(
-        name="second-back",
-        scope="lab",
-        keys=("shift+left",),
-        key_label="⇧← →",
-        group="recording",
-        label="Second",
-        role="replay",
-        description="Seek one second back or forward.",
-    ),
-    Action(
-        name="second-on",
-        scope="lab",
-        keys=("shift+right",),
-        key_label="⇧→",
-        group="recording",
-        role="replay",
-        label="Next second",
-        description="Seek one second forward.",
-    ),
-    Action(
-        name="begin",
-        scope="lab",
-        keys=("home",),
-        key_label="home",
-        group="recording",
-        role="replay",
-        label="Start",
-        description="Go to the start of the recording.",
-    ),
-    Action(
-        name="finish",
-        scope="lab",
-        keys=("end",),
-        key_label="end",
-        group="recording",
-        role="replay",
-        label="End",
-        description="Go to the end of the recording.",
-    ),
-    Action(
-        name="slower",
-        scope="lab",
-        keys=("left_square_bracket", "minus"),
-        key_label="[ ]",
-        group="recording",
-        label="Speed",
-        role="replay",
-        description="Slow down or speed up the playback. The - and + keys also work.",
-        keywords="play slower",
-    ),
-    Action(
-        name="faster",
-        scope="lab",
-        keys=("right_square_bracket", "plus", "equals_sign"),
-        key_label="]",
-        group="recording",
-        role="replay",
-        label="Faster",
-        description="Play faster.",
-        keywords="play faster",
-    ),
+    *REPLAY_ACTIONS,
 )
-
-
-class Choice(msgspec.Struct, frozen=True):
-    """A menu entry: its key, its label, and the command template that it puts on the command line."""
-
-    key: str
-    label: str
-    text: str
-
-
-MENUS: dict[str, tuple[Choice, ...]] = {
-    "degrade": (
-        Choice("d", "latency", "latency {T} 80ms ±20ms"),
-        Choice("l", "loss", "loss {T} 20%"),
-        Choice("u", "duplicate", "dup {T} 10%"),
-        Choice("o", "reorder", "reorder {T} 20%"),
-        Choice("t", "throttle", "throttle {T} 64kB/s"),
-    ),
-    "clock": (
-        Choice("s", "skew", "skew {T} +500ms"),
-        Choice("d", "drift", "drift {T} 1.05"),
-    ),
-    "disk": (
-        Choice("s", "slow", "disk {T} slow 200ms"),
-        Choice("h", "hang", "disk {T} hang"),
-        Choice("f", "fail", "disk {T} fail"),
-    ),
-}
-
-
-def find_choice(menu: str, key: str) -> Choice | None:
-    """Return the entry of a fault menu that has this key, if any."""
-    return next((choice for choice in MENUS[menu] if choice.key == key), None)
-
-
-def footer(ui: UiState) -> Footer:
-    """Return the keys that the footer lists on the current screen."""
-    # A recording accepts no commands.
-    hidden = ("mark", "command") if ui.mode == "REPLAY" else ()
-    groups = _DETECTOR_FOOTER_GROUPS if ui.screen == "detector" else _FOOTER_GROUPS
-    if ui.screen == "gossip":
-        groups = tuple({name: _GOSSIP_PRIORITIES.get(name, rank) for name, rank in group.items()} for group in groups)
-    return Footer(groups, hidden, {"detector": ("Phi chart",)}, always_separated=True)

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from tui.modes.lab import keys
+from tui.modes.lab.footer import build_footer
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, Mode, ModeHelp
 from tui.state import UiState
@@ -67,7 +68,7 @@ class LabMode(Mode["LabController"]):
         return keys.DETECTOR_SCOPES if ui.screen == "detector" else keys.SCOPES
 
     def footer(self, ui: UiState) -> Footer:
-        return keys.footer(ui)
+        return build_footer(ui)
 
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.lab.legend import legend_for_screen

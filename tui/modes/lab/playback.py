@@ -79,7 +79,7 @@ class PlaybackController:
         return replace(self._playback.position, hits=self._search.hits if self._search is not None else None)
 
     def do(self, name: str) -> None:
-        """Run the replay action `name`, from the "recording" group of `keys.ACTIONS`. "-on" in a name means forward."""
+        """Run the replay action `name`, from `replay_keys.REPLAY_ACTIONS`. "-on" in a name means forward."""
         playback = self._playback
         event_text = ""
         match name:

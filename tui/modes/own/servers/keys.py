@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.modes.lab.keys import MENUS
+from tui.modes.lab.fault_menus import MENUS
 from tui.modes.own import keys as own_keys
 from tui.shell.action import Action
 from tui.shell.keys import GENERAL_KEYS

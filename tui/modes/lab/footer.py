@@ -1,0 +1,45 @@
+"""Selects the keys that the footer lists on each lab screen. The `keys` module declares them."""
+
+from __future__ import annotations
+
+from tui.shell.keys import GENERAL_KEYS
+from tui.shell.mode import Footer
+from tui.state import UiState
+
+# The footer's groups of keys. Each maps action names to priorities; a narrow footer keeps the lowest numbers.
+_FOOTER_GROUPS: tuple[dict[str, int], ...] = (
+    {
+        "cut": 1,
+        "isolate": 5,
+        "pause": 2,
+        "crash": 2,
+        "degrade": 5,
+        "clock": 8,
+        "disk": 8,
+        "restart": 4,
+        "transfer": 9,
+        "rumour": 9,
+    },
+    {"undo": 3, "heal": 6, "heal-all": 2, "freeze": 4, "tune": 9},
+    {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
+    {"mark": 6, "inspect": 7, "detector": 7, "command": 4, "filter": 9, **GENERAL_KEYS},
+)
+# The keys that matter more on the Gossip screen.
+_GOSSIP_PRIORITIES = {"detector": 1, "tune": 2, "rumour": 3}
+_DETECTOR_FOOTER_GROUPS = (
+    {"pause": 1, "crash": 4, "isolate": 6, "degrade": 5, "restart": 7},
+    {"tune": 1, "undo": 3, "heal-all": 5, "freeze": 2},
+    {"play": 1, "chapter-on": 2, "second-back": 3, "slower": 5},
+    {"next-observer": 6, "chart-span": 3, "why-suspected": 3},
+    {"command": 8, **GENERAL_KEYS},
+)
+
+
+def build_footer(ui: UiState) -> Footer:
+    """Return the keys that the footer lists on the current screen."""
+    # A recording accepts no commands.
+    hidden = ("mark", "command") if ui.mode == "REPLAY" else ()
+    groups = _DETECTOR_FOOTER_GROUPS if ui.screen == "detector" else _FOOTER_GROUPS
+    if ui.screen == "gossip":
+        groups = tuple({name: _GOSSIP_PRIORITIES.get(name, rank) for name, rank in group.items()} for group in groups)
+    return Footer(groups, hidden, {"detector": ("Phi chart",)}, always_separated=True)
