@@ -1,7 +1,7 @@
 """`RecordedRun`: gives the debugger a live or recorded lab through the same interface as a simulated run.
 
 The run's *trace* is its ordered list of events, numbered as *steps*. The `merging` module builds the trace from the
-nodes' reports. A lab has no alternative continuations, so the run is always the original branch, "a".
+nodes' reports.
 
 Invariants:
 - Only recorded steps exist: a query never advances the cluster.
@@ -10,14 +10,13 @@ Invariants:
 
 from __future__ import annotations
 
-from bisect import bisect_right
-from collections.abc import Iterator
+from collections.abc import Sequence
 from typing import Final
 
 from cluster.causes.lab.merging import TraceMerger, WireMessage
 from cluster.causes.lab.protocols import PROTOCOLS
-from cluster.causes.patterns import Hit, Pattern, find_hits
-from cluster.causes.trace import RunTrace, TracedMessage
+from cluster.causes.logged_run import LoggedRun
+from cluster.causes.trace import RunTrace
 from cluster.causes.violations import RecordedViolation
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.telemetry.events import CheckStatusChanged, Event, LabOpened, NodeAdded
@@ -26,7 +25,7 @@ from cluster.telemetry.turns import SentMessage
 STEPS_MAX: Final = 100_000  # a few minutes, or 60 MB
 
 
-class RecordedRun:
+class RecordedRun(LoggedRun):
     """A recorded or live lab run, as a `DebuggableRun`.
 
     Queue the nodes' trace reports with `add_reports` and the lab's events with `add_event`. `settle` then orders them
@@ -38,13 +37,8 @@ class RecordedRun:
         steps_max: The number of steps above which the older half of the trace is discarded.
     """
 
-    name = "a"
-    parent = ""
-    branch_command = ""
-    fork_step = 0
-
     def __init__(self, opened: LabOpened, *, over: bool, steps_max: int = STEPS_MAX) -> None:
-        self.trace = RunTrace(PROTOCOLS)
+        self._trace = RunTrace(PROTOCOLS)
         self._steps_max = steps_max
         self._missed = 0
         self.nodes: tuple[NodeId, ...] = opened.nodes
@@ -53,6 +47,10 @@ class RecordedRun:
         self._trimmed_to_step = 0  # the trace has been discarded up to this step
         self._merger = TraceMerger(lambda record: self.trace.add(record), opened.at_us)
         self.violation: RecordedViolation | None = None
+
+    @property
+    def trace(self) -> RunTrace:
+        return self._trace
 
     @property
     def gap_warning(self) -> str:
@@ -83,18 +81,18 @@ class RecordedRun:
         self._merger.settle(until_us)
         if not self.over and self.steps_available - self._trimmed_to_step > self._steps_max:
             self._trimmed_to_step = self.steps_available - self._steps_max // 2
-            self.trace = self.trace.trimmed_to(self._trimmed_to_step, self.nodes)
+            self._trace = self.trace.trimmed_to(self._trimmed_to_step, self.nodes)
             self._merger.forget(self._trimmed_to_step)
 
     def find_in_flight(self, sender: NodeId, receiver: NodeId, message: WireMessage) -> SentMessage | None:
         """Return the oldest in-flight message with this content, or None if its sending was not traced."""
         return self._merger.find_in_flight(sender, receiver, message)
 
-    # ---- Run protocol -------------------------------------------------------------------------------------------
+    # ---- `DebuggableRun` ----------------------------------------------------------------------------------------
 
     @property
-    def steps_available(self) -> int:
-        return len(self._merger.times) - 1
+    def step_times_us(self) -> Sequence[Micros]:
+        return self._merger.times
 
     @property
     def violation_step(self) -> int:
@@ -104,22 +102,3 @@ class RecordedRun:
             if self.violation is None
             else self.step_at(self._merger.time_of(self.violation.at_us)) or self.steps_available
         )
-
-    def at_us(self, step: int) -> Micros:
-        return self._merger.times[step]
-
-    def step_at(self, at_us: Micros) -> int | None:
-        times = self._merger.times
-        return None if times[-1] < at_us else bisect_right(times, at_us) - 1
-
-    def advance_to(self, step: int) -> bool:
-        return step <= self.steps_available
-
-    def finish(self) -> None:
-        """Do nothing: a recorded run cannot be advanced."""
-
-    def find_message(self, number: int) -> TracedMessage | None:
-        return self.trace.message(number)
-
-    def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
-        return find_hits(self.trace, pattern, after)

@@ -11,16 +11,16 @@ Invariants:
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Iterator
+from collections.abc import Sequence
 from operator import itemgetter
 from typing import Final
 
 from msgspec.structs import replace
 
+from cluster.causes.logged_run import LoggedRun
 from cluster.causes.own.builder import LabEvent, TraceBuilder
 from cluster.causes.participants import sort_participants
-from cluster.causes.patterns import Hit, Pattern, find_hits
-from cluster.causes.trace import RunTrace, TracedMessage
+from cluster.causes.trace import RunTrace
 from cluster.causes.violations import RecordedViolation, list_violations
 from cluster.core.types import MS, Micros
 from cluster.telemetry import traffic
@@ -50,7 +50,7 @@ _Order = tuple[Micros, int, int]
 _Entry = list[MessageRecord] | MessageRecord | LabEvent
 
 
-class ObservedRun:
+class ObservedRun(LoggedRun):
     """A `DebuggableRun` for user-supplied nodes.
 
     Queue events with `add_event`. `settle` then orders them by time and appends them to `trace`.
@@ -62,10 +62,6 @@ class ObservedRun:
         skipped: The number of messages that were above the router's rate limit, and so are not traced.
     """
 
-    name = "a"
-    parent = ""
-    branch_command = ""
-    fork_step = 0
     mistakes: tuple[str, ...] = ()
 
     def __init__(self, opened: LabOpened, *, over: bool, steps_max: int = STEPS_MAX) -> None:
@@ -162,29 +158,10 @@ class ObservedRun:
     # ---- `DebuggableRun` ----------------------------------------------------------------------------------------
 
     @property
-    def steps_available(self) -> int:
-        return len(self._builder.times) - 1
+    def step_times_us(self) -> Sequence[Micros]:
+        return self._builder.times
 
     @property
     def violation_step(self) -> int:
         """The step of the first violation that the trace still has, or 0 if there is none."""
         return next((step for step, _ in list_violations(self.trace)), 0)
-
-    def at_us(self, step: int) -> Micros:
-        return self._builder.times[step]
-
-    def step_at(self, at_us: Micros) -> int | None:
-        times = self._builder.times
-        return None if times[-1] < at_us else bisect_right(times, at_us) - 1
-
-    def advance_to(self, step: int) -> bool:
-        return step <= self.steps_available
-
-    def finish(self) -> None:
-        """Do nothing: an observed run cannot be advanced."""
-
-    def find_message(self, number: int) -> TracedMessage | None:
-        return self.trace.message(number)
-
-    def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
-        return find_hits(self.trace, pattern, after)

@@ -1,0 +1,62 @@
+"""`LoggedRun`: the base class of the runs that the debugger can read but not advance: live labs and recordings.
+
+The run's *trace* is its ordered list of events, numbered as *steps*. Unlike a simulation, a lab has no alternative
+continuations, so the run is always the original branch, "a".
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+
+from cluster.causes.patterns import Hit, Pattern, find_hits
+from cluster.causes.trace import RunTrace, TracedMessage
+from cluster.core.types import Micros
+
+
+class LoggedRun(ABC):
+    """Implements the queries of `debugger.DebuggableRun` from a trace and the times of its steps."""
+
+    name = "a"
+    parent = ""
+    branch_command = ""
+    fork_step = 0
+
+    @property
+    @abstractmethod
+    def trace(self) -> RunTrace:
+        """The steps so far. The oldest ones may have been discarded."""
+
+    @property
+    @abstractmethod
+    def step_times_us(self) -> Sequence[Micros]:
+        """The time of every step, including discarded ones, by step number. Step 0 is the start of the trace."""
+
+    @property
+    def steps_available(self) -> int:
+        return len(self.step_times_us) - 1
+
+    def at_us(self, step: int) -> Micros:
+        """Return the time of an available step."""
+        return self.step_times_us[step]
+
+    def step_at(self, at_us: Micros) -> int | None:
+        """Return the last step at or before a time, or None if the trace ends earlier."""
+        times = self.step_times_us
+        return None if times[-1] < at_us else bisect_right(times, at_us) - 1
+
+    def advance_to(self, step: int) -> bool:
+        """Return whether the trace has `step`. A query never advances the lab."""
+        return step <= self.steps_available
+
+    def finish(self) -> None:  # noqa: B027 - not abstract: no subclass has anything to do
+        """Do nothing, because only a simulation can be run to its end."""
+
+    def find_message(self, number: int) -> TracedMessage | None:
+        """Return the message with the id `number`, or None if the trace has none."""
+        return self.trace.message(number)
+
+    def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
+        """Yield the matches of a search pattern after step `after`."""
+        return find_hits(self.trace, pattern, after)
