@@ -36,7 +36,7 @@ Targets = tuple[str, ...]  # node names, or the roles "leader" and "followers"
 MESSAGE: Final = "message"
 ROLE_OR_LEADER_CHANGE: Final = "becomes"  # a node changes its role or its leader
 PARTITION: Final = "partition"  # as the value of `fault`: any fault that partitions the network
-_PARTITION_KINDS: Final = ("cut", "isolate")
+_PARTITION_KINDS: Final = ("cut", "isolate", "reject")
 OPERATORS: Final[dict[str, Callable[[float, float], bool]]] = {
     "=": lambda a, b: a == b,
     "!=": lambda a, b: a != b,

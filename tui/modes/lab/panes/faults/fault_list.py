@@ -15,6 +15,7 @@ from tui.widgets.drawing.spans import count, draw_bar, duration, fit, format_clo
 FAULT_GLYPHS = {
     "cut": ("╳", "/", "warn"),
     "isolate": ("╳", "/", "warn"),
+    "reject": ("╳", "/", "warn"),
     "pause": ("‖", "=", "paused"),
     "crash": ("✖", "x", "dead"),
     "slow": ("»", ">", "warn"),
