@@ -14,6 +14,7 @@ Terms:
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 import msgspec
 
@@ -143,6 +144,18 @@ class IncidentDetails(msgspec.Struct, frozen=True):
     def short_name(self) -> str:
         """The incident's number, or its slug if it has none."""
         return f"{self.number:02}" if self.number else self.slug
+
+
+class MidRunFix(NamedTuple):
+    """A fix that was applied in the middle of a run. Both fields are empty if there was none.
+
+    Attributes:
+        assignment: The changed setting, such as "ttl=2s".
+        limitation: What the change could not repair, such as "holds taken before never expire".
+    """
+
+    assignment: str = ""
+    limitation: str = ""
 
 
 class IncidentView(ModeView, frozen=True):
@@ -362,11 +375,8 @@ class IncidentView(ModeView, frozen=True):
             return {}
         return {name: value for name, value in minimal_fix.items() if run.settings.get(name) == value}
 
-    def late_fix(self, run: RunView) -> tuple[str, str]:
-        """Return a fix that was applied in the middle of a run and its limitation, or two empty strings.
-
-        Example: ("ttl=2s", "holds taken before never expire").
-        """
+    def late_fix(self, run: RunView) -> MidRunFix:
+        """Return the first fix that was applied in the middle of `run` and so could not repair everything."""
         set_mid_run = {fault.target for fault in run.faults if fault.fault_type == "set"}
         for setting in self.settings:
             assignment = f"{setting.name}={setting.fixed}"
@@ -375,8 +385,8 @@ class IncidentView(ModeView, frozen=True):
                 and assignment in set_mid_run
                 and run.settings.get(setting.name) == setting.fixed
             ):
-                return assignment, setting.late_limitation
-        return "", ""
+                return MidRunFix(assignment, setting.late_limitation)
+        return MidRunFix()
 
     def processes(self, side: str) -> tuple[str, ...]:
         """Return the process names of the displayed run, in the timeline's order."""

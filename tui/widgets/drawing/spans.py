@@ -76,6 +76,22 @@ def pad(spans: list[Span], column: int) -> None:
     spans.append((" " * max(1, missing), ""))
 
 
+def merge_spans(cells: Iterable[Span]) -> list[Span]:
+    """Merge adjacent spans of the same style, to reduce the number of segments to paint."""
+    spans: list[Span] = []
+    texts: list[str] = []
+    style = ""
+    for text, cell_style in cells:
+        if texts and cell_style != style:
+            spans.append(("".join(texts), style))
+            texts = []
+        texts.append(text)
+        style = cell_style
+    if texts:
+        spans.append(("".join(texts), style))
+    return spans
+
+
 def wrap_to_rows(
     text: str, width: int, style: str, prefix: str = "", prefix_style: str = "dim", lines_max: int = 3
 ) -> list[Row]:

@@ -220,7 +220,7 @@ def _draw_note(line: LineBuffer, turn: Turn, layout: ColumnLayout, width: int) -
             return
 
 
-def state_change_glyph(turn: Turn) -> tuple[str, str]:
+def state_change_glyph(turn: Turn) -> Span:
     """Return the glyph and style for a role, leader or log change, a suspicion or a rumor, or else ("", "")."""
     role = turn.change("role")
     leader = turn.change("leader")

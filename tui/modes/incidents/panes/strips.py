@@ -12,7 +12,6 @@ Invariants:
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import groupby
 
 import msgspec
 
@@ -22,7 +21,7 @@ from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes import scrolling
 from tui.modes.incidents.panes.values import value_mark
 from tui.state import Span, UiState
-from tui.widgets.drawing.spans import pad, width_of
+from tui.widgets.drawing.spans import merge_spans, pad, width_of
 
 SHADES = "·░░░▒▒▒▓▓█"
 HIGHLIGHT_GLYPH = "◆"
@@ -66,10 +65,10 @@ def render_strips(run: RunView, width: int, height: int, ui: UiState = _DEFAULT_
     for name in names:
         cells = _render_strip(column, strips[name], entries_per_cell)
         lines.append(
-            [*_lay_out_columns(starts, [(name, ""), *texts[name], ("", "")]), *_merge_spans(cells[:cells_per_line])]
+            [*_lay_out_columns(starts, [(name, ""), *texts[name], ("", "")]), *merge_spans(cells[:cells_per_line])]
         )
         lines += [
-            [(" " * starts[-1], ""), *_merge_spans(cells[start : start + cells_per_line])]
+            [(" " * starts[-1], ""), *merge_spans(cells[start : start + cells_per_line])]
             for start in range(cells_per_line, cells_per_line * lines_per_strip, cells_per_line)
         ]
     return [*lines, [(f" {scrolling.describe_hidden_rows(ui, hidden)}", "dim")]] if hidden else lines
@@ -113,8 +112,3 @@ def _render_strip(column: Column, strip: Strip, entries_per_cell: int) -> list[S
         else:
             cells.append((SHADES[int(level)], "bad" if evaluate_test(column.bad, level) else "accent"))
     return cells
-
-
-def _merge_spans(cells: Sequence[Span]) -> list[Span]:
-    """Merge adjacent cells that have the same style."""
-    return [("".join(glyph for glyph, _ in group), style) for style, group in groupby(cells, key=lambda cell: cell[1])]

@@ -31,7 +31,7 @@ from tui.modes.incidents.process_order import ordered_processes
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, TIMELINE_PANE, IncidentView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import count, duration, fit, pad, width_of
+from tui.widgets.drawing.spans import count, duration, fit, merge_spans, pad, width_of
 
 LABEL_WIDTH = 23
 NAME_WIDTH = 10
@@ -363,15 +363,4 @@ def render_process_activity(run: RunView, process: ObservedProcess, axis: TimeAx
                 for beat in beats:
                     if axis.start_ns <= (beat + 1) * TIMELINE_SLOT_NS and beat * TIMELINE_SLOT_NS <= axis.now_ns:
                         cells[axis.cell_at(beat * TIMELINE_SLOT_NS)] = (glyph, style)
-    return _merge_spans(cells)
-
-
-def _merge_spans(cells: list[Span]) -> list[Span]:
-    """Merge adjacent cells that have the same style."""
-    spans: list[Span] = []
-    for text, style in cells:
-        if spans and spans[-1][1] == style:
-            spans[-1] = (spans[-1][0] + text, style)
-        else:
-            spans.append((text, style))
-    return spans
+    return merge_spans(cells)

@@ -16,6 +16,7 @@ from __future__ import annotations
 from scenarios.spec.view import Column, parse_show
 from scenarios.watch.differences import format_cell, rank_of, rank_of_cell
 from scenarios.watch.run_view import RunView
+from tui.state import Span
 from tui.widgets.drawing.spans import draw_bar
 
 GAUGE_WIDTH = 10
@@ -23,7 +24,7 @@ CAUSED_BY_FAULT_MARK = ("▒", "warn")
 _MARK_BY_RANK = {-1: ("✖", "bad"), 0: ("", ""), 1: ("✓", "good")}  # by rank: bad, neutral, good
 
 
-def plain_value_mark(run: RunView, row_name: str, column_index: int) -> tuple[str, str]:
+def plain_value_mark(run: RunView, row_name: str, column_index: int) -> Span:
     """Return the mark of one table value: ✓, ✖, ▒ or none. Ignore whether the fault was handled."""
     rank = rank_of_cell(run, row_name, column_index)
     return (
@@ -31,7 +32,7 @@ def plain_value_mark(run: RunView, row_name: str, column_index: int) -> tuple[st
     )
 
 
-def counter_mark(run: RunView, counter_index: int) -> tuple[str, str]:
+def counter_mark(run: RunView, counter_index: int) -> Span:
     """Return the mark of a counter. A total that is still too low stays neutral until the run is over."""
     counter = run.view.counter[counter_index]
     rank = rank_of(counter, run.counters[counter_index].compared)
@@ -45,7 +46,7 @@ def _may_still_reach_minimum(counter: Column) -> bool:
     return parse_show(counter)[0] in ("count", "sum") and not counter.stage and counter.bad.startswith("<")
 
 
-def value_mark(run: RunView, row_name: str, column_index: int) -> tuple[str, str]:
+def value_mark(run: RunView, row_name: str, column_index: int) -> Span:
     """Return the mark of one table value, with a green ✓ in place of ▒ if the run handled the fault."""
     rank = rank_of_cell(run, row_name, column_index)
     if rank < 0 and _is_caused_by_fault(run, row_name, column_index):

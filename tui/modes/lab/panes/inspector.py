@@ -90,6 +90,11 @@ def _render_labelled_rows(label: str, text: str, width: int, style: str = "") ->
     return wrap_to_rows(text, width, style, prefix=f"{label:<{LABEL_WIDTH}}", prefix_style="axis", lines_max=3)
 
 
+def _render_field(label: str, value: Span, width: int) -> list[Row]:
+    text, style = value
+    return _render_labelled_rows(label, text, width, style)
+
+
 # ---- facts --------------------------------------------------------------------------------------------------------
 
 
@@ -106,13 +111,13 @@ def _render_detail_rows(view: ClusterView, node: NodeView, width: int) -> list[R
         "role", role_text + (f" (last report {duration(age)} ago)" if stale else ""), width, style
     )
     if state.role != "observer":
-        lines += _render_labelled_rows("log", *_describe_log(view, state, width))
-        lines += _render_labelled_rows("timer", *_describe_timer(view, node, state, width))
+        lines += _render_field("log", _describe_log(view, state), width)
+        lines += _render_field("timer", _describe_timer(view, node, state), width)
         if state.proposals_waiting or state.reads_waiting:
             text = f"{count(state.proposals_waiting, 'write')} and {count(state.reads_waiting, 'read')} pending"
             lines += _render_labelled_rows("clients", text, width)
-    lines += _render_labelled_rows("disk", *_describe_disk(view, state, width))
-    lines += _render_labelled_rows("clock", *_describe_clock(node, state, width))
+    lines += _render_field("disk", _describe_disk(view, state), width)
+    lines += _render_field("clock", _describe_clock(node, state), width)
     lines += _render_labelled_rows("traffic", _describe_traffic(state), width)
     if node.warning_count:
         lines += _render_labelled_rows("warnings", f"{node.warning_count}, latest: {node.last_warning}", width, "warn")
@@ -138,8 +143,8 @@ def _render_process_rows(view: ClusterView, node: NodeView, width: int) -> list[
     return lines
 
 
-def _describe_role(view: ClusterView, node: NodeView, state: NodeState) -> tuple[str, str]:
-    """Describe the role that the node reports and whether it is stale. Return the text and its style."""
+def _describe_role(view: ClusterView, node: NodeView, state: NodeState) -> Span:
+    """Describe the role that the node reports and whether it is stale."""
     if state.role == "observer":
         return "observer (gossip only)", ""
     leader = current_leader(view)
@@ -161,8 +166,8 @@ def _describe_role(view: ClusterView, node: NodeView, state: NodeState) -> tuple
     )
 
 
-def _describe_log(view: ClusterView, state: NodeState, width: int) -> tuple[str, int, str]:
-    """Return the text, width and style of the `log` row, as arguments for `_render_labelled_rows`."""
+def _describe_log(view: ClusterView, state: NodeState) -> Span:
+    """Describe the log indexes, and the entries that are uncommitted or will be overwritten."""
     uncommitted = state.last_index - state.commit
     text = f"last {state.last_index}, committed {state.commit}, applied {state.applied}"
     overwritten_from = first_overwritten_index(state, current_leader(view))
@@ -170,37 +175,36 @@ def _describe_log(view: ClusterView, state: NodeState, width: int) -> tuple[str,
         lost = state.last_index - overwritten_from + 1
         return (
             f"{text}; {count(lost, 'entry', 'entries')} from index {overwritten_from} will be overwritten",
-            width,
             "bad",
         )
     uncommitted_note = f"; {count(uncommitted, 'entry', 'entries')} not committed" if uncommitted else ""
-    return text + uncommitted_note, width, ""
+    return text + uncommitted_note, ""
 
 
-def _describe_timer(view: ClusterView, node: NodeView, state: NodeState, width: int) -> tuple[str, int, str]:
+def _describe_timer(view: ClusterView, node: NodeView, state: NodeState) -> Span:
     if node.process != "up":
-        return "stopped: the process is not running", width, "dim"
+        return "stopped: the process is not running", "dim"
     if state.role == "leader":
         if state.quorum_age_us < 0:
-            return "no quorum contact yet", width, "warn"
+            return "no quorum contact yet", "warn"
         has_contact = has_quorum_contact(view, state)
-        return f"last quorum contact {duration(state.quorum_age_us)} ago", width, "" if has_contact else "bad"
+        return f"last quorum contact {duration(state.quorum_age_us)} ago", "" if has_contact else "bad"
     if state.election_in_us < 0:
-        return "no election timer", width, "dim"
-    return f"election timeout in {duration(state.election_in_us)}", width, ""
+        return "no election timer", "dim"
+    return f"election timeout in {duration(state.election_in_us)}", ""
 
 
-def _describe_disk(view: ClusterView, state: NodeState, width: int) -> tuple[str, int, str]:
+def _describe_disk(view: ClusterView, state: NodeState) -> Span:
     cause = explain_disk_problem(view, state.node)
     busy = f"write pending for {duration(state.disk_busy_us)}" if state.disk_busy_us else "idle"
     median = f"{state.fsync_us} µs" if state.fsync_us < 10_000 else duration(state.fsync_us)
-    return f"{busy}, fsync {median} (median)" + (f" · {cause}" if cause else ""), width, "bad" if cause else ""
+    return f"{busy}, fsync {median} (median)" + (f" · {cause}" if cause else ""), "bad" if cause else ""
 
 
-def _describe_clock(node: NodeView, state: NodeState, width: int) -> tuple[str, int, str]:
+def _describe_clock(node: NodeView, state: NodeState) -> Span:
     skew = f"skew {'+' if state.skew_us > 0 else '−'}{duration(abs(state.skew_us))}" if state.skew_us else "no skew"
     stall = f", last stall {duration(node.frozen_us)}" if node.frozen_us else ""
-    return skew + stall, width, "warn" if state.skew_us else ""
+    return skew + stall, "warn" if state.skew_us else ""
 
 
 def _describe_traffic(state: NodeState) -> str:

@@ -17,13 +17,12 @@ from tui.modes.lab.panes.gossip.columns import (
     SIDE_SEPARATOR,
     align_in_column,
     lay_out_columns,
-    merge_spans,
     nodes_by_column,
     render_column_headings,
 )
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states, node_glyph
-from tui.widgets.drawing.spans import count, fit, join_names, wrap_to_rows
+from tui.widgets.drawing.spans import count, fit, join_names, merge_spans, wrap_to_rows
 from tui.widgets.log_cells import TERM_STYLE_COUNT
 
 BAND_LETTERS = "abcdefghijklmnopqrstuvwxyz"

@@ -81,19 +81,3 @@ def render_column_headings(layout: ColumnLayout, indent: int) -> list[list[Span]
 
 def _digit_at(number: str, position_from_right: int) -> str:
     return number[-1 - position_from_right] if len(number) > position_from_right else " "
-
-
-def merge_spans(cells: Sequence[Span]) -> list[Span]:
-    """Merge adjacent spans of the same style, to reduce the number of segments to paint."""
-    spans: list[Span] = []
-    texts: list[str] = []
-    style = ""
-    for text, cell_style in cells:
-        if texts and cell_style != style:
-            spans.append(("".join(texts), style))
-            texts = []
-        texts.append(text)
-        style = cell_style
-    if texts:
-        spans.append(("".join(texts), style))
-    return spans

@@ -27,13 +27,12 @@ from tui.modes.lab.panes.gossip.columns import (
     ColumnLayout,
     align_in_column,
     lay_out_columns,
-    merge_spans,
     nodes_by_column,
     render_column_headings,
 )
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import count, duration, fit, pack_into_lines, wrap_to_rows
+from tui.widgets.drawing.spans import count, duration, fit, merge_spans, pack_into_lines, wrap_to_rows
 
 # Lags, in heartbeats, shown as a warning and as an error: 0.5 s and 2 s at the usual 100 ms interval.
 WARN_HEARTBEATS = 5
@@ -250,7 +249,7 @@ def _find_largest_in_table(table: LagTable) -> LargestLag:
     return LargestLag(worst, observer, subject)
 
 
-def _describe_largest_lag(view: ClusterView, table: LagTable, width: int) -> tuple[str, str]:
+def _describe_largest_lag(view: ClusterView, table: LagTable, width: int) -> Span:
     """Return a sentence about the largest lag, and its style."""
     worst, observer, subject = _find_largest_in_table(table)
     if worst < WARN_HEARTBEATS:

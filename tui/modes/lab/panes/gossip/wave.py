@@ -20,14 +20,13 @@ from tui.modes.lab.panes.gossip.columns import (
     ColumnLayout,
     align_in_column,
     lay_out_columns,
-    merge_spans,
     nodes_by_column,
     render_column_headings,
 )
 from tui.modes.lab.panes.gossip.epidemic import expected_spread, min_push_rounds
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import count, draw_bar, duration, fit, join_names, wrap_to_rows
+from tui.widgets.drawing.spans import count, draw_bar, duration, fit, join_names, merge_spans, wrap_to_rows
 
 ROUND_LABEL_WIDTH = 7  # the column of round numbers
 # Maps a node's state in one round to (glyph, ASCII glyph, style).

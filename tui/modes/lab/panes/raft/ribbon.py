@@ -13,7 +13,7 @@ from cluster.telemetry.quorum import is_running
 from cluster.telemetry.view import LEADER_TERMS_MAX, ClusterView, LeaderTerm
 from tui.modes.lab.connectivity import highest_term
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import SECOND_US, count, duration, fit, format_clock
+from tui.widgets.drawing.spans import SECOND_US, count, duration, fit, format_clock, merge_spans
 from tui.widgets.log_cells import term_style
 
 WINDOW_MIN_US = 30 * SECOND_US
@@ -119,7 +119,7 @@ def _render_timeline(view: ClusterView, gaps: list[LeaderlessPeriod], width: int
             _paint_label(
                 leader_term, cell_spans, column(leader_term.began_us), column(end) if leader_term.ended_us else cells
             )
-    return [(head, "axis"), *_merge_spans(cell_spans), (tail, "axis")]
+    return [(head, "axis"), *merge_spans(cell_spans), (tail, "axis")]
 
 
 def _paint_term(
@@ -171,16 +171,6 @@ def _paint_gap(
         left = start_column + (end_column - start_column - len(label)) // 2
         for offset, letter in enumerate(label):
             cell_spans[left + offset] = (letter, "bad")
-
-
-def _merge_spans(cell_spans: list[Span]) -> list[Span]:
-    spans: list[Span] = []
-    for text, style in cell_spans:
-        if spans and spans[-1][1] == style:
-            spans[-1] = (spans[-1][0] + text, style)
-        else:
-            spans.append((text, style))
-    return spans
 
 
 def _render_axis(view: ClusterView, width: int) -> list[Span]:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from tests.tui import sample_raft_gossip as sample
 from tui.modes.lab.connectivity import sorted_by_side
-from tui.modes.lab.panes.gossip.columns import lay_out_columns, merge_spans, nodes_by_column, render_column_headings
+from tui.modes.lab.panes.gossip.columns import lay_out_columns, nodes_by_column, render_column_headings
+from tui.widgets.drawing.spans import merge_spans
 
 
 def test_columns_shrink_before_they_are_pooled() -> None:
