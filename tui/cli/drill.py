@@ -34,6 +34,7 @@ from tui.cli.incident_options import (
 )
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.metrics_option import METRICS_OPTION, export_drill_metrics, find_metrics_server
+from tui.cli.share_options import share_options
 from tui.cli.user_paths import drills_home, effects_home
 
 if TYPE_CHECKING:
@@ -45,6 +46,7 @@ if TYPE_CHECKING:
     from scenarios.spec.model import IncidentSpec
     from tui.modes.drill.run import DrillOptions, DrillRun
     from tui.state import UiState
+    from tui.web.settings import ShareSettings
 
 # The role in which a user joins a drill.
 JoinRole = Literal["trainee", "instructor", "observer"]
@@ -61,6 +63,11 @@ _JOIN_HELP = (
 _OUT_HELP = (
     "Also write the result to FILE as JSON, for `faultline drills FILE`. Earlier content of FILE is kept under a "
     "numbered name."
+)
+_SHARE_HELP = "Run a team drill in browsers: print a link for each responder, for an instructor and for observers."
+_RESPONDERS_HELP = (
+    "With --share, the names of up to eight responders, separated by commas. The first is the incident commander.  "
+    "[default: Commander,Responder]"
 )
 
 EPILOG = """\
@@ -118,6 +125,8 @@ Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctl
 @METRICS_OPTION
 @click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
+@click.option("--responders", multiple=True, metavar="NAMES", help=_RESPONDERS_HELP)
+@share_options(_SHARE_HELP)
 @run_options
 def command(
     slug: str,
@@ -133,6 +142,8 @@ def command(
     out: str | None,
     theme: str,
     ascii_only: bool,
+    responders: tuple[str, ...],
+    share: ShareSettings | None,
     seed: int | None,
     scale: float | None,
     backends: tuple[str, ...],
@@ -156,6 +167,7 @@ def command(
     trainee = _normalize_name(name)
     sink = ResultSink(out)
     interactive = not script and sys.stdin.isatty() and not (as_json and is_background_job())
+    _check_share_options(share, responders, role, script=bool(script), lines=lines, ascii_only=ascii_only)
     if role is not None:
         from tui.cli.drill_join import find_drill_for_trainee, invite_trainee, join_drill
 
@@ -171,7 +183,7 @@ def command(
             raise UsageError(f"--metrics cannot be combined with --join {role}: pass it to the trainee's command")
         if role != "trainee":
             return invite_trainee(slug, choose_seed(seed), level, batches or 0) if slug else join_drill(role, seed)
-        chosen = find_drill_for_trainee(seed, interactive=interactive)
+        chosen = find_drill_for_trainee(seed, interactive=interactive or share is not None)
         if isinstance(chosen, ClaimedCheckpoint):
             resumed_plan = chosen.log.plan
             resumed = chosen
@@ -218,7 +230,51 @@ def command(
         ascii_only=ascii_only,
         around_session=partial(export_drill_metrics, spec),
     )
+    if share is not None:
+        return _share_and_report(options, responders, share, sink, as_json=as_json)
     return _run_and_report(options, plan, actions, sink, interactive=interactive, lines=lines, as_json=as_json)
+
+
+def _check_share_options(
+    share: ShareSettings | None,
+    responders: tuple[str, ...],
+    role: JoinRole | None,
+    *,
+    script: bool,
+    lines: bool,
+    ascii_only: bool,
+) -> None:
+    """Raise `UsageError` for options that conflict with `--share` or need it."""
+    if share is None:
+        if responders:
+            raise UsageError("--responders needs --share")
+        return
+    conflicts = {
+        "--script": script,
+        "--lines": lines,
+        "--ascii": ascii_only,
+        f"--join {role}": role not in (None, "trainee"),
+    }
+    if conflict := next((option for option, is_given in conflicts.items() if is_given), ""):
+        raise UsageError(f"--share cannot be combined with {conflict}: in a team drill, everyone uses a browser")
+    if responders and role is not None:
+        raise UsageError("--responders cannot be combined with --join: a resumed drill keeps its team")
+
+
+def _share_and_report(
+    options: DrillOptions, responders: tuple[str, ...], share: ShareSettings, sink: ResultSink, *, as_json: bool
+) -> int:
+    """Host a team drill, print its result and return the exit code."""
+    from scenarios.drill.team import Team
+    from tui.cli.drill_share import build_team, host_team_drill
+
+    saved_members = options.checkpoint.log.members if options.checkpoint is not None else ()
+    team = Team(saved_members) if saved_members else build_team(responders)
+    try:
+        interrupted = host_team_drill(options, team, share)
+    finally:  # a drill that was scored is reported even if saving it failed
+        _report(sink, as_json=as_json, interactive=False)
+    return _conclude(sink, interrupted=interrupted, as_json=as_json)
 
 
 def _run_and_report(
@@ -241,6 +297,11 @@ def _run_and_report(
                 _run_text_drill(options, plan, actions, interactive=interactive)
     finally:  # a drill that was scored is reported even if saving it failed
         _report(sink, as_json=as_json, interactive=interactive)
+    return _conclude(sink, interrupted=interrupted, as_json=as_json)
+
+
+def _conclude(sink: ResultSink, *, interrupted: bool, as_json: bool) -> int:
+    """Return the exit code. With `as_json`, also print an empty result if no drill was completed."""
     if interrupted:
         return INTERRUPTED
     if sink.latest is None and as_json:  # the trainee quit: print a document that `drills` accepts

@@ -69,8 +69,8 @@ def _lay_out(modes: ModeSet, ui: UiState, width: int) -> tuple[Row, dict[str, ra
     keys = []
     for position, group in enumerate(footer.groups):
         for name, priority in group.items():
-            action = modes.by_name[name]
-            if name not in footer.hidden and action.is_offered(ui, scopes):
+            action = modes.by_name.get(name)
+            if action is not None and name not in footer.hidden and action.is_offered(ui, scopes):
                 labels = footer.labels.get(name) or (action.label,)
                 keys.append(_Key(priority, name, position, action.key_label, labels, action.is_allowed(ui)))
     return _fit_keys(tuple(keys), width, footer.always_separated)

@@ -5,7 +5,7 @@ A *mode* is one feature of the dashboard, such as the lab or the debugger (see `
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from importlib import import_module
 from pkgutil import resolve_name
 from typing import Any, TypeVar, cast
@@ -27,15 +27,19 @@ class ModeSet:
     and every mode wins over the shell. Raises `ValueError` if two actions, screens, overlays or panes have the same
     name.
 
+    If `allowed` is given, the set contains only the actions with those names. The others have no key, no footer entry
+    and no help entry.
+
     Attributes:
         modes: In the order of registration. The first is the home mode, whose controller always runs.
         topics: Help headings by `Action.group`: those of the last mode first, those of the shell last.
         actions: All actions, in the order of the help screen.
     """
 
-    def __init__(self, modes: Iterable[Mode[Any]]) -> None:
+    def __init__(self, modes: Iterable[Mode[Any]], allowed: Container[str] | None = None) -> None:
         self.modes = tuple({mode.name: mode for mode in modes}.values())
         declared = [*keys.ACTIONS, *(action for mode in self.modes for action in mode.actions)]
+        declared = [action for action in declared if allowed is None or action.name in allowed]
         self.by_name = _index("action", ((action.name, action) for action in declared))
         self.topics = {group: title for mode in reversed(self.modes) for group, title in mode.topics.items()}
         self.topics |= keys.TOPICS

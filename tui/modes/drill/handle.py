@@ -22,13 +22,18 @@ class DrillHandle:
         self._drill = drill
         self._search_phrase = ""  # the latest that was requested
         self._search_result = SearchResult()
+        self._requested_batch = 0
         self._older_batch: Batch | None = None
         self.on_change: Callable[[DrillView], None] = lambda view: None
         self.view = drill.view
 
+    def _shared_view(self) -> DrillView:
+        """Return the drill's view, without this console's own state."""
+        return self._drill.view
+
     def refresh(self) -> None:
         """Combine the drill's current view with this console's state, and report the result."""
-        self.view = replace(self._drill.view, search=self._search_result, older_batch=self._older_batch)
+        self.view = replace(self._shared_view(), search=self._search_result, older_batch=self._older_batch)
         self.on_change(self.view)
 
     async def run(self) -> None:
@@ -37,15 +42,17 @@ class DrillHandle:
         await self._drill.run()
 
     async def load_batch(self, batch: int) -> None:
-        """Load the log of an older batch."""
-        if (loaded := await self._drill.read_batch(batch)) is not None:
-            self._older_batch = loaded
-            self.refresh()
+        """Load the log of an older batch. A request that a newer one supersedes while it waits is skipped."""
+        self._requested_batch = batch
+        async with self._drill.archive_lock:
+            if batch == self._requested_batch and (loaded := await self._drill.read_batch(batch)) is not None:
+                self._older_batch = loaded
+                self.refresh()
 
     async def search(self, phrase: str) -> None:
         """Search the completed batches. A search that a newer one supersedes while it waits is skipped."""
         self._search_phrase = phrase
-        async with self._drill.search_lock:
+        async with self._drill.archive_lock:
             if phrase == self._search_phrase:
                 self._search_result = await self._drill.search(phrase)
                 self.refresh()

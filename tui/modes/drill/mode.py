@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, ClassVar
 
 from tui.modes.drill import keys
 from tui.modes.drill.state import CONSOLE_SCREEN
+from tui.shell.action import Action
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, Mode, ModeHelp
 from tui.state import UiState
@@ -44,8 +46,8 @@ class DrillMode(Mode["DrillController"]):
         "drill_title": "tui.modes.drill.panes.title",
     }
     stylesheet = Path(__file__).with_name("styles.tcss")
-    actions = keys.ACTIONS
-    topics = keys.TOPICS
+    actions: ClassVar[Sequence[Action]] = keys.ACTIONS
+    topics: ClassVar[Mapping[str, str]] = keys.TOPICS
 
     def __init__(self, drill: Drill | None = None) -> None:
         self._drill = drill

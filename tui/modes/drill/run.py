@@ -39,6 +39,7 @@ from scenarios.drill.scoring import HINT_COST, BatchResult, DrillLog, clean_stre
 from scenarios.drill.search import SearchResult
 from scenarios.drill.session import DrillSession
 from scenarios.drill.targets import target_times
+from scenarios.drill.team import Member, Team
 from scenarios.run.runner import choose_seed
 from scenarios.run.time_scale import measure_core_share, measure_uncapped_scale
 from scenarios.spec.model import IncidentSpec
@@ -66,6 +67,7 @@ class DrillOptions(msgspec.Struct, frozen=True):
         on_finished: Called with each drill as soon as it is scored. It must not raise.
         theme: The console's color theme; "" for the configured one.
         around_session: Returns a context that is active while the given session runs.
+        team: The participants of a team drill; None for a solo drill.
     """
 
     spec: IncidentSpec
@@ -85,6 +87,7 @@ class DrillOptions(msgspec.Struct, frozen=True):
     theme: str = ""
     ascii_only: bool = False
     around_session: Callable[[DrillSession], AbstractAsyncContextManager[object]] = lambda session: nullcontext()
+    team: Team | None = None
 
 
 class DrillRun:
@@ -93,7 +96,7 @@ class DrillRun:
     It holds no state of any console. Each console uses it through its own `tui.modes.drill.handle.DrillHandle`.
 
     Attributes:
-        search_lock: Held during a search, so that the searches of all consoles together use one thread.
+        archive_lock: Held during `search` and `read_batch`, so that all consoles together use one thread.
     """
 
     def __init__(self, options: DrillOptions) -> None:
@@ -103,13 +106,23 @@ class DrillRun:
         self._session = self._new_session()
         self._began_s = time.monotonic()
         self._archive = archive_logs(self._session)
-        self.search_lock = asyncio.Lock()
+        self.archive_lock = asyncio.Lock()
         self._failure = ""
         self._checkpoint_file: Path | None = None  # checkpoint of the unfinished drill
         self._ended = asyncio.Event()
         self.on_change: Callable[[DrillView], None] = lambda view: None
         self.view = NO_DRILL
         self.last_saved: SavedDrill | None = None  # the last completed drill
+
+    @property
+    def session(self) -> DrillSession:
+        """The session of the current drill. `run` replaces it."""
+        return self._session
+
+    @property
+    def is_resumable(self) -> bool:
+        """Whether the drill has left a checkpoint from which it can be resumed."""
+        return self._checkpoint_file is not None and self._checkpoint_file.exists()
 
     def _new_plan(self) -> Plan:
         if self._options.checkpoint is not None:
@@ -122,6 +135,8 @@ class DrillRun:
             options.spec, self._plan, (), options.runs_dir, options.scale, options.backends, lambda text: None
         )
         session.interactive = True
+        if options.team is not None:
+            session.team = options.team
         session.required_scale = partial(measure_uncapped_scale, options.spec.scenario.core_share)
         session.core_share = measure_core_share
         return session
@@ -152,6 +167,7 @@ class DrillRun:
             if options.checkpoint is not None:
                 await asyncio.to_thread(self._session.resume, options.checkpoint)
                 self._began_s -= options.checkpoint.log.duration_s
+                self._session.team = options.team or self._session.team
             with checkpointing(
                 options.history_dir,
                 self._session,
@@ -181,7 +197,7 @@ class DrillRun:
             if self.view.debrief is None:
                 self._failure = self._failure or "interrupted"
             self._ended.set()
-            self._update_view()
+            self.update_view()
 
     def _build_debrief(self, drill: SavedDrill) -> Debrief:
         slug = self._options.spec.slug
@@ -200,7 +216,7 @@ class DrillRun:
 
     async def _report_progress(self) -> None:
         while True:
-            self._update_view()
+            self.update_view()
             await asyncio.sleep(REPORT_PERIOD_S)
 
     async def close(self, *, keep_checkpoint: bool = False) -> None:
@@ -214,12 +230,16 @@ class DrillRun:
 
     # ---- commands ---------------------------------------------------------------------------------------------------
 
-    def execute(self, line: str) -> str:
-        """Execute a typed action and return its result, if it has one. Raise `UsageError` if it is rejected."""
+    def execute(self, line: str, member: Member | None = None) -> str:
+        """Execute a typed action and return its result, if it has one. Raise `UsageError` if it is rejected.
+
+        In a team drill, `member` is the sender, whose role must permit the action.
+        """
         if self._ended.is_set():
             raise UsageError("the drill has ended")
-        result = self._session.perform(parse_action(line, self._options.spec, self._plan.choices))
-        self._update_view()
+        action = parse_action(line, self._options.spec, self._plan.choices)
+        result = self._session.perform(action) if member is None else self._session.perform_as(member, action)
+        self.update_view()
         return result
 
     def complete(self, text: str) -> tuple[str, ...]:
@@ -256,7 +276,8 @@ class DrillRun:
 
     # ---- view -------------------------------------------------------------------------------------------------------
 
-    def _update_view(self) -> None:
+    def update_view(self) -> None:
+        """Build the view from the session's current state, and report it."""
         if self.view.debrief is None:
             self.view = self._current_view()
         self.on_change(self.view)
@@ -312,6 +333,7 @@ class DrillRun:
             severity=session.severity,
             last_update=last_arguments.get(Verb.UPDATE, ""),
             update_age_s=log.elapsed_s(updated_s, session.now_s),
+            paused_since_page_s=session.now_s - page_s - log.elapsed_s(page_s, session.now_s),
             update_interval_s=target_times(log).update_interval_s,
             changes=changes,
             release_ids={
@@ -333,7 +355,9 @@ class DrillRun:
     def _hints(self) -> tuple[Hint, ...]:
         """Return the instructor's hints and the requested ones, oldest first."""
         hints = [
-            (remark.at_s, Hint(remark.text, "instructor")) for remark in self._session.remarks if remark.kind == "hint"
+            (remark.at_s, Hint(remark.text, remark.actor or "instructor"))
+            for remark in self._session.remarks
+            if remark.kind == "hint"
         ]
         hints += [
             (action.at_s, Hint(action.action.argument))

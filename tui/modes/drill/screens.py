@@ -39,6 +39,11 @@ EXTRA_LINES_MAX = 2  # lines that the ALERTS pane may grow by, for hints and fur
 DIALOG_PANE = "console_dialog"
 
 
+def count_extra_alert_lines(view: DrillView) -> int:
+    """Return the number of extra lines that the ALERTS pane needs for hints and for further alerts."""
+    return min(len(view.hints) + max(0, len(view.alerts) - 2), EXTRA_LINES_MAX)
+
+
 class ConsoleScreen(ModeScreen):
     """The on-call console. A dialog replaces the metrics and processes, or all panes on a small terminal."""
 
@@ -112,9 +117,8 @@ class ConsoleScreen(ModeScreen):
         return ("log",) if focused == "alerts" else ("alerts",)
 
     def item_count(self, view: View) -> int:
-        """Return the number of extra lines that the ALERTS pane needs for hints and for further alerts."""
         assert isinstance(view, DrillView)
-        return min(len(view.hints) + max(0, len(view.alerts) - 2), EXTRA_LINES_MAX)
+        return count_extra_alert_lines(view)
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
         """Set the heights of the ALERTS pane and of the row that contains it.

@@ -62,7 +62,7 @@ class Page(msgspec.Struct, frozen=True):
 
 
 class Hint(msgspec.Struct, frozen=True):
-    """A hint. `author` is "instructor", or "" if the trainee requested it."""
+    """A hint. `author` is "instructor" or the instructor's name, or "" if the trainee requested it."""
 
     text: str
     author: str = ""
@@ -237,6 +237,7 @@ class DrillView(ModeView, frozen=True):
         pins: The text of each pin by its reference, such as `4:ledger/payd:12`. The text is "" for a whole file.
         last_update: The text of the latest status update.
         update_age_s: The time since that update, or since the first page, on the scoring clock.
+        paused_since_page_s: For how long the scoring clock has been stopped since the first page.
         update_interval_s: The longest time without a status update that earns full points.
         search: The latest search of the completed batches.
         release_ids: The ID of each release, keyed by the text of its entry in `changes`.
@@ -244,6 +245,7 @@ class DrillView(ModeView, frozen=True):
         resolve_requested: Whether the trainee has resolved the incident. The drill ends once `recovered` is also true.
         needs_comparison: Whether an extra batch will run at the end without mitigations, for comparison.
         is_comparing: Whether that comparison batch is running.
+        commander: In a team drill, the name of the incident commander, unless that is the user of this console.
         failure: Why the drill ended early; "" if it did not.
     """
 
@@ -274,6 +276,7 @@ class DrillView(ModeView, frozen=True):
     severity: int | None = None
     last_update: str = ""
     update_age_s: float = 0.0
+    paused_since_page_s: float = 0.0
     update_interval_s: float = 180.0
     search: SearchResult = SearchResult()
     release_ids: dict[str, str] = {}
@@ -282,6 +285,7 @@ class DrillView(ModeView, frozen=True):
     resolve_requested: bool = False
     needs_comparison: bool = False
     is_comparing: bool = False
+    commander: str = ""
     failure: str = ""
     debrief: Debrief | None = None
 
@@ -308,6 +312,11 @@ class DrillView(ModeView, frozen=True):
     @property
     def is_batch_running(self) -> bool:
         return bool(self.batches) and self.batches[-1].state == BatchState.RUNNING
+
+    @property
+    def page_age_s(self) -> float:
+        """The time since the first page, on the scoring clock."""
+        return self.now_s - self.pages[0].at_s - self.paused_since_page_s if self.pages else 0.0
 
     @property
     def is_update_due(self) -> bool:

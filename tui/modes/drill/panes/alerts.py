@@ -22,7 +22,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         blocks = [_alert_rows(view, alert, width) for alert in alerts]
         if sum(map(len, blocks)) >= height:  # make room by leaving out the former values of cleared alerts
             blocks = [block if alert.is_firing else block[:1] for alert, block in zip(alerts, blocks, strict=True)]
-        body = [*chain(*blocks), _page_row(view)]
+        body = [*chain(*blocks), _page_row(view, ui)]
     elif view.objective:
         body = [
             *wrap_to_rows(f"{view.objective}.", width - 2, "text", " Service objective: "),
@@ -48,12 +48,12 @@ def _alert_rows(view: DrillView, alert: AlertState, width: int) -> list[Row]:
     return [heading, *wrap_to_rows(text, width - 4, style, "   ")]
 
 
-def _page_row(view: DrillView) -> Row:
+def _page_row(view: DrillView, ui: UiState) -> Row:
     """Render the time of the first page and whether it was acknowledged. One acknowledgement covers all pages."""
     first = view.pages[0]
     paged = (f"   first page at {format_minutes(first.at_s)} in batch {first.batch}", "dim")
     if view.acknowledged_s is None:
-        return paged, ("   press a to ack", "key")
+        return paged, ("   not acked", "warn") if ui.observer else ("   press a to ack", "key")
     return paged, (f"   acked after {view.acknowledged_s - first.at_s:.0f} s", "good")
 
 

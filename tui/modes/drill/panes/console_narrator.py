@@ -95,6 +95,9 @@ def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
     if view.recovered and view.resolve_requested:
         more = " A comparison batch without your mitigations follows." if view.needs_comparison else ""
         return f"The incident will be resolved if the current batch is also clean.{more}", "good"
+    if view.recovered and view.commander:
+        first = "Ask" if view.diagnosis else "Press d to diagnose, then ask"
+        return f"The last two batches had no violations. {first} {view.commander} to resolve the incident.", "good"
     if view.recovered:
         keys = "D to resolve" if view.diagnosis else "d to diagnose, then D to resolve"
         return f"The last two batches had no violations. Press {keys}.", "good"
@@ -127,8 +130,8 @@ def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
 def _reminder(view: DrillView) -> str:
     """Name the most urgent scored step that the trainee has skipped, if any."""
     skipped = {
-        "Press s to set the severity.": view.severity is None,
-        "Press u to post a status update.": not view.last_update or view.is_update_due,
+        "Press s to set the severity.": view.severity is None and not view.commander,
+        "Press u to post a status update.": (not view.last_update or view.is_update_due) and not view.commander,
         "Press d to diagnose.": not view.diagnosis and not view.recovered,
         "Press d, then t, for the detail.": bool(view.diagnosis and view.detail_question and not view.detail),
         "Press e to pin evidence.": len(view.pins) < PINS_MIN,
@@ -137,6 +140,8 @@ def _reminder(view: DrillView) -> str:
 
 
 def _suggest_communication(view: DrillView) -> tuple[str, str] | None:
+    if view.commander:  # severity and status updates are the commander's tasks
+        return None
     if view.severity is None:
         return "Read the alert, then press s to set the severity.", "text"
     if not view.last_update:
@@ -167,5 +172,5 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
         presses = (METRICS_PANE - ui.pane) % len(PANES)
         keys = "tab" if presses == 1 else f"tab {presses} times"
         text = f"Investigate before you change anything: press {keys} to go to METRICS and compare with the baseline."
-    is_stuck = view.now_s - view.pages[0].at_s > HINT_OFFER_AFTER_BATCHES * view.batch_interval_s
+    is_stuck = view.page_age_s > HINT_OFFER_AFTER_BATCHES * view.batch_interval_s
     return (f"{text} If you are stuck, press h for a hint." if is_stuck and view.has_hints else text), "text"

@@ -12,7 +12,7 @@ NEXT_DRILL_HINT = "Press A to start again or q to quit."
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     text, style = (
-        _describe_outcome(view.debrief)
+        describe_outcome(view.debrief)
         if view.debrief is not None
         else (f"The drill ended early: {view.failure}.", "warn")
     )
@@ -30,7 +30,8 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     )
 
 
-def _describe_outcome(debrief: Debrief) -> tuple[str, str]:
+def describe_outcome(debrief: Debrief) -> tuple[str, str]:
+    """Return a sentence about the outcome of the drill, and its style."""
     if debrief.unscored_reason:
         return "This drill was not scored.", "warn"
     if debrief.recovered and debrief.is_diagnosis_correct:

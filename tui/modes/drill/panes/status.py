@@ -38,7 +38,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         keys.append(("esc", "all lines"))
     elif older_batch_number(view, ui):
         keys.append(("esc", f"batch {view.batches[-1].number}"))
-    if entries and ui.pane == LOG_PANE:
+    if entries and ui.pane == LOG_PANE and not ui.observer:
         reference = entries[log.selected_index(entries, ui)].reference
         keys.append(("e", f"{'unpin' if reference in view.pins else 'pin'} {reference}"))
     for key, label in keys:  # omit a hint that does not fit: a truncated reference would mislead

@@ -35,7 +35,7 @@ def _parts(view: DrillView) -> list[list[Span]]:
     if view.failure:
         return [*parts, [("ended early", "warn")]]
     if view.pages:
-        ago = format_minutes(view.now_s - view.pages[0].at_s)
+        ago = format_minutes(view.page_age_s)
         unacknowledged = view.acknowledged_s is None
         parts.append(
             [(f"PAGED {ago} ago" if unacknowledged else f"paged {ago} ago", "badge.bad" if unacknowledged else "warn")]

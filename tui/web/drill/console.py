@@ -1,0 +1,243 @@
+"""`BrowserConsole`: one participant's console on a team drill, with its own focus, selection, search and dialogs.
+
+It combines the shell's store and keyboard with the drill's controller, and acts as their `Dashboard`. It knows nothing
+about connections: its owner passes input to it and asks it for frames.
+
+Invariants:
+- The keyboard knows only the actions in the role's allow-list.
+- The console has no code that quits, suspends, copies, or reads or writes a file.
+- A console follows the drill only when it receives input or is drawn, so an unused one costs no CPU time.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from typing import Any
+
+from msgspec.structs import replace
+
+from cluster.session.idle import IdleSession
+from cluster.telemetry.view import EMPTY
+from scenarios.drill.team import Member, Role
+from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
+from tui.shell import reducer as r
+from tui.shell.controller import Context
+from tui.shell.footer import action_at
+from tui.shell.keyboard import Keyboard
+from tui.shell.mode_set import ModeSet
+from tui.shell.store import Store
+from tui.state import Row, UiState
+from tui.web.drill.controller import TeamController, TeamMode
+from tui.web.drill.handle import MemberHandle
+from tui.web.drill.layout import PaneBox, find_focused_pane, list_focusable_panes
+from tui.web.drill.permissions import ALLOWED_ACTIONS
+from tui.web.drill.screen import TOP_ROWS, Screen
+from tui.web.drill.shared import SharedDrill
+from tui.web.drill.view import TeamState, TeamView
+
+DEFAULT_SIZE = (120, 36)
+TOAST_S = 5.0
+UNAVAILABLE = "not available in a browser"
+
+
+class BrowserConsole:
+    """The console of `member`. `spawn` runs a coroutine in the background.
+
+    Attributes:
+        size: The columns and rows of the screen, at least 80 by 24.
+        on_change: Called when the screen has changed for a reason of this console's own, such as a key or a toast.
+        on_bell: Called when a page needs the user's attention.
+    """
+
+    def __init__(
+        self, shared: SharedDrill, member: Member, spawn: Callable[[Coroutine[Any, Any, None]], object]
+    ) -> None:
+        self.member = member
+        self.size = DEFAULT_SIZE
+        self.on_change: Callable[[], None] = lambda: None
+        self.on_bell: Callable[[], None] = lambda: None
+        self._shared = shared
+        self._spawn = spawn
+        self._toast: Row = ()
+        self._toast_timer: asyncio.TimerHandle | None = None
+        self._synced_revision = -1
+        self._handle = MemberHandle(shared, member)
+        mode = TeamMode(self._handle)
+        self.modes = ModeSet([mode], allowed=ALLOWED_ACTIONS[member.role])
+        self._all_modes = ModeSet([mode])  # only to explain why a key does nothing
+        self.store = Store(EMPTY, UiState(screen=CONSOLE_SCREEN, has_lab=False, observer=not member.is_responder))
+        context = Context(self.store, self, IdleSession(), self.modes)
+        self._keyboard = Keyboard(context)
+        controller = context.controller_of(mode)
+        assert isinstance(controller, TeamController)
+        self._controller = controller
+        self.screen = Screen(self.modes)
+
+    # ---- state ------------------------------------------------------------------------------------------------------
+
+    def sync(self) -> None:
+        """Catch up with the drill and the team."""
+        if self._synced_revision != self._shared.revision:
+            self._synced_revision = self._shared.revision
+            self.store.publish(self._shared.team_view(self.member))
+            self._handle.refresh()
+
+    def leave_waiting_room(self) -> None:
+        self.sync()
+        self._controller.leave_waiting_room()
+
+    @property
+    def watched(self) -> str:
+        """The name of the responder whose screen this console shows, or ""."""
+        state = self.store.ui.of(TeamState)
+        return state.watched if state.page == "watch" and self.member.role == Role.INSTRUCTOR else ""
+
+    @property
+    def _view(self) -> TeamView:
+        return replace(self.store.get(TeamView), drill=self._handle.view)
+
+    # ---- drawing ----------------------------------------------------------------------------------------------------
+
+    def draw(self, size: tuple[int, int] | None = None) -> list[Row]:
+        """Return the screen at the console's own size, or at `size`."""
+        self.sync()
+        return self.screen.draw(self._view, self.store.ui, size or self.size, self._toast)
+
+    def draw_watching(self, other: BrowserConsole) -> list[Row]:
+        """Return the screen of `other`, laid out for this console's size, above this console's own bottom rows."""
+        self.sync()
+        width, height = self.size
+        bottom = self.screen.draw_bottom(self._view, self.store.ui, self.size, self._toast)
+        if self.store.ui.prompt is None:
+            bottom = bottom[-2:] if self._toast else [(), bottom[-1]]
+        state = "" if self._shared.count_connections(other.member) else ", who is not connected"
+        banner: Row = ((f" Watching {other.member.name}{state}. Press g to go back.".ljust(width), "prompt"),)
+        return [*other.draw((width, height - len(bottom) - 1)), banner, *bottom]
+
+    # ---- input ------------------------------------------------------------------------------------------------------
+
+    def press(self, key: str, character: str = "") -> None:
+        """Handle a key by its name in Textual. The key "paste" types `character` into the open prompt."""
+        self._begin_input()
+        if not self._keyboard.press(key, character):
+            self._explain_unused_key(key)
+        self._end_input()
+
+    def click(self, column: int, line: int) -> None:
+        """Run the action under a click in the key row, or focus the pane under it."""
+        self._begin_input()
+        ui = self.store.ui
+        if ui.prompt is None and line == self.size[1] - 1:
+            if name := action_at(self.modes, ui, self.size[0], column):
+                self._keyboard.do(name)
+        elif ui.prompt is None and not ui.of(TeamState).page and not ui.of(DrillState).dialog:
+            panes = list_focusable_panes(ui)
+            if (name := self._find_pane_at(column, line)) in panes:
+                self.store.dispatch(r.PaneChosen(len(panes), to=panes.index(name) + 1))
+        self._end_input()
+
+    def scroll(self, lines: int) -> None:
+        """Scroll the focused pane up by `lines`, or down if it is negative."""
+        self._begin_input()
+        if self.store.ui.prompt is None:
+            self._keyboard.scroll(lines)
+        self._end_input()
+
+    def _begin_input(self) -> None:
+        self.sync()
+        self._toast = ()
+
+    def _end_input(self) -> None:
+        """Stop a page from scrolling past its end, so that scrolling back takes effect at once, and request a frame."""
+        state = self.store.ui.of(TeamState)
+        for box in self.row_panes(state.page) if state.top and state.page != "watch" else ():
+            top_max = max(
+                0, len(self.screen.page_text(self._view, self.store.ui, box.content_width)) - box.content_height
+            )
+            self.store.dispatch(r.StateChanged(replace(state, top=min(state.top, top_max))))
+        self.on_change()
+
+    def _explain_unused_key(self, key: str) -> None:
+        """Say why a key of another role or of the terminal console does nothing."""
+        action = self._all_modes.for_key(key, self.store.ui)
+        if action is None or action.scope == "instructor":
+            return
+        if action.name not in ALLOWED_ACTIONS[Role.COMMANDER]:
+            reason = UNAVAILABLE
+        elif self.member.is_responder:
+            reason = f"only the incident commander ({self._view.commander_name}) can do this"
+        else:
+            reason = f"an {self.member.role} cannot do this"
+        self.show_toast(f"{action.label}: {reason}", bad=True)
+
+    def _find_pane_at(self, column: int, line: int) -> str:
+        top = TOP_ROWS
+        for band in self.screen.arrange(self._view, self.store.ui, self.size):
+            left = 0
+            for box in band:
+                if left <= column < left + box.width and top <= line < top + box.height:
+                    return box.name
+                left += box.width
+            top += band[0].height
+        return ""
+
+    # ---- the `Dashboard` protocol -----------------------------------------------------------------------------------
+
+    def show_toast(self, text: str, *, bad: bool = False) -> None:
+        if self._toast_timer is not None:
+            self._toast_timer.cancel()
+        self._toast = ((text, "badge.bad" if bad else "badge"),)
+        self._toast_timer = asyncio.get_running_loop().call_later(TOAST_S, self._clear_toast)
+        self.on_change()
+
+    def _clear_toast(self) -> None:
+        self._toast = ()
+        self.on_change()
+
+    def bell(self) -> None:
+        self.on_bell()
+
+    def run_in_background(self, work: Coroutine[Any, Any, None], name: str, /) -> None:
+        async def run_and_redraw() -> None:
+            await work
+            self.on_change()
+
+        self._spawn(run_and_redraw())
+
+    def open(self, what: str, *arguments: object) -> None:
+        if what == "help":
+            self._controller.open_page("help")
+        else:
+            self._reject(what)
+
+    def request_frame(self) -> None:
+        self.on_change()
+
+    def pane_count(self) -> int:
+        return len(list_focusable_panes(self.store.ui))
+
+    def focused_pane(self) -> str:
+        return find_focused_pane(self.store.ui)
+
+    def row_panes(self, name: str) -> list[PaneBox]:
+        bands = self.screen.arrange(self._view, self.store.ui, self.size)
+        return [box for band in bands for box in band if box.name == name]
+
+    def copy(self, what: str) -> None:
+        self._reject("copy")
+
+    def request_quit(self) -> None:
+        self.show_toast("to leave, close this tab; your link brings you back to the same console")
+
+    def submit(self, text: str) -> None:
+        self._reject(text)
+
+    def confirm(self, text: str, sentence: str, typed: str, on_confirm: Callable[[], None]) -> None:
+        self._reject(text)
+
+    def set_interval(self, interval: float, callback: Callable[[], None], /) -> object:
+        raise NotImplementedError("the drill's controller uses no timers")
+
+    def _reject(self, what: str) -> None:
+        self.show_toast(f"{what}: {UNAVAILABLE}", bad=True)

@@ -1,0 +1,177 @@
+"""The mode and the controller of a browser console: the drill mode with the team's pages and the instructor's keys."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+
+from msgspec.structs import replace
+
+from cluster.core.errors import UsageError
+from scenarios.drill.queries import split_command
+from scenarios.drill.team import Role
+from tui.modes.drill.controller import DrillController
+from tui.modes.drill.mode import DrillMode
+from tui.modes.drill.state import CONSOLE_SCREEN
+from tui.shell import reducer as r
+from tui.shell.action import Action
+from tui.shell.controller import Context
+from tui.shell.mode import Footer
+from tui.state import Prompt, UiState, hints
+from tui.web.drill import keys
+from tui.web.drill.handle import MemberHandle
+from tui.web.drill.permissions import ALLOWED_QUERIES
+from tui.web.drill.view import Page, TeamState, TeamView
+
+# The label and the help text of the prompt for each of the instructor's commands.
+_INSTRUCTOR_PROMPTS = {
+    "hint": ("Hint:", "Everyone sees the text in the ALERTS pane. Press enter to send it or esc to cancel."),
+    "note": ("Note:", "The team sees the text in the debrief. Press enter to save it or esc to cancel."),
+    "inject": (
+        "Inject:",
+        "Type a fault, such as `pause {0} 3s` or `crash {0}`. Press enter to inject or esc to cancel.",
+    ),
+}
+_TEXT_PAGES = ("guide", "help", "team")
+
+
+class TeamMode(DrillMode):
+    """The drill mode of one participant in a team drill."""
+
+    actions = (*DrillMode.actions, *keys.ACTIONS)
+    topics = keys.TOPICS
+
+    def __init__(self, handle: MemberHandle) -> None:
+        super().__init__(handle)
+        self._handle = handle
+
+    def create_controller(self, context: Context) -> TeamController:
+        return TeamController(context, self._handle)
+
+    def scopes(self, ui: UiState) -> frozenset[str]:
+        return keys.scopes(ui)
+
+    def footer(self, ui: UiState) -> Footer:
+        return keys.footer(ui)
+
+
+class TeamController(DrillController):
+    """Handles the keys of the pages and of the instructor, and passes the others to the drill's controller."""
+
+    def __init__(self, context: Context, handle: MemberHandle) -> None:
+        super().__init__(context, handle)
+        self._shared = handle.shared
+        self._member = handle.member
+        self._home: Page = "overview" if handle.member.role == Role.INSTRUCTOR else ""
+        self.prompts |= {f"{command}:": partial(self._on_instructor_key, command) for command in _INSTRUCTOR_PROMPTS}
+        self._handlers |= {
+            "start-drill": partial(self._attempt, partial(self._shared.start, self._member)),
+            "team-page": partial(self.open_page, "team"),
+            "close-page": self._close_page,
+            "show-overview": partial(self.open_page, "overview"),
+            "show-console": partial(self.open_page, ""),
+            "send-hint": partial(self._prompt_instructor, "hint"),
+            "add-note": partial(self._prompt_instructor, "note"),
+            "inject-fault": partial(self._prompt_instructor, "inject"),
+            "toggle-pause": lambda: self._instruct("resume" if self._console.view.is_held else "pause"),
+        }
+
+    @property
+    def _state(self) -> TeamState:
+        return self._store.ui.of(TeamState)
+
+    def do(self, action: Action, key: str = "") -> None:
+        if action.name != "watch-responder":
+            super().do(action, key)
+            return
+        responders = self._store.get(TeamView).responders
+        number = int(key or 1)
+        if number > len(responders):
+            self._dashboard.show_toast(f"there is no responder {number}; press 1 to {len(responders)}", bad=True)
+        else:
+            self.open_page("watch", responders[number - 1].member.name)
+
+    def reconcile(self, before: UiState, ui: UiState) -> UiState:
+        """Also close the pages when the debrief opens, and keep the page state in step with the drill."""
+        ui = super().reconcile(before, ui)
+        has_started = self._store.get(TeamView).has_started
+        state = replace(ui.of(TeamState), has_started=has_started, is_paused=self._console.view.is_held)
+        if before.screen == CONSOLE_SCREEN and ui.screen != CONSOLE_SCREEN:
+            state = replace(state, page="", previous_page="", top=0)
+        return ui.updated(state)
+
+    # ---- pages ------------------------------------------------------------------------------------------------------
+
+    def open_page(self, page: Page, watched: str = "") -> None:
+        state = self._state
+        opened = replace(state, page=page, previous_page=state.page, top=0, watched=watched or state.watched)
+        self._store.dispatch(r.StateChanged(opened))
+
+    def leave_waiting_room(self) -> None:
+        """Show the role's first screen, because the drill has started."""
+        self.open_page(self._home)
+
+    def _close_page(self) -> None:
+        state = self._state
+        if not state.has_started:
+            self.open_page("guide")
+        elif state.page == "guide" or state.previous_page in _TEXT_PAGES:
+            self.open_page(self._home)
+        else:
+            self.open_page(state.previous_page)
+
+    def dismiss_dialog(self) -> bool:
+        """Also close a text page, so that a key that the page does not use acts on the console."""
+        if self._state.page in _TEXT_PAGES and self._state.has_started:
+            self._close_page()
+            return True
+        return super().dismiss_dialog()
+
+    def move(self, by: int) -> None:
+        """Scroll the open page, or else move the selection. The console limits the scrolling to the page's text."""
+        if self._state.page:
+            self._store.dispatch(r.StateChanged(replace(self._state, top=max(0, self._state.top + by))))
+        else:
+            super().move(by)
+
+    # ---- commands ---------------------------------------------------------------------------------------------------
+
+    def _execute_typed_line(self, line: str) -> None:
+        """Let only listed queries and permitted actions open a pane or a dialog. The drill rejects the other lines."""
+        verb, _ = split_command(line)
+        if verb in ALLOWED_QUERIES or self._member.may_perform(verb):
+            super()._execute_typed_line(line)
+        else:
+            self._console.execute(line)
+
+    def _prompt_instructor(self, command: str) -> None:
+        label, advice = _INSTRUCTOR_PROMPTS[command]
+        names = [process.name for batch in self._console.view.batches[-2:] for process in batch.observation.processes]
+        preview = hints(advice.format(names[-1] if names else "PROCESS"))
+        if command == "inject" and names:
+            preview += hints(f"Processes: {', '.join(dict.fromkeys(names))}")
+        self._store.dispatch(r.PromptOpened(Prompt(f"{command}:", label, "", preview)))
+
+    def _on_instructor_key(self, command: str, prompt: Prompt, key: str, character: str) -> None:
+        if key != "enter":
+            self._store.dispatch(r.PromptKeyTyped(key, character))
+            return
+        self._store.dispatch(r.PromptClosed())
+        if prompt.value.strip():
+            self._instruct(f"{command} {prompt.value}")
+
+    def _instruct(self, line: str) -> None:
+        def send() -> None:
+            response = self._shared.instruct(self._member, line, self._dashboard.show_toast)
+            if line == "pause":  # the response names a command of the text prompt
+                response = "drill paused; press space to resume"
+            self._dashboard.show_toast(response)
+
+        self._attempt(send)
+
+    def _attempt(self, command: Callable[[], None]) -> None:
+        """Run a command, and show the error if it is rejected."""
+        try:
+            command()
+        except UsageError as error:
+            self._dashboard.show_toast(str(error), bad=True)

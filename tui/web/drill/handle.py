@@ -1,0 +1,39 @@
+"""`MemberHandle`: one browser console's access to a team drill, restricted to what the member's role allows."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from scenarios.drill.actions import VERBS
+from scenarios.drill.queries import split_command
+from scenarios.drill.team import Member, NotPermitted, Role
+from tui.modes.drill.handle import DrillHandle
+from tui.modes.drill.view import DrillView
+from tui.web.drill.shared import SharedDrill
+
+
+class MemberHandle(DrillHandle):
+    """Performs commands in the name of `member`. It can neither start a drill nor write a file."""
+
+    def __init__(self, shared: SharedDrill, member: Member) -> None:
+        self.shared = shared
+        self.member = member
+        super().__init__(shared.run)
+
+    def _shared_view(self) -> DrillView:
+        commander = self.shared.team.commander
+        if commander is None or self.member.role == Role.COMMANDER:
+            return self.shared.view
+        return replace(self.shared.view, commander=commander.name)
+
+    def execute(self, line: str) -> str:
+        verb, _ = split_command(line)
+        if verb in VERBS:  # before parsing, so that the error names the role rather than a missing argument
+            self.shared.team.authorize(self.member, verb)
+        return self.shared.execute(self.member, line)
+
+    async def run(self) -> None:
+        raise NotPermitted("only the host can run another drill")
+
+    def write_post_mortem(self) -> str:
+        raise NotPermitted("a browser cannot write files on the host; download the post-mortem instead")

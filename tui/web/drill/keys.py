@@ -1,0 +1,141 @@
+"""The keys and the footer that a team drill adds to those of the drill mode."""
+
+from __future__ import annotations
+
+from scenarios.drill.team import RESPONDERS_MAX
+from tui.modes.drill import keys as drill_keys
+from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
+from tui.shell.action import Action
+from tui.shell.mode import Footer
+from tui.state import UiState
+from tui.web.drill.view import TeamState
+
+TOPICS = {"instructor": "Instructor", "team": "Team", **drill_keys.TOPICS}
+_INSTRUCTOR_KEYS = {
+    "watch-responder": 0,
+    "show-overview": 0,
+    "show-console": 1,
+    "send-hint": 0,
+    "inject-fault": 0,
+    "toggle-pause": 0,
+    "add-note": 2,
+}
+
+ACTIONS = (
+    Action(
+        name="start-drill",
+        scope="waiting",
+        keys=("S", "shift+s"),
+        key_label="S",
+        group="team",
+        label="Start the drill",
+        description="Start the drill for everyone. Participants can still join later.",
+    ),
+    Action(
+        name="team-page",
+        scope="team",
+        keys=("t",),
+        key_label="t",
+        group="team",
+        label="Team",
+        description="Show who is connected, and everything that the team has done.",
+    ),
+    Action(
+        name="close-page",
+        scope="page",
+        keys=("escape", "enter"),
+        key_label="esc",
+        group="team",
+        label="Close",
+        description="Close this page.",
+    ),
+    Action(
+        name="watch-responder",
+        scope="instructor",
+        keys=tuple(str(number) for number in range(1, RESPONDERS_MAX + 1)),
+        key_label=f"1–{RESPONDERS_MAX}",
+        group="instructor",
+        label="Watch",
+        description="Watch the screen of the responder with this number. The responder is not notified.",
+    ),
+    Action(
+        name="show-overview",
+        scope="instructor",
+        keys=("g",),
+        fallback_keys=("escape",),
+        key_label="g",
+        group="instructor",
+        label="Ground truth",
+        description="Show the ground truth, the responders and their actions.",
+    ),
+    Action(
+        name="show-console",
+        scope="instructor",
+        keys=("c",),
+        key_label="c",
+        group="instructor",
+        label="Console",
+        description="Read the metrics and logs in a console of your own.",
+    ),
+    Action(
+        name="send-hint",
+        scope="instructor",
+        keys=("h",),
+        key_label="h",
+        group="instructor",
+        label="Hint",
+        description="Show a text in everyone's ALERTS pane. The team loses no points.",
+    ),
+    Action(
+        name="inject-fault",
+        scope="instructor",
+        keys=("i",),
+        key_label="i",
+        group="instructor",
+        label="Inject",
+        description="Inject an extra fault without notifying the team. The score is then marked as not comparable.",
+    ),
+    Action(
+        name="toggle-pause",
+        scope="instructor",
+        keys=("space",),
+        key_label="space",
+        group="instructor",
+        label="Pause",
+        description="Hold the next batch and stop the scoring clock, or resume. A running batch completes.",
+    ),
+    Action(
+        name="add-note",
+        scope="instructor",
+        keys=("n",),
+        key_label="n",
+        group="instructor",
+        label="Note",
+        description="Add a note to the debrief. The team does not see it earlier.",
+    ),
+)
+
+
+def scopes(ui: UiState) -> frozenset[str]:
+    """Return the active key scopes, which depend on the open page."""
+    state = ui.of(TeamState)
+    if state.page == "guide" and not state.has_started:
+        return frozenset({"global", "rows", "waiting"})
+    if state.page in ("guide", "help", "team"):
+        return frozenset({"rows", "page"})
+    if state.page:
+        return frozenset({"global", "rows", "team", "instructor"})
+    if ui.of(DrillState).dialog:
+        return drill_keys.scopes(ui)
+    return drill_keys.scopes(ui) | ({"team", "instructor"} if ui.screen == CONSOLE_SCREEN else {"team"})
+
+
+def footer(ui: UiState) -> Footer:
+    state = ui.of(TeamState)
+    drill = drill_keys.footer(ui)
+    *drill_groups, general = drill.groups
+    hidden = {*ui.of(DrillState).disabled_actions}
+    hidden |= {"overview": {"show-overview"}, "": {"show-console", "add-note"}}.get(state.page, set())
+    labels = {**drill.labels, "toggle-pause": ("Resume" if state.is_paused else "Pause",)}
+    groups = ({"start-drill": 0, "close-page": 0}, _INSTRUCTOR_KEYS, *drill_groups, {"team-page": 2, **general})
+    return Footer(groups, hidden, labels)

@@ -1,0 +1,218 @@
+"""The bars, panes and page texts that a team drill adds to the on-call console. All functions are pure."""
+
+from __future__ import annotations
+
+from itertools import chain
+
+from scenarios.drill.team import Role
+from tui.modes.drill.panes import console_narrator, debrief_narrator
+from tui.modes.drill.panes.rendering import format_minutes
+from tui.modes.drill.state import DrillState
+from tui.state import Row, Span, UiState
+from tui.web.drill.view import Activity, Participant, TeamState, TeamView
+from tui.widgets.drawing.spans import count, fit, join_names, width_of, wrap_to_rows
+
+PARAGRAPH_LINES_MAX = 20
+TEXT_CELLS_MAX = 110  # longer lines of prose are hard to read
+ROLE_NAMES = {
+    Role.COMMANDER: "incident commander",
+    Role.RESPONDER: "responder",
+    Role.INSTRUCTOR: "instructor",
+    Role.OBSERVER: "observer",
+}
+_INTRODUCTION = (
+    "This is an on-call drill. A small service runs on real processes, and after a few healthy batches of work an "
+    "incident begins. The responders are paged, find the root cause in the metrics and logs, and mitigate it."
+)
+_READING_STEPS = (
+    ("tab ↑ ↓", "Move between the panes and within them. You can also click a pane."),
+    ("/", "Search the logs."),
+)
+_RESPONDER_STEPS = (
+    ("a", "Acknowledge the page."),
+    *_READING_STEPS,
+    ("e", "Pin a log line as evidence."),
+    ("d", "Diagnose the root cause. The team has one diagnosis, and the last one counts."),
+    ("m", "Mitigate by changing a setting. Agree on it first: needless changes cost points."),
+)
+# What each role does, and its main keys.
+_GUIDES = {
+    Role.COMMANDER: (
+        "You lead the response. Only you can set the severity, post status updates and resolve the incident.",
+        (
+            *_RESPONDER_STEPS,
+            ("s u", "Set the severity, and post status updates regularly."),
+            ("D", "Resolve the incident after the service has recovered."),
+        ),
+    ),
+    Role.RESPONDER: (
+        "You investigate and mitigate. {commander} sets the severity, posts status updates and resolves the incident.",
+        _RESPONDER_STEPS,
+    ),
+    Role.INSTRUCTOR: (
+        "You see the answer once the drill starts, so do not share your screen. Your actions appear in the debrief.",
+        (
+            ("g", "Show the ground truth and what the team has done."),
+            ("1 2 …", "Watch a responder's screen."),
+            ("c", "Read the metrics and logs yourself."),
+            ("h i n", "Send a hint, inject an extra fault, or add a note to the debrief."),
+            ("space", "Pause or resume the drill."),
+        ),
+    ),
+    Role.OBSERVER: ("You can read the metrics and logs, but you cannot change anything.", _READING_STEPS),
+}
+_COMMON_STEPS = (("t ?", "Show the team's actions, or all keys. The bottom rows always suggest the next step."),)
+_KEY_CELLS = 10
+
+
+def team_bar(view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Render the user's name and role, and the latest action of the team."""
+    member = view.member
+    spans: list[Span] = [(" ", ""), (member.name, "title")]
+    if member.name.lower() != member.role:
+        spans.append((f" ({ROLE_NAMES[member.role]})", "accent"))
+    if view.drill.is_held and view.drill.in_progress:
+        spans += [(" │ ", "line"), ("PAUSED", "badge.warn")]
+    connected = sum(responder.is_connected for responder in view.responders)
+    presence = (f"{connected} of {len(view.responders)} connected", "dim")
+    latest = next((event for event in reversed(view.activity) if event.actor), None)
+    action: list[Span] = []
+    if latest is not None:
+        action = [(" │ ", "line"), *_activity_lead(latest), (latest.text, latest.style)]
+    if width_of([*spans, presence, *action]) + 3 <= width:
+        spans += [(" │ ", "line"), presence]
+    return fit([[*spans, *action]], width, height)
+
+
+def narrator(view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Render the next step for the user's role."""
+    text, style = _suggest_next_step(view, ui)
+    return fit(wrap_to_rows(text, width - 2, style, " ", lines_max=2), width, height)
+
+
+def _suggest_next_step(view: TeamView, ui: UiState) -> tuple[str, str]:
+    drill = view.drill
+    page = ui.of(TeamState).page
+    if not view.has_started:
+        return _describe_waiting(view), "accent"
+    if page == "guide":
+        return "The drill is running. Press enter to join it.", "accent"
+    if page in ("help", "team"):
+        return "Scroll with ↑ ↓. Press esc to go back.", "text"
+    if drill.debrief is not None:
+        outcome, style = debrief_narrator.describe_outcome(drill.debrief)
+        return f"{outcome} Download the post-mortem and the timeline with the buttons below.", style
+    if drill.failure:
+        return f"The drill ended early: {drill.failure}.", "warn"
+    if view.member.is_responder or drill.is_comparing:
+        return console_narrator.suggest_next_step(drill, ui)
+    if ui.of(DrillState).dialog:
+        return "Scroll with ↑ ↓. Press esc to go back.", "text"
+    if page == "overview" and drill.is_held:
+        return (
+            "The drill is paused: no new batch starts and the scoring clock is stopped. Press space to resume.",
+            "warn",
+        )
+    if page == "overview":
+        return "Press a responder's number to watch that screen. If the team is stuck, press h to send a hint.", "text"
+    return "This console is read-only. Press tab to move between panes, ↑ ↓ to scroll, or / to search the logs.", "text"
+
+
+def _describe_waiting(view: TeamView) -> str:
+    missing = [responder.member.name for responder in view.responders if not responder.is_connected]
+    attendance = f"Not connected yet: {join_names(missing, 3)}." if missing else "All responders are connected."
+    if view.member.role in (Role.COMMANDER, Role.INSTRUCTOR):
+        return f"{attendance} Press S (shift+s) to start the drill for everyone."
+    return f"{attendance} Waiting for {view.commander_name}, the instructor or the host to start the drill."
+
+
+def guide_text(view: TeamView, width: int) -> list[Row]:
+    """Return the introduction for a newcomer: the role, its main keys, and who else takes part."""
+    member = view.member
+    width = min(width, TEXT_CELLS_MAX)
+    duties, steps = _GUIDES[member.role]
+    article = {Role.RESPONDER: "a", Role.OBSERVER: "an"}.get(member.role, "the")
+    greeting = "You are" if member.name.lower() == member.role else f"{member.name}, you are"
+    rows: list[Row] = [((f" {greeting} {article} {ROLE_NAMES[member.role]}.", "title"),)]
+    rows += _paragraph(duties.format(commander=view.commander_name), width)
+    rows += [(), *_paragraph(_INTRODUCTION, width), ()]
+    for key, text in (*steps, *_COMMON_STEPS):
+        rows += wrap_to_rows(text, width - 1, "text", f" {key:<{_KEY_CELLS}}", "key")
+    return [*rows, (), *_roster_rows(view)]
+
+
+def team_text(view: TeamView, width: int) -> list[Row]:
+    """Return the participants, followed by all events, newest first."""
+    events = chain.from_iterable(_activity_rows(event, width, PARAGRAPH_LINES_MAX) for event in reversed(view.activity))
+    heading: Row = ((" ACTIVITY", "heading"), (", newest first" if view.activity else ": none yet", "dim"))
+    return [*_roster_rows(view), (), heading, *events]
+
+
+def ground_truth_text(view: TeamView, width: int) -> list[Row]:
+    """Return the facts about the incident. Only an instructor's view has any."""
+    label_cells = max((len(label) for label, _ in view.ground_truth), default=0) + 2
+    return [
+        row
+        for label, text in view.ground_truth
+        for row in wrap_to_rows(
+            text,
+            width - 1,
+            "good" if label == "root cause" else "text",
+            f" {label.capitalize():<{label_cells}}",
+            lines_max=PARAGRAPH_LINES_MAX,
+        )
+    ]
+
+
+def roster(view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
+    return fit(_roster_rows(view), width, height)
+
+
+def activity(view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Render the newest events that fit, oldest first."""
+    rows: list[Row] = []
+    for event in reversed(view.activity):
+        block = _activity_rows(event, width, 2)
+        if len(rows) + len(block) > height:
+            break
+        rows = [*block, *rows]
+    return fit(rows if view.activity else [((" No actions yet.", "dim"),)], width, height)
+
+
+def _roster_rows(view: TeamView) -> list[Row]:
+    name_cells = max((len(participant.member.name) for participant in view.participants), default=0) + 2
+    others = [participant for participant in view.participants if not participant.member.is_responder]
+    is_numbered = view.member.role == Role.INSTRUCTOR  # the numbers are the keys that show the responders' screens
+    rows = [
+        _participant_row(view, participant, f" {number}" if is_numbered else "", name_cells)
+        for number, participant in enumerate(view.responders, 1)
+    ]
+    rows += [_participant_row(view, participant, "  " if is_numbered else "", name_cells) for participant in others]
+    if view.observers:
+        rows.append(((f" {'  ' * is_numbered}● ", "good"), (count(view.observers, "observer"), "dim")))
+    return rows
+
+
+def _participant_row(view: TeamView, participant: Participant, number: str, name_cells: int) -> Row:
+    member = participant.member
+    return (
+        (number, "key"),
+        (" ● ", "good") if participant.is_connected else (" ○ ", "dim"),
+        (f"{member.name:<{name_cells}}", "title" if member == view.member else "text"),
+        (ROLE_NAMES[member.role], "dim"),
+        ("" if participant.is_connected else ", not connected", "warn"),
+    )
+
+
+def _activity_lead(event: Activity) -> Row:
+    return (f"{format_minutes(event.at_s)} ", "dim"), (f"{event.actor} " if event.actor else "", "key")
+
+
+def _activity_rows(event: Activity, width: int, lines_max: int) -> list[Row]:
+    lead: Row = ((" ", ""), *_activity_lead(event))
+    first, *more = wrap_to_rows(event.text, width - 1, event.style, " " * width_of(lead), lines_max=lines_max)
+    return [(*lead, first[1]), *more]
+
+
+def _paragraph(text: str, width: int) -> list[Row]:
+    return wrap_to_rows(text, width - 1, "text", " ", lines_max=PARAGRAPH_LINES_MAX)

@@ -1,0 +1,75 @@
+"""The allow-lists of a browser console: the key actions and the typed queries that each role may use.
+
+A console is built from the listed actions only, so a key that is added to the dashboard later does nothing in a browser
+until it is listed here. `scenarios.drill.team` checks every command that changes the drill a second time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from scenarios.drill.team import Role
+
+# These change only the user's own console.
+_READING: Final = frozenset(
+    {
+        "up",
+        "down",
+        "scroll-up",
+        "scroll-down",
+        "first-line",
+        "newest",
+        "next-pane",
+        "last-pane",
+        "zoom",
+        "back",
+        "help",
+        "service",
+        "search",
+        "follow",
+        "previous-batch",
+        "next-batch",
+        "list-pins",
+        "submit-dialog",
+        "close-dialog",
+        "team-page",
+        "close-page",
+    }
+)
+_RESPONDING: Final = _READING | {
+    "acknowledge",
+    "diagnose",
+    "select-root-cause",
+    "write-detail",
+    "write-summary",
+    "mitigate",
+    "previous-value",
+    "next-value",
+    "apply-and-stay",
+    "pin-line",
+    "unpin",
+    "restart-process",
+    "hint",
+    "drill-command",
+}
+ALLOWED_ACTIONS: Final[Mapping[Role, frozenset[str]]] = {
+    Role.OBSERVER: _READING,
+    Role.RESPONDER: _RESPONDING,
+    Role.COMMANDER: _RESPONDING | {"severity", "select-severity", "status-update", "resolve", "start-drill"},
+    Role.INSTRUCTOR: _READING
+    | {
+        "start-drill",
+        "show-overview",
+        "show-console",
+        "watch-responder",
+        "send-hint",
+        "inject-fault",
+        "add-note",
+        "toggle-pause",
+    },
+}
+# The commands at a responder's `:` prompt that only open a pane or a dialog.
+ALLOWED_QUERIES: Final = frozenset(
+    {"alerts", "metrics", "changes", "ps", "settings", "causes", "service", "pins", "find", "log"}
+)

@@ -1,0 +1,230 @@
+"""`DrillSite`: creates the links of a team drill and connects each browser tab to a console.
+
+Invariants:
+- A link determines the member. Nothing that a browser sends can change its name or role.
+- A named member has one console, which outlives the member's tabs. Each observer tab has a console of its own.
+- The drill's changes reach the consoles one at a time, so that a key press never waits for all of them to be drawn.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from functools import partial
+from typing import Any, Final
+
+from rich.color import Color
+
+from scenarios.drill.team import Member, Role
+from tui.web.channel import Channel
+from tui.web.drill.console import BrowserConsole
+from tui.web.drill.panes import ROLE_NAMES
+from tui.web.drill.shared import SharedDrill
+from tui.web.drill.view import OBSERVER
+from tui.web.frames import Frame
+from tui.web.links import Link, LinkTable
+from tui.web.messages import Page
+from tui.web.viewer import Handler, Viewer
+from tui.widgets.themes import ThemeStyles
+
+TABS_MAX: Final = 4  # of one named member
+OBSERVERS_MAX: Final = 20
+OBSERVERS_LABEL: Final = "observers"
+POST_MORTEM_FILE: Final = "post-mortem.md"
+TIMELINE_FILE: Final = "timeline.md"
+REDRAW_GAP_S: Final = 0.01  # between two consoles that are redrawn for the same change
+
+
+class _Display:
+    """A console, the channel that sends its frames, and the tabs that show it."""
+
+    def __init__(self, console: BrowserConsole, render: Callable[[BrowserConsole], Frame]) -> None:
+        self.console = console
+        self.channel = Channel(partial(render, console))
+        self.viewers: list[Viewer] = []
+
+
+class _Tab(Handler):
+    """Passes the input of one browser tab to its console."""
+
+    def __init__(self, console: BrowserConsole, on_close: Callable[[], None]) -> None:
+        self._console = console
+        self._on_close = on_close
+        self._size = console.size
+
+    def on_key(self, key: str, character: str) -> None:
+        self._console.size = self._size  # of a member's tabs, the one in use decides
+        self._console.press(key, character)
+
+    def on_paste(self, text: str) -> None:
+        self.on_key("paste", " ".join(text.split()))
+
+    def on_click(self, column: int, row: int, count: int) -> None:
+        if count == 1:  # the first click of a double click has already acted
+            self._console.click(column, row)
+
+    def on_wheel(self, column: int, row: int, lines: int) -> None:
+        self._console.scroll(lines)
+
+    def on_resize(self, columns: int, rows: int) -> None:
+        self._size = self._console.size = columns, rows
+        self._console.request_frame()
+
+    def on_disconnect(self) -> None:
+        self._on_close()
+
+
+class DrillSite:
+    """Serves `shared` through `table`, with a link for each member of its team and one for all observers.
+
+    `spawn` runs a coroutine in the background. The owner also runs `redraw_on_change`.
+
+    Attributes:
+        links: The link of each member. Observers share the link of `OBSERVER`.
+        on_presence: Called with a member and True when the member's first tab connects, and False when the last closes.
+    """
+
+    def __init__(
+        self,
+        shared: SharedDrill,
+        table: LinkTable,
+        styles: ThemeStyles,
+        spawn: Callable[[Coroutine[Any, Any, None]], object],
+    ) -> None:
+        self._shared = shared
+        self._table = table
+        self._styles = styles
+        self._spawn = spawn
+        self._named: dict[str, _Display] = {}
+        self._observers: list[_Display] = []
+        self._changed = asyncio.Event()
+        self._was_waiting = not shared.has_started
+        self.links: dict[Member, Link] = {}
+        self.on_presence: Callable[[Member, bool], None] = lambda member, is_connected: None
+        for member in (*shared.team.members, OBSERVER):
+            self._add_link(member)
+        shared.listeners.append(self._on_drill_changed)
+
+    @property
+    def _displays(self) -> list[_Display]:
+        return [*self._named.values(), *self._observers]
+
+    @property
+    def errors(self) -> list[str]:
+        """The distinct tracebacks of panes that could not be drawn."""
+        painters = (display.console.screen.painter for display in self._displays)
+        return list(dict.fromkeys(text for painter in painters for text in painter.tracebacks.values()))
+
+    # ---- links ------------------------------------------------------------------------------------------------------
+
+    def add_responder(self, name: str) -> Member:
+        """Add a responder to the team and create a link. Raise `UsageError` if the team cannot take this name."""
+        member = self._shared.team.add(name, Role.RESPONDER)
+        self._add_link(member)
+        self._shared.publish()
+        return member
+
+    def revoke(self, member: Member) -> None:
+        """Invalidate a member's link and close its tabs. The console is kept for a new link."""
+        self.links[member].revoke()
+        self._shared.dismiss_instructor(member)
+
+    def _add_link(self, member: Member) -> None:
+        if member != OBSERVER:
+            self._named[member.name] = self._create_display(member)
+        self.links[member] = self._table.add(
+            OBSERVERS_LABEL if member == OBSERVER else member.name,
+            partial(self._connect, member),
+            downloads={POST_MORTEM_FILE: self._shared.post_mortem, TIMELINE_FILE: self._shared.timeline},
+            viewers_max=OBSERVERS_MAX if member == OBSERVER else TABS_MAX,
+        )
+
+    # ---- tabs -------------------------------------------------------------------------------------------------------
+
+    def _create_display(self, member: Member) -> _Display:
+        console = BrowserConsole(self._shared, member, self._spawn)
+        display = _Display(console, self._render)
+        console.on_change = partial(self._invalidate, display)
+        console.on_bell = partial(_ring, display)
+        return display
+
+    def _connect(self, member: Member, viewer: Viewer) -> Handler:
+        if member == OBSERVER:
+            self._observers.append(display := self._create_display(member))
+        else:
+            display = self._named[member.name]
+        display.viewers.append(viewer)
+        viewer.set_page(self._describe_page(member))
+        viewer.show(display.channel)
+        self._shared.add_connections(member, 1)
+        display.channel.invalidate()
+        if self._shared.count_connections(member) == 1:
+            self.on_presence(member, True)
+        return _Tab(display.console, partial(self._disconnect, display, viewer))
+
+    def _disconnect(self, display: _Display, viewer: Viewer) -> None:
+        member = display.console.member
+        display.viewers.remove(viewer)
+        if member == OBSERVER:
+            self._observers.remove(display)
+        self._shared.add_connections(member, -1)
+        if not self._shared.count_connections(member):
+            self.on_presence(member, False)
+
+    def _describe_page(self, member: Member) -> Page:
+        has_documents = self._shared.view.debrief is not None
+        role = ROLE_NAMES[member.role]
+        return Page(
+            title=f"faultline drill: {member.name}",
+            banner="" if member.name.lower() == role else role,
+            accepts_input=True,
+            downloads=(POST_MORTEM_FILE, TIMELINE_FILE) if has_documents else (),
+        )
+
+    # ---- frames -----------------------------------------------------------------------------------------------------
+
+    def _on_drill_changed(self) -> None:
+        self._changed.set()
+        if self._was_waiting and self._shared.has_started:
+            self._was_waiting = False
+            for display in self._displays:
+                if display.viewers:  # the others see the guide when they connect
+                    display.console.leave_waiting_room()
+
+    async def redraw_on_change(self) -> None:
+        """Redraw the connected consoles after each change of the drill or the team, until cancelled."""
+        while True:
+            await self._changed.wait()
+            self._changed.clear()
+            for display in self._displays:
+                if display.viewers:
+                    for viewer in display.viewers:
+                        viewer.set_page(self._describe_page(display.console.member))
+                    display.channel.invalidate()
+                    await asyncio.sleep(REDRAW_GAP_S)
+
+    def _invalidate(self, changed: _Display) -> None:
+        """Redraw a console, and those that are watching it."""
+        changed.channel.invalidate()
+        for display in self._named.values():
+            if display.console.watched == changed.console.member.name:
+                display.channel.invalidate()
+
+    def _render(self, console: BrowserConsole) -> Frame:
+        watched = self._named.get(console.watched)
+        rows = console.draw() if watched is None else console.draw_watching(watched.console)
+        style_of = self._styles.style_of
+        base = self._styles.base
+        lines = [[(text, style_of(text, name)) for text, name in row] for row in rows]
+        return Frame(console.size[0], lines, _to_rgb(base.color), _to_rgb(base.bgcolor))
+
+
+def _ring(display: _Display) -> None:
+    if display.console.member.is_responder:
+        for viewer in display.viewers:
+            viewer.bell()
+
+
+def _to_rgb(colour: Color | None) -> int:
+    assert colour is not None, "a theme's base style has both colours"
+    return int.from_bytes(colour.get_truecolor())

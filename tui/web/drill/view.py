@@ -1,0 +1,82 @@
+"""The immutable data that a team drill adds to the on-call console, and the console's extra UI state.
+
+A *page* here is a full-screen text that covers the console, such as the help. It is unrelated to being paged.
+"""
+
+from __future__ import annotations
+
+from typing import Literal
+
+import msgspec
+
+from scenarios.drill.team import Member, Role
+from tui.modes.drill.view import NO_DRILL, DrillView
+from tui.state import ModeState, ModeView
+
+# "guide" introduces the role, and is the waiting room before the start. "overview" and "watch" are the instructor's.
+Page = Literal["", "guide", "help", "team", "overview", "watch"]
+OBSERVER = Member("observer", Role.OBSERVER)
+
+
+class Participant(msgspec.Struct, frozen=True):
+    """A named member of the team, and whether at least one browser tab is connected with the member's link."""
+
+    member: Member
+    is_connected: bool
+
+
+class Activity(msgspec.Struct, frozen=True):
+    """An event in the drill. `at_s` counts from the start of the drill, and `actor` is "" for the service's events."""
+
+    at_s: float
+    actor: str
+    text: str
+    style: str = "text"
+
+
+class TeamView(ModeView, frozen=True):
+    """What one participant may know about the team and the drill.
+
+    Attributes:
+        member: The participant for whom the view was built.
+        observers: The number of connected observers.
+        activity: The events, oldest first.
+        ground_truth: Labelled facts about the incident. Empty unless `member` is the instructor.
+    """
+
+    member: Member = OBSERVER
+    drill: DrillView = NO_DRILL
+    has_started: bool = False
+    participants: tuple[Participant, ...] = ()
+    observers: int = 0
+    activity: tuple[Activity, ...] = ()
+    ground_truth: tuple[tuple[str, str], ...] = ()
+
+    @property
+    def responders(self) -> tuple[Participant, ...]:
+        """The commander and the other responders."""
+        return tuple(participant for participant in self.participants if participant.member.is_responder)
+
+    @property
+    def commander_name(self) -> str:
+        return next((each.member.name for each in self.participants if each.member.role == Role.COMMANDER), "")
+
+
+class TeamState(ModeState, frozen=True):
+    """The page that a console shows.
+
+    Attributes:
+        page: The open page; "" for the console or the debrief.
+        previous_page: The page that closing the help or the team page returns to.
+        top: The first visible line of the page's text.
+        watched: On the "watch" page, the name of the responder whose screen is shown.
+        has_started: Whether the drill has started, which decides which keys are active.
+        is_paused: Whether the instructor has paused the drill, which decides the label of the pause key.
+    """
+
+    page: Page = "guide"
+    previous_page: Page = ""
+    top: int = 0
+    watched: str = ""
+    has_started: bool = False
+    is_paused: bool = False
