@@ -18,9 +18,12 @@ from cluster.telemetry.view import EMPTY
 class Run:
     """A lin-kv run with the given number of successful writes."""
 
+    checkers_type = OwnCheckers
+
     def __init__(self, writes=SUCCESSES_MIN, **options):
         self.events = []
-        self.checkers = OwnCheckers(OwnSpec(command=(), **options), self.events.append, lambda line: None, LabClock())
+        spec = OwnSpec(command=(), **options)
+        self.checkers = self.checkers_type(spec, self.events.append, lambda line: None, LabClock())
         self.value = "1" if writes else None
         for _ in range(writes):
             self.operate("write", (self.value,), "ok", (self.value,))

@@ -1,0 +1,85 @@
+"""A one-file key-value server and its adapter, with optional defects, for tests of server files.
+
+Usage: tiny_server.py serve|adapt PORT [DEFECT]. A request to the server is one line of JSON, or ROLE, ENV or EXIT.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import socket
+import socketserver
+import sys
+import threading
+
+STORE: dict[str, object] = {}
+LOCK = threading.Lock()
+
+
+def execute(request, defect):
+    key = str(request["key"])
+    if request["type"] == "write":
+        if not (defect == "forgetful" and key.startswith("slot/")):
+            STORE[key] = request["value"]
+        return {"type": "write_ok"}
+    if key not in STORE:
+        return {"type": "error", "code": 20}
+    if request["type"] == "read":
+        return {"type": "read_ok", "value": STORE[key]}
+    if STORE[key] != request["from"]:
+        return {"type": "error", "code": 22}
+    STORE[key] = request["to"]
+    return {"type": "cas_ok"}
+
+
+def serve(port, defect):
+    class Handler(socketserver.StreamRequestHandler):
+        def handle(self):
+            for line in self.rfile:
+                if line == b"EXIT\n":
+                    sys.stderr.write("panic: out of cheese\n")
+                    os._exit(3)
+                with LOCK:
+                    fixed = {b"ROLE\n": "leader", b"ENV\n": dict(os.environ)}
+                    response = fixed.get(line) or execute(json.loads(line), defect)
+                self.wfile.write(json.dumps(response).encode() + b"\n")
+
+    class Server(socketserver.ThreadingTCPServer):
+        allow_reuse_address = True
+        daemon_threads = True
+
+        def handle_error(self, request, client_address):
+            """Ignore the resets with which probes close their connections."""
+
+    os.write(1, b"serving\n")
+    if defect == "config":
+        sys.exit("FatalError: bad option")
+    if defect == "daemon":
+        return
+    if defect == "deaf":
+        signal.pause()
+    Server(("127.0.0.1", port), Handler).serve_forever()
+
+
+def adapt(port, defect):
+    if defect == "mute":
+        signal.pause()
+    server = socket.create_connection(("127.0.0.1", port)).makefile("rw")
+    for line in sys.stdin:
+        message = json.loads(line)
+        request = message["body"]
+        response = {"type": "init_ok"}
+        if request["type"] != "init":
+            server.write(json.dumps(request) + "\n")
+            server.flush()
+            response = json.loads(server.readline())
+            if defect == "garbage":
+                sys.stdout.write("sent a request\n")
+        body = {**response, "in_reply_to": request["msg_id"]}
+        sys.stdout.write(json.dumps({"src": message["dest"], "dest": message["src"], "body": body}) + "\n")
+        sys.stdout.flush()
+
+
+if __name__ == "__main__":
+    {"serve": serve, "adapt": adapt}[sys.argv[1]](int(sys.argv[2]), "".join(sys.argv[3:]))

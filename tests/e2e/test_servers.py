@@ -1,0 +1,254 @@
+"""Server files with a small test server: startup, adapters, process faults, errors and cleanup after `kill -9`."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import shlex
+import signal
+import subprocess
+import sys
+import time
+from contextlib import closing, suppress
+from pathlib import Path
+
+import psutil
+import pytest
+from msgspec.structs import replace
+
+from cluster.core.types import SECOND
+from cluster.session.live import LiveSession
+from cluster.session.server_spec import build_server_spec
+from cluster.telemetry.control import OwnSpec
+from cluster.telemetry.events import NodeReady, NodeWarning, ProcessChanged
+from cluster.telemetry.traffic import FAILED, FINISHED, RUNNING, STARTING
+from tests.cluster.router import tiny_server
+from tests.cluster.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher
+from tests.e2e import cli_process
+from tests.e2e.test_own import VICTIMS, system  # noqa: F401 - fixture
+from tests.macos.conftest import emulated, macos_python, scratch  # noqa: F401 - fixtures
+
+pytestmark = pytest.mark.processes
+exhaustive = pytest.mark.exhaustive
+
+PROGRAM = (sys.executable, "-I", "-S", tiny_server.__file__)
+ROLE = 'role = { tcp = "127.0.0.1:{client}", send = "ROLE\\n", leader = "leader" }\n'
+
+
+def describe_server(name="db", defect="", adapter=None, program=PROGRAM):
+    """Return a server table. `adapter` is the adapter's defect, "" for a correct one, or None for no client."""
+    text = f'[server.{name}]\nports = ["client"]\nproxied = ["client"]\n'
+    text += f"command = {json.dumps([*program, 'serve', '{client}', defect])}\n"
+    return text if adapter is None else f"{text}client = {json.dumps([*PROGRAM, 'adapt', '{client}', adapter])}\n"
+
+
+async def start(labs, path, *, preloads=(), **options):
+    """Start a lab, and wait until it is running or has failed."""
+    log_dir = labs.base / "logs"
+    log_dir.mkdir(exist_ok=True)
+    spec = build_server_spec(str(path), options=OwnSpec(command=(), log_dir=str(log_dir)), **{"rate": 100, **options})
+    lab = await labs.open(replace(spec, preloads=(*spec.preloads, *preloads)), stand=False)
+    await lab.until(lambda view: view.traffic.phase != STARTING)
+    return lab
+
+
+async def start_text(labs, text, **options):
+    path = labs.base / "servers.toml"
+    path.write_text(text)
+    return await start(labs, path, **options)
+
+
+async def finish(lab):
+    """Wait for enough successful operations if there is a workload, then return the view after the final checks."""
+    await lab.until(lambda view: not view.lab.workload or (view.ops and view.ops.ok >= 40))
+    await lab.order("finish")
+    return await lab.until(lambda view: view.traffic.phase == FINISHED)
+
+
+def list_failed_checks(view):
+    return [name for name, check in view.checks.items() if check.state != "ok"]
+
+
+async def request(address, line):
+    reader, writer = await asyncio.open_connection(*address.split(":"))
+    with closing(writer):
+        writer.write(line)
+        return await reader.readline()
+
+
+def role_of(view, node):
+    return next(server.role for server in view.traffic.counts.nodes if server.node == node)
+
+
+async def test_servers_start_in_order_with_a_clean_environment_and_serve_other_clients(labs, monkeypatch):
+    monkeypatch.setenv("ETCD_NAME", "inherited")
+    text = describe_server("app") + 'depends_on = ["db"]\nenv.DB = "{db.client.proxy}"\n' + describe_server("db")
+    lab = await start_text(labs, text)
+    app, db = lab.view.servers
+    ready = {event.node: event.at_us for event in lab.all_of(NodeReady)}
+    started = next(event for event in lab.all_of(ProcessChanged) if event.node == app.node)
+    assert started.at_us > ready[db.node]
+    await lab.order("isolate app")
+    environment = json.loads(await request(app.ports[0].proxy_address, b"ENV\n"))
+    assert (environment["DB"], environment.get("ETCD_NAME")) == (str(db.ports[0].proxy_port), None)
+    assert not (await lab.ask("put a b")).ok
+    assert not (await lab.ask("workload 10")).ok
+    view = await finish(lab)
+    assert view.traffic.result.vacuous  # the servers never connected to each other
+    assert Path(view.lab.log_dir, "app.log").read_text() == "serving\n"
+    assert [line.text for line in view.traffic.stderr[app.node]] == ["serving"]
+
+
+@pytest.mark.parametrize(
+    ("defect", "adapter", "failed"),
+    [
+        ("", "", []),
+        pytest.param("forgetful", "", ["acked"], marks=exhaustive),
+        pytest.param("", "garbage", ["protocol"], marks=exhaustive),
+    ],
+)
+async def test_workload_runs_through_an_adapter(labs, defect, adapter, failed):
+    lab = await start_text(labs, describe_server(defect=defect, adapter=adapter), seed=1)
+    await request(lab.view.servers[0].client_address, b'{"type": "write", "key": "color", "value": "blue"}\n')
+    assert (await lab.order("get color")).value == "blue"  # written by another client, which is not a violation
+    await lab.until(lambda view: view.ops and view.ops.ok >= 100)
+    view = await finish(lab)
+    assert (list_failed_checks(view), view.traffic.result.vacuous) == (failed, "")
+
+
+@exhaustive
+async def test_pause_and_freeze_stop_the_whole_process_group(labs):
+    wrapper = ("sh", "-c", '"$@"; exit 1', "sh", *PROGRAM)
+    lab = await start_text(labs, describe_server(program=wrapper) + ROLE)
+    (server,) = psutil.Process(lab.view.nodes["n1"].pid).children()
+    for stop, resume in (("pause leader", "resume db"), ("freeze", "resume")):
+        await lab.order(stop)
+        await lab.until(lambda _: server.status() == psutil.STATUS_STOPPED)
+        if stop != "freeze":
+            await lab.until(lambda view: role_of(view, "n1") == "unresponsive")
+        await lab.order(resume)
+        await lab.until(lambda view: role_of(view, "n1") == "leader" and server.status() != psutil.STATUS_STOPPED)
+    with closing(ProcessWatcher([server.pid])) as watcher:
+        await lab.order("crash db")
+        await watcher.all_gone(DEADLINE_S)
+
+
+@exhaustive
+async def test_restart_keeps_an_edited_file_and_wipe_recreates_it(labs):
+    lab = await start_text(labs, describe_server(adapter="") + 'file."conf/db.conf" = "name {name}"\n')
+    config = lab.session.run_dir / "nodes/n1/conf/db.conf"
+    config.write_text("edited")
+    for epoch, (wipes, expected) in enumerate(((False, "edited"), (True, "name db")), 2):
+        await lab.order("crash db")
+        await lab.until(lambda view: view.nodes["n1"].process == "down")
+        if wipes:
+            await lab.order("wipe db")
+        await lab.order("restart db")
+        view = await lab.until(
+            lambda view, epoch=epoch: (view.nodes["n1"].process, view.nodes["n1"].epoch) == ("up", epoch)
+        )
+        assert config.read_text() == expected
+    # The adapter exits when its connection breaks, and is restarted.
+    succeeded = view.ops.ok if view.ops else 0
+    await lab.until(lambda view: view.ops and view.ops.ok > succeeded + 100)
+    assert any("db-adapter exited" in warning.text for warning in lab.all_of(NodeWarning))
+
+
+async def test_server_that_exits_by_itself_violates_a_check(labs):
+    lab = await start_text(labs, describe_server())
+    await request(lab.view.servers[0].client_address, b"EXIT\n")
+    view = await lab.until(lambda view: list_failed_checks(view) == ["no crashes"])
+    assert "db exited with status 3: panic: out of cheese" in view.checks["no crashes"].evidence
+
+
+@pytest.mark.parametrize(
+    ("defect", "adapter", "timeout_s", "cause", "log"),
+    [
+        ("config", None, 60, "db exited with status 1 during startup: FatalError: bad option", "db.log"),
+        ("deaf", None, 1, "db not ready after 1 s: connection refused", "db.log"),
+        pytest.param("daemon", None, 60, "must stay in the foreground", "db.log", marks=exhaustive),
+        pytest.param("", "mute", 4, "adapter of db: did not acknowledge init", "db-adapter.log", marks=exhaustive),
+    ],
+)
+async def test_startup_error_names_the_server_the_cause_and_the_log(labs, defect, adapter, timeout_s, cause, log):
+    lab = await start_text(labs, describe_server("db", defect, adapter), ready_timeout_us=timeout_s * SECOND)
+    await lab.over()
+    traffic = lab.view.traffic
+    assert (traffic.phase, traffic.is_usage_error, lab.view.clean) == (FAILED, False, True)
+    assert cause in traffic.failure
+    assert str(Path(lab.view.lab.log_dir, log)) in traffic.failure
+
+
+@pytest.mark.parametrize("is_allowed", [False, pytest.param(True, marks=exhaustive)])
+async def test_external_listener_is_a_usage_error_unless_allowed(labs, monkeypatch, is_allowed):
+    monkeypatch.setenv("PYTHONPATH", str(cli_process.ROOT))
+    preloads = ("tests.cluster.router.no_loopback",)
+    view = (await start_text(labs, describe_server(), preloads=preloads, allow_external=is_allowed)).view
+    assert (view.traffic.phase, view.traffic.is_usage_error) == ((RUNNING, False) if is_allowed else (FAILED, True))
+    assert is_allowed or view.servers[0].client_address in view.traffic.failure
+
+
+@exhaustive
+def test_recording_is_checked_and_exported_without_starting_a_program(runtime):
+    marker = runtime / "started"
+    wrapper = ("sh", "-c", f'touch {shlex.quote(str(marker))}; exec "$@"', "sh", *PROGRAM)
+    (runtime / "db.toml").write_text(describe_server(defect="forgetful", adapter="", program=wrapper))
+    recording = str(runtime / "run.flt")
+    arguments = ("own", str(runtime / "db.toml"), "--json", "--rate", "100", "--for", "2s", "--record", recording)
+    done = cli_process.faultline(runtime, *arguments, XDG_STATE_HOME=str(runtime / "state"))
+    assert (done.returncode, json.loads(done.stdout)["checks"]["acked"]["state"]) == (1, "violated")
+    marker.unlink()
+    assert cli_process.faultline(runtime, "check", recording).returncode == 1
+    opened = json.loads(cli_process.faultline(runtime, "export", recording).stdout.splitlines()[0])
+    assert [server["name"] for server in opened["servers"]] == ["db"]
+    assert not marker.exists()
+
+
+@exhaustive
+@pytest.mark.usefixtures("system")
+@pytest.mark.parametrize("victim", VICTIMS)
+async def test_kill_leaves_no_process_or_run_directory(runtime, victim):
+    wrapper = ("sh", "-c", 'trap "" TERM; "$@"; exit 1', "sh", *PROGRAM)
+    path = runtime / "db.toml"
+    path.write_text(describe_server(adapter="", program=wrapper) + describe_server("other", program=wrapper))
+    await kill_and_check(runtime, victim, path)
+
+
+async def kill_and_check(runtime, victim, path):
+    """SIGKILL one of faultline's processes while a server is paused. Return the seconds until all have exited."""
+    ui = await asyncio.create_subprocess_exec(
+        *(sys.executable, "-P", "-m", "tui", "own", str(path), "--headless", "--for", "1h"),
+        env={**os.environ, "XDG_RUNTIME_DIR": str(runtime), "XDG_STATE_HOME": str(runtime / "state")},
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+    )
+    family = []
+    try:
+        run_dir = await cli_process.wait_for_run_dir(runtime / "faultline")
+        operator = Listener(await LiveSession.attach(run_dir, "operator"))
+        await operator.until(lambda view: view.traffic.started_us)
+        await operator.order("pause n2 for 10min")
+        view = await operator.until(lambda view: view.nodes["n2"].process == "paused")
+        await operator.session.close()
+        (supervisor,) = psutil.Process(ui.pid).children()
+        (zygote,) = supervisor.children()
+        (router,) = (child for child in zygote.children() if os.getpgid(child.pid) != child.pid)
+        family = [supervisor, *supervisor.children(recursive=True)]
+        pids = {"ui": ui.pid, "supervisor": supervisor.pid, "zygote": zygote.pid, "router": router.pid}
+        with closing(ProcessWatcher([process.pid for process in family])) as watcher:
+            began_s = time.monotonic()
+            os.kill(pids[victim], signal.SIGKILL)
+            await watcher.all_gone(DEADLINE_S)
+            took_s = time.monotonic() - began_s
+        assert await asyncio.wait_for(ui.wait(), DEADLINE_S) == (-signal.SIGKILL if victim == "ui" else 4)
+        assert not os.listdir(runtime / "faultline")
+        assert not cli_process.sockets_of(run_dir)
+        return took_s
+    finally:
+        for process in family:
+            with suppress(psutil.NoSuchProcess):
+                process.kill()
+        with suppress(ProcessLookupError):
+            ui.kill()
+        await ui.wait()
