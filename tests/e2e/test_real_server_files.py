@@ -26,10 +26,10 @@ needs_redis = pytest.mark.skipif(
 )
 
 
-async def etcdctl(server, *arguments, timeout="30s"):
+async def etcdctl(server, *arguments, within="30s"):
     """Return the exit code and the words that etcdctl prints."""
     process = await asyncio.create_subprocess_exec(
-        *("etcdctl", f"--endpoints={server.client_address}", f"--command-timeout={timeout}", *arguments),
+        *("etcdctl", f"--endpoints={server.client_address}", f"--command-timeout={within}", *arguments),
         env=server_environment() | {"ETCDCTL_API": "3"},
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.DEVNULL,
@@ -53,7 +53,7 @@ async def test_etcd_majority_serves_etcdctl_during_a_partition(labs, monkeypatch
     view = await lab.until(lambda view: leader_of(view) not in (None, old))
     servers = {server.node: server for server in view.servers}
     assert await etcdctl(servers[leader_of(view)], "put", "color", "blue") == (0, ["OK"])
-    assert (await etcdctl(servers[old], "get", "color", timeout="1s"))[0] != 0
+    assert (await etcdctl(servers[old], "get", "color", within="1s"))[0] != 0
     assert await etcdctl(servers[old], "get", "color", "--consistency=s") == (0, [])
     await lab.order("heal")
     view = await finish(lab)

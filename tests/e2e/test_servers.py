@@ -96,7 +96,7 @@ async def test_servers_start_in_order_with_a_clean_environment_and_serve_other_c
     assert not (await lab.ask("workload 10")).ok
     view = await finish(lab)
     assert view.traffic.result.vacuous  # the servers never connected to each other
-    assert Path(view.lab.log_dir, "app.log").read_text() == "serving\n"
+    assert (labs.base / "logs/app.log").read_text() == "serving\n"
     assert [line.text for line in view.traffic.stderr[app.node]] == ["serving"]
 
 
@@ -229,7 +229,7 @@ async def kill_and_check(runtime, victim, path):
         operator = Listener(await LiveSession.attach(run_dir, "operator"))
         await operator.until(lambda view: view.traffic.started_us)
         await operator.order("pause n2 for 10min")
-        view = await operator.until(lambda view: view.nodes["n2"].process == "paused")
+        await operator.until(lambda view: view.nodes["n2"].process == "paused")
         await operator.session.close()
         (supervisor,) = psutil.Process(ui.pid).children()
         (zygote,) = supervisor.children()

@@ -72,8 +72,9 @@ class KvClient:
 
     def close(self) -> None:
         """Close the idle connections. The client remains usable."""
-        while self._idle:
-            self._idle.pop().writer.transport.abort()
+        for connection in self._idle:
+            connection.writer.transport.abort()
+        self._idle.clear()
 
     def _take_idle(self) -> Connection | None:
         while self._idle:

@@ -11,9 +11,11 @@ async def responding(response: bytes, *, closes: bool = True):
     """Yield the server's port and the list of the requests that it has received."""
     requests = []
     writers = []
+    handlers = []
 
     async def handle(reader, writer):
         writers.append(writer)
+        handlers.append(asyncio.current_task())
         with suppress(ConnectionError):
             while request := await reader.read(65_536):
                 requests.append((len(writers), request))
@@ -28,6 +30,7 @@ async def responding(response: bytes, *, closes: bool = True):
         finally:
             for writer in writers:
                 writer.close()
+            await asyncio.gather(*handlers)
 
 
 def http_response(body: bytes, status: int = 200) -> bytes:
