@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from scenarios.catalog import load_incident
+from scenarios.drill.truth_resolver import find_ground_truth
 from scenarios.verdict.verdicts import Outcome
 from tests.scenarios.synthetic_runs import Lines, judged, run_dir
 
@@ -138,3 +139,14 @@ def test_abandoned_payment_has_an_unknown_outcome(
 )
 def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, mutate: Any) -> None:
     assert run_oracle(tmp_path, *mutate(*build_records("user batch"))).verdict == "VACUOUS"
+
+
+@pytest.mark.parametrize(("key", "relevant"), [("user batch", {"landlord-01", "city"}), ("user op entity", set())])
+def test_replay_of_a_retried_payment_is_not_drill_evidence(key: str, relevant: set[str], tmp_path: Path) -> None:
+    ledger, history, faults = build_records(key)
+    users = {"landlord-01": "u-01", "city": "u-08"} | {recipient: f"u-{recipient[-2:]}" for recipient in LOST}
+    ledger += [{"kind": "replayed", "user": user, "recipient": name, "mono_ns": 99} for name, user in users.items()]
+    outcome = run_oracle(tmp_path, ledger, history, faults)
+    evidence = find_ground_truth(load_incident("idempotency-key-collision").spec, outcome).evidence
+    lines = [ledger[number - 1] for number in evidence.get("ledger/payd", ())]
+    assert {line["recipient"] for line in lines if line["kind"] == "replayed"} == relevant
