@@ -69,12 +69,14 @@ class ReleaseEvent(NamedTuple):
     Attributes:
         is_trigger: Whether they started the incident.
         is_unrelated: Whether they are decoys: changes that were measured to have no effect.
+        is_secondary: Whether they shipped with the trigger, although rolling them back does not reduce the impact.
     """
 
     at_s: float
     settings: tuple[str, ...]
     is_trigger: bool
     is_unrelated: bool
+    is_secondary: bool = False
 
 
 def build_timeline(log: DrillLog, drill: DrillSpec | None = None) -> list[tuple[float, str]]:
@@ -102,7 +104,9 @@ def list_releases(log: DrillLog) -> list[ReleaseEvent]:
             is_trigger = is_trigger and log.plan.release_id(change.text) in log.plan.trigger_releases
         groups.setdefault((change.at_s, is_trigger, is_decoy), []).append(change.text)
     return [
-        ReleaseEvent(at_s, tuple(settings), is_trigger, is_decoy)
+        ReleaseEvent(
+            at_s, tuple(settings), is_trigger, is_decoy, at_s == incident_start_s and not (is_trigger or is_decoy)
+        )
         for (at_s, is_trigger, is_decoy), settings in groups.items()
     ]
 
@@ -117,7 +121,9 @@ def name_releases(log: DrillLog, release: ReleaseEvent) -> str:
 
 def describe_release(log: DrillLog, release: ReleaseEvent) -> str:
     if release.is_unrelated:
-        return f"{name_releases(log, release)} (unrelated to the incident)"
+        return f"{name_releases(log, release)} (did not cause the incident)"
+    if release.is_secondary:
+        return f"{name_releases(log, release)} (shipped with the trigger; not rolled back by the minimal fix)"
     return f"{name_releases(log, release)}{' (started the incident)' if release.is_trigger else ''}"
 
 
@@ -298,6 +304,8 @@ def assess_change(drill: SavedDrill, record: ActionRecord) -> str:
         for change in drill.score.changes
         if drill.log.actions[change.action] is record
     ]
+    if drill.log.rules > 1 and record.is_unfinished:  # rules 1 recorded no outcomes
+        return "unfinished"
     rating, served_note = rate_setting(drill.effects, record.action.argument)
     if rating is Rating.WORSENS and was_clean_with(drill.log, record.action.argument):
         assessed.append(f"no impact with this drill's other settings, but alone in a reference run: {rating.text}")

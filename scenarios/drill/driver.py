@@ -45,6 +45,9 @@ class Driver(Protocol):
     async def run_batch(self, batch: Batch) -> BatchResult:
         """Run a batch to its end and return its result. Record its start time in `Journal.batch_began_s`."""
 
+    def finish(self) -> None:
+        """Record the operations that are still in progress after the last batch."""
+
     async def unmitigated_violations(self) -> int:
         """Return the number of violations in an affected batch with no mitigation applied."""
 

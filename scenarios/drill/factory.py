@@ -17,6 +17,7 @@ from scenarios.drill.alerting import AlertMonitor
 from scenarios.drill.console import Console
 from scenarios.drill.driver import Driver
 from scenarios.drill.effects import is_measured_fix, load_shipped
+from scenarios.drill.impact_units import describe_live_batch
 from scenarios.drill.incident_driver import IncidentDriver
 from scenarios.drill.journal import Journal, Listener
 from scenarios.drill.lab import faults
@@ -61,6 +62,7 @@ def create_session(
     scale: float,
     backends: Mapping[str, tuple[str, ...]],
     listener: Listener,
+    blind: bool = False,
 ) -> DrillSession:
     """Assemble a drill session that announces its events to `listener`. The lab drill ignores `runs` and `backends`.
 
@@ -69,8 +71,9 @@ def create_session(
         runs: The directory under which each run of the incident keeps its files.
         scale: The time scale, by which all durations are multiplied.
         backends: The URLs of external servers, by backend name.
+        blind: Whether the incident's name is hidden from the trainee.
     """
-    journal = Journal(listener)
+    journal = Journal(listener, partial(describe_live_batch, spec.slug, spec.drill))
     measured = None if spec.slug == faults.LAB else load_shipped(spec.slug)
     driver: Driver
     if spec.slug == faults.LAB:
@@ -80,7 +83,8 @@ def create_session(
             spec, plan, scale, journal, LabObserver(), LabAlertMonitor(), requires_detail=requires_detail
         )
     else:
-        driver = IncidentDriver(spec, plan, runs, scale, backends, journal, AlertMonitor(spec, scale, journal.page))
+        monitor = AlertMonitor(spec, scale, journal.page)
+        driver = IncidentDriver(spec, plan, runs, scale, backends, journal, monitor, blind=blind)
         rubric = build_rubric(spec, plan.level, measured)
     session = DrillSession(plan, script, scale, journal, driver, Console(journal, driver, spec.drill.hints), rubric)
     if measured is not None:

@@ -57,6 +57,14 @@ class EvidenceExample(msgspec.Struct, frozen=True):
     shows: str
 
 
+def distinct_examples(examples: Iterable[EvidenceExample]) -> tuple[EvidenceExample, ...]:
+    """Return the first example of each symptom. Several evidence tables can describe the same one."""
+    first: dict[str, EvidenceExample] = {}
+    for example in examples:
+        first.setdefault(example.shows, example)
+    return tuple(first.values())
+
+
 class GroundTruth(msgspec.Struct, frozen=True, omit_defaults=True):
     """The facts of one batch.
 

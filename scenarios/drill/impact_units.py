@@ -15,6 +15,9 @@ import msgspec
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.log import SERVED_MIN, BatchResult, DrillLog
 from scenarios.spec.drill import DrillSpec
+from scenarios.verdict.metrics import expression_sources
+
+_REQUESTS = "requests served"
 
 
 def format_count(count: int, singular: str, plural: str = "") -> str:
@@ -36,21 +39,36 @@ def impacted_batches(log: DrillLog) -> list[BatchResult]:
 
 
 class ImpactMeter(msgspec.Struct, frozen=True):
-    """Counts and describes impact in one unit. Without `is_business_unit`, the count is the oracle's violations."""
+    """Counts and describes impact in one unit. Without `is_business_unit`, the count is the oracle's violations.
+
+    Attributes:
+        is_independent: Whether the unit is measured apart from the violations, so that a clean batch can have some.
+        work: What a batch's served share is a share of.
+    """
 
     singular: str = "violation"
     plural: str = "violations"
     is_business_unit: bool = False
+    is_independent: bool = False
+    work: str = _REQUESTS
 
     @classmethod
     def for_drill(cls, log: DrillLog, drill: DrillSpec) -> ImpactMeter:
         """Return the incident's unit if every batch with violations was measured in it."""
+        return cls.for_batches(log.valid_affected, log.plan.slug, drill)
+
+    @classmethod
+    def for_batches(cls, batches: Iterable[BatchResult], slug: str, drill: DrillSpec) -> ImpactMeter:
+        """Return the unit of the incident `slug` if each of `batches` that has violations was measured in it."""
         unit = drill.impact
-        if unit is not None and all(batch.truth.impact is not None for batch in log.valid_affected if batch.violations):
-            return cls(unit.one, unit.many, is_business_unit=True)
-        if log.plan.slug == LAB:
+        sources = expression_sources(drill.served.expression) if drill.served is not None else []
+        work = _REQUESTS if all(source.folder == "history" for source in sources) else "the expected output produced"
+        if unit is not None and all(batch.truth.impact is not None for batch in batches if batch.violations):
+            is_independent = bool(unit.expression or unit.oracle_metric)
+            return cls(unit.one, unit.many, is_business_unit=True, is_independent=is_independent, work=work)
+        if slug == LAB:
             return cls("second with an alert firing", "seconds with an alert firing")
-        return cls()
+        return cls(work=work)
 
     def count(self, batches: Iterable[BatchResult]) -> int:
         return sum((batch.truth.impact or 0) if self.is_business_unit else batch.violations for batch in batches)
@@ -68,11 +86,25 @@ class ImpactMeter(msgspec.Struct, frozen=True):
             parts.append(format_count(other, "other correctness failure" if count else "correctness failure"))
         if shares:
             period = "" if len(batches) == 1 else " in the worst batch"
-            parts.append(f"only {min(shares):.0%} of requests served{period}")
+            parts.append(f"only {min(shares):.0%} of {self.work}{period}")
         return ", ".join(parts)
 
     def describe_batch(self, batch: BatchResult) -> str:
         """Describe the result of one batch in a few words."""
         if batch.invalid:
             return f"not scored ({'host overloaded' if batch.host_overloaded else 'no valid result'})"
-        return "clean" if batch.clean else self.describe([batch])
+        if not batch.clean:
+            return self.describe([batch])
+        return self.describe_clean([batch]) if self.count([batch]) else "clean"
+
+    def describe_clean(self, batches: Sequence[BatchResult]) -> str:
+        """Describe clean batches. Claim no impact only if the unit rules it out: older drills did not measure it."""
+        if count := self.count(batches):
+            return f"passed the correctness checks, with {self.format(count)}"
+        return "passed the correctness checks" if self.is_independent else "no impact"
+
+
+def describe_live_batch(slug: str, drill: DrillSpec, batch: BatchResult) -> str:
+    """Describe a batch as the console does while the drill runs: clean, not scored, or its impact."""
+    meter = ImpactMeter.for_batches([batch], slug, drill)
+    return "clean" if batch.clean and not batch.invalid else meter.describe_batch(batch)

@@ -53,6 +53,7 @@ class IncidentDriver:
     """A `Driver` that starts one run per batch, under the directory `runs`.
 
     Every run uses the time scale `scale`, and the external servers whose URLs `backends` holds by backend name.
+    With `blind`, no message names the incident or its files.
     """
 
     def __init__(
@@ -64,7 +65,10 @@ class IncidentDriver:
         backends: Mapping[str, tuple[str, ...]],
         journal: Journal,
         monitor: AlertMonitor,
+        *,
+        blind: bool = False,
     ) -> None:
+        self._blind = blind
         self._spec = spec
         self._plan = plan
         self._runs = runs
@@ -81,6 +85,9 @@ class IncidentDriver:
         self._awaiting_restart = set[str]()
         self._queued_injections: list[tuple[str, ResultCallback, str]] = []
         self._pending_injections: dict[int, tuple[str, ResultCallback, str]] = {}  # by request id
+
+    def finish(self) -> None:
+        """Do nothing: no operation outlasts its batch."""
 
     def start(self) -> AbstractAsyncContextManager[None]:
         """Start nothing: each batch starts its own processes."""
@@ -160,6 +167,10 @@ class IncidentDriver:
     def _report_pack_error(self, outcome: Outcome) -> None:
         """Report a failed run of a third-party incident (a pack). End the drill if the trainee has not acted yet."""
         message = f"{self._spec.slug}: {outcome.error}"
+        if self._blind:  # the error names the pack's files, and even a drill that ends here can be resumed
+            message = (
+                "the batch failed to run; the error would reveal the incident, so it is only in the run's verdict.json"
+            )
         if not self._journal.actions:
             raise EnvironmentFailed(message)
         self._journal.announce(message)

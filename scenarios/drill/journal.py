@@ -35,7 +35,9 @@ class Journal:
         paged: Set once the first alert has fired.
     """
 
-    def __init__(self, listener: Listener) -> None:
+    def __init__(self, listener: Listener, describe: Callable[[BatchResult], str] = describe_batch) -> None:
+        """`describe` puts the result of a batch into a few words."""
+        self._describe = describe
         self.listeners = [listener]
         self.current: Batch | None = None
         self.running = False
@@ -85,7 +87,7 @@ class Journal:
         """A one-line summary of the last completed batch and whether another is running."""
         last = "no completed batch yet"
         if self.batches:
-            last = f"batch {self.batches[-1].number}: {describe_batch(self.batches[-1])}"
+            last = f"batch {self.batches[-1].number}: {self._describe(self.batches[-1])}"
         return f"{last}; next batch running" if self.running else last
 
     def announce(self, text: str) -> None:
@@ -101,7 +103,7 @@ class Journal:
         ]
         self.batches.append(result)
         self.running = False
-        self.announce(f"batch {result.number}: {describe_batch(result)}")
+        self.announce(f"batch {result.number}: {self._describe(result)}")
 
     def add_action(self, record: ActionRecord) -> None:
         self.actions.append(record)

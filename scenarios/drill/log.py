@@ -113,6 +113,11 @@ class ActionRecord(msgspec.Struct, frozen=True):
     actor: str | UnsetType = UNSET
 
     @property
+    def is_unfinished(self) -> bool:
+        """Whether a delayed operation, such as a repair, ended without an outcome because the drill ended first."""
+        return self.delayed_until_s > 0 and self.outcome == ActionOutcome.NONE
+
+    @property
     def effective_s(self) -> float:
         """When the action took effect."""
         return max(self.at_s, self.delayed_until_s)

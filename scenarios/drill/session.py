@@ -93,6 +93,7 @@ class DrillSession:
                 finally:
                     self._has_ended = True
                     script_task.cancel()
+            self._driver.finish()
             if self._driver.needs_comparison:
                 self.is_comparing = True
                 self._journal.announce(f"drill finished; {COMPARISON_NOTICE}")

@@ -15,7 +15,7 @@ from itertools import pairwise
 from pathlib import Path
 
 from scenarios.catalog import load_incident
-from scenarios.drill.ground_truth import EvidenceExample, GroundTruth
+from scenarios.drill.ground_truth import EvidenceExample, GroundTruth, distinct_examples
 from scenarios.drill.injected_faults import INTERRUPTING_FAULTS, describe_faults, read_fault_periods
 from scenarios.drill.observer import observe_run
 from scenarios.records import Evidence, Records, RecordsDamaged
@@ -77,7 +77,7 @@ class TruthResolver:
     def resolve(self) -> GroundTruth:
         drill = self._spec.drill
         if not self._violations and not self._periods:  # a healthy run shows nothing about the incident
-            return GroundTruth(impact=None if drill.impact is None else 0)
+            return GroundTruth(impact=None if drill.impact is None else self._count_impact(drill.impact))
         selected = [(rule, self.select_evidence(rule)) for rule in drill.evidence]
         evidence = {line for _, lines in selected for line in lines}
         if drill.cited_evidence:
@@ -89,7 +89,9 @@ class TruthResolver:
             details=() if drill.detail is None else self._add_raft_names(self._find_details(drill.detail)),
             impact=None if drill.impact is None else self._count_impact(drill.impact),
             faults=tuple(describe_faults(self._periods, self._records, self._observation.setup_ns)),
-            examples=tuple(self._choose_example(rule, lines) for rule, lines in selected if lines and rule.shows),
+            examples=distinct_examples(
+                self._choose_example(rule, lines) for rule, lines in selected if lines and rule.shows
+            ),
         )
 
     # ---- evidence
@@ -219,13 +221,14 @@ class TruthResolver:
         return [violation for violation in self._violations if rule in ("", violation.rule)]
 
     def _count_impact(self, unit: ImpactUnit) -> int | None:
-        if not self._violations:
-            return 0
+        """Count the impact. A run without violations can have some, if the unit is not a count of violations."""
         if unit.expression:
             return max(0, round(evaluate_metric(unit.expression, self._records)))
         if unit.oracle_metric:
             value = self._outcome.metrics.get(unit.oracle_metric)
-            return None if value is None else round(value)
+            if value is None:
+                return None if self._violations else 0
+            return round(value)
         violations = self._violations_for_rule(unit.rule)
         if unit.distinct:
             return len({(violation.subjects or (violation.text,))[0] for violation in violations})

@@ -380,6 +380,7 @@ def _run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillActio
         options.scale,
         options.backends,
         lambda text: _print_event(time.monotonic() - began_s, text),
+        options.blind,
     )
     session.required_scale = partial(measure_uncapped_scale, spec.scenario.core_share)
     session.core_share = measure_core_share

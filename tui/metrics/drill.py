@@ -67,7 +67,9 @@ def sample_drill(session: DrillSession, drill: DrillSpec, epoch: Hashable = None
     for state in (BatchState.CLEAN, BatchState.IMPACTED, BatchState.UNSCORED):
         yield BATCHES.sample(states[state], state.value, epoch=epoch)
     meter = ImpactMeter.for_drill(session.log(), drill)
-    yield IMPACT.sample(meter.count(batch for batch in session.batches if not batch.invalid), epoch=epoch)
+    yield IMPACT.sample(
+        meter.count(batch for batch in session.batches if not (batch.invalid or batch.clean)), epoch=epoch
+    )
     yield from _sample_response(session, epoch)
     yield from _sample_events(batches, epoch)
     yield from _sample_latest_batch(batches)

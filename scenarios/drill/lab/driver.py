@@ -91,6 +91,7 @@ class LabDriver:
         self._baseline_per_s = 0.0  # successful requests
         self._observations: dict[int, BatchObservation] = {}  # by batch number
         self._background: list[asyncio.Task[None]] = []
+        self._repairs_in_progress: set[int] = set()  # the indexes of their actions in the journal
         self._tasks: asyncio.TaskGroup
         self._session: LiveSession
 
@@ -245,6 +246,7 @@ class LabDriver:
                     "repair: name the affected nodes first with `detail`, so that the crew knows where to go"
                 )
             nodes = detail.action.argument if detail is not None else ""
+            self._repairs_in_progress.add(len(self._journal.actions))
             self._spawn(self._repair(diagnosis.action, nodes, len(self._journal.actions)))
             return f"repair crew dispatched, ETA {REPAIR_DURATION_S * self._scale:.0f} s"
         self._spawn(self._submit_operation(name, value))
@@ -286,8 +288,16 @@ class LabDriver:
             await self._session.submit("heal")
         result = "fault repaired" if correct else "diagnosed fault not found"
         self._observer.write("crew", f"{result}: {diagnosis.argument}{nodes and f' ({nodes})'}", self._view.now_us)
+        self._end_repair(index, result, ActionOutcome.REPAIRED if correct else ActionOutcome.WRONG_REPAIR)
+
+    def finish(self) -> None:
+        """Record each repair whose crew is still working as unfinished."""
+        for index in sorted(self._repairs_in_progress):
+            self._end_repair(index, "unfinished when the drill ended", ActionOutcome.NONE)
+
+    def _end_repair(self, index: int, result: str, outcome: ActionOutcome) -> None:
+        self._repairs_in_progress.discard(index)
         actions = self._journal.actions
-        outcome = ActionOutcome.REPAIRED if correct else ActionOutcome.WRONG_REPAIR
         actions[index] = replace(
             actions[index], result=f"repair crew: {result}", delayed_until_s=self._journal.now_s(), outcome=outcome
         )

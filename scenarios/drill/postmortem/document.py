@@ -21,8 +21,9 @@ from scenarios.drill.debrief import (
     list_releases,
     name_releases,
 )
+from scenarios.drill.ground_truth import distinct_examples
 from scenarios.drill.history import SavedDrill
-from scenarios.drill.impact_units import ImpactMeter, format_count, format_duration
+from scenarios.drill.impact_units import format_count, format_duration
 from scenarios.drill.log import ActionRecord, current_pins, last_action, last_diagnosis
 from scenarios.drill.participants import format_actor, list_participants
 from scenarios.drill.postmortem.action_items import list_follow_ups, list_untracked_remedies
@@ -115,13 +116,13 @@ def _status(facts: IncidentFacts) -> str:
     elif facts.is_impact_unknown:
         status = "impact unknown"
     elif not facts.impacted:
-        status = "no impact measured"
+        status = "correctness checks passed" if facts.tolerated else "no impact measured"
     elif facts.resolved_s is not None:
         status = "resolved"
     elif facts.recovery_batches:
         status = "recovered, but not marked as resolved"
     else:
-        status = "recovery not confirmed" if facts.log.valid_affected[-1].clean else "ongoing"
+        status = "ongoing" if facts.log.valid_affected[-1] in facts.impacted else "recovery not confirmed"
     return status if facts.drill.ended else f"{status} (the drill was interrupted)"
 
 
@@ -153,6 +154,8 @@ def _summarize_impact(facts: IncidentFacts) -> str:
     if facts.is_impact_unknown:
         return f"The customer impact is unknown: {runs} had no valid result, and the other batches were clean."
     if not facts.impacted:
+        if facts.tolerated:
+            return f"The service {facts.meter.describe_clean(facts.tolerated)}."
         return "No customer impact was measured."
     period = format_duration(facts.impact_duration_s)
     text = f"Impact: {facts.meter.describe(facts.impacted)}, within a period of {period}."
@@ -165,6 +168,8 @@ def _summarize_outcome(facts: IncidentFacts) -> str:
     if facts.mitigated_s is None:
         if facts.log.valid_affected[-1].clean:
             return "The last batch of requests was clean, but one batch does not confirm a recovery."
+        if facts.log.valid_affected[-1] in facts.degraded:
+            return "A measured fix was in place, but the last batch did too little work to confirm a recovery."
         return "The service had not recovered when the drill ended."
     if not any(is_change(record) and record.at_s <= facts.mitigated_s for record in facts.log.actions):
         return f"The service recovered without any change by the {facts.responder}."
@@ -196,14 +201,18 @@ def _impact(facts: IncidentFacts) -> Iterator[str]:
             f"Duration: {at_least}{format_duration(facts.impact_duration_s)}, from {began} to {ended}{ongoing}",
             f"Extent: {len(impacted)} of {measured} of requests since the incident began ({format_batches(impacted)})",
         ]
-        if facts.spec.drill.impact is not None and facts.spec.drill.impact.expression:
+        if facts.meter.is_independent:
             items.append("Method: the total covers only the batches that failed the service's correctness checks")
-        if facts.meter == ImpactMeter() and facts.meter.count(impacted):
+        if not (facts.meter.is_business_unit or facts.is_lab) and facts.meter.count(impacted):
             unit = facts.spec.drill.impact
             missing = f" This drill's log has no count of {unit.many}." if unit is not None else ""
             items.append(f"Unit: a violation is one failed correctness check.{missing}")
     else:
         items.append("Total: unknown" if facts.is_impact_unknown else "Total: none measured")
+    if tolerated := facts.tolerated:
+        items.append(f"Not counted: {format_batches(tolerated)} {facts.meter.describe_clean(tolerated)}")
+    if facts.degraded:
+        items.append(f"Not counted: {facts.describe_degraded(facts.degraded)} ({format_batches(facts.degraded)})")
     if facts.unmeasured:
         runs = format_count(len(facts.unmeasured), "run")
         items.append(f"Not counted: {runs} without a valid result ({format_batches(facts.unmeasured)})")
@@ -346,7 +355,7 @@ def _evidence(facts: IncidentFacts) -> Iterator[str]:
         yield "An example log line for each symptom (batch:file:line):"
         yield _bullets(
             f"{markdown_code(f'{batch.number}:{example.file}:{example.number}')}: {escape_markdown(example.shows)}"
-            for example in batch.truth.examples
+            for example in distinct_examples(batch.truth.examples)
         )
 
 

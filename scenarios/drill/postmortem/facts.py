@@ -10,6 +10,8 @@ from collections.abc import Iterable
 from itertools import groupby
 
 from scenarios.drill.actions import Verb
+from scenarios.drill.driver import APPLIED_IMMEDIATELY
+from scenarios.drill.effects import is_measured_fix
 from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact_units import ImpactMeter, impacted_batches
 from scenarios.drill.lab.faults import LAB
@@ -35,6 +37,7 @@ class IncidentFacts:
 
     Attributes:
         impacted: The batches with customer impact.
+        degraded: The batches that did too little work for a reason other than the incident, such as host load.
         unmeasured: The batches of the incident that have no valid result.
         page_s: When the first alert fired, if one did.
         responder: How a sentence refers to those who responded: "responder" or "team".
@@ -48,13 +51,24 @@ class IncidentFacts:
         self.is_lab = log.plan.slug == LAB
         self.responder = "team" if log.is_team_effort else "responder"
         self.meter = ImpactMeter.for_drill(log, spec.drill)
-        self.impacted = impacted_batches(log)
+        self.degraded = [batch for batch in impacted_batches(log) if self._is_degraded_despite_fix(batch)]
+        self.impacted = [batch for batch in impacted_batches(log) if batch not in self.degraded]
         self.unmeasured = [batch for batch in log.batches if batch.affected and batch.invalid]
         self.page_s = log.alerts[0].at_s if log.alerts else None
         since_s = clean_streak_start_s(log.valid_affected)
         self.recovery_batches = [
             batch for batch in log.valid_affected if since_s is not None and batch.began_s >= since_s
         ]
+
+    def _is_degraded_despite_fix(self, batch: BatchResult) -> bool:
+        """Return whether a batch had no violations, ran with a measured fix, and nobody disturbed it."""
+        effects = self.drill.effects
+        if effects is None or not batch.has_no_impact or not is_measured_fix(self.spec, effects, batch.settings):
+            return False
+        disturbances_s = [record.at_s for record in self.log.actions if record.action.verb == Verb.RESTART]
+        disturbances_s += [record.at_s for record in self.log.actions if record.result == APPLIED_IMMEDIATELY]
+        disturbances_s += [remark.at_s for remark in self.log.remarks if remark.kind == "inject"]
+        return not any(batch.began_s <= at_s <= batch.ended_s for at_s in disturbances_s)
 
     def offset_s(self, at_s: float) -> int:
         """Return the whole seconds from the page to a moment, or from the drill's start if no alert fired."""
@@ -66,6 +80,10 @@ class IncidentFacts:
         minutes, seconds = divmod(abs(offset_s), 60)
         return f"T{'−' if offset_s < 0 else '+'}{minutes}:{seconds:02}"
 
+    def describe_degraded(self, batches: Iterable[BatchResult]) -> str:
+        share = min(batch.served for batch in batches)
+        return f"only {share:.0%} of {self.meter.work} with a measured fix in place, probably because of host load"
+
     def first_action(self, verb: Verb) -> ActionRecord | None:
         return next((record for record in self.log.actions if record.action.verb == verb), None)
 
@@ -73,6 +91,11 @@ class IncidentFacts:
     def impact_duration_s(self) -> int:
         """The time from the start of the first impacted batch to the end of the last. Requires some impact."""
         return self.offset_s(self.impacted[-1].ended_s) - self.offset_s(self.impacted[0].began_s)
+
+    @property
+    def tolerated(self) -> list[BatchResult]:
+        """The clean batches that had some impact in the incident's unit, within what the correctness checks allow."""
+        return [batch for batch in self.log.valid_affected if batch.clean and self.meter.count([batch])]
 
     @property
     def is_impact_unknown(self) -> bool:

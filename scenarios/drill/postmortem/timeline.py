@@ -13,7 +13,7 @@ from typing import NamedTuple
 from scenarios.drill.actions import Verb
 from scenarios.drill.debrief import describe_release, list_pages, list_releases
 from scenarios.drill.impact_units import format_count, format_duration
-from scenarios.drill.log import RECOVERY_BATCHES, ActionRecord, BatchResult
+from scenarios.drill.log import RECOVERY_BATCHES, ActionRecord, BatchResult, last_action
 from scenarios.drill.postmortem.facts import IncidentFacts, capitalize, format_batches
 
 _Entry = tuple[float, str]  # seconds since the drill started, and what happened
@@ -22,7 +22,6 @@ _ACTION_TEXTS: dict[str, str] = {
     Verb.ACKNOWLEDGE: "Page acknowledged",
     Verb.SEVERITY: "Severity set to SEV{}",
     Verb.UPDATE: "Status update: “{}”",
-    Verb.DETAIL: "Diagnosis detail: “{}”",
     Verb.RESTART: "Restarted {}",
     Verb.HINT: "Hint requested",
 }
@@ -59,6 +58,9 @@ def list_events(facts: IncidentFacts, *, complete: bool = False) -> list[Event]:
     ]
     if facts.impacted and facts.confirmed_s is not None:
         events.append(Event(facts.confirmed_s, f"Recovery confirmed by {RECOVERY_BATCHES} consecutive clean batches"))
+    request = last_action(log.actions, Verb.RESOLVE)
+    if request is not None and facts.resolved_s is not None and facts.resolved_s > request.at_s:
+        events.append(Event(facts.resolved_s, "Incident resolved"))
     if not facts.drill.ended:
         events.append(Event(log.duration_s, "Last event recorded before the drill was interrupted"))
     elif facts.impacted and facts.confirmed_s is None:
@@ -87,8 +89,8 @@ def _batch_events(facts: IncidentFacts) -> Iterator[_Entry]:
     changes_s = [record.effective_s for record in facts.log.actions if record.action.verb == Verb.MITIGATE]
 
     def similarity(batch: BatchResult) -> tuple[bool, bool, bool, int]:
-        if batch.invalid:
-            return True, False, False, 0
+        if batch.invalid or batch in facts.degraded:
+            return True, batch.invalid, False, 0
         change_count = 0 if batch.clean else sum(at_s <= batch.began_s for at_s in changes_s)
         return False, batch.affected, batch.clean, change_count
 
@@ -104,7 +106,9 @@ def _describe_run(facts: IncidentFacts, batches: Sequence[BatchResult]) -> str:
         return f"no valid result, {format_count(len(batches), 'run')} excluded"
     if not first.affected:
         return "normal operation"
-    return "no impact" if first.clean else facts.meter.describe(batches)
+    if first in facts.degraded:
+        return facts.describe_degraded(batches)
+    return facts.meter.describe_clean(batches) if first.clean else facts.meter.describe(batches)
 
 
 def _action_events(facts: IncidentFacts, record: ActionRecord, *, complete: bool) -> Iterator[Event]:
@@ -124,6 +128,8 @@ def _describe_action(facts: IncidentFacts, record: ActionRecord, *, complete: bo
         return f"{label} ({record.result})" if has_result else label
     if verb == Verb.DIAGNOSE:
         return f"Diagnosis ({'correct' if facts.log.is_correct(record) else 'incorrect'}): {argument}"
+    if verb == Verb.DETAIL:
+        return f"Diagnosis detail ({_assess_detail(facts, record)}): “{argument}”"
     if verb == Verb.RESOLVE:
         return _describe_resolve(facts, record)
     if verb in _SECONDARY_ACTION_TEXTS:
@@ -132,6 +138,13 @@ def _describe_action(facts: IncidentFacts, record: ActionRecord, *, complete: bo
     if verb == Verb.ACKNOWLEDGE and not complete and record is not facts.first_action(Verb.ACKNOWLEDGE):
         return ""
     return _ACTION_TEXTS.get(verb, "").format(argument)
+
+
+def _assess_detail(facts: IncidentFacts, answer: ActionRecord) -> str:
+    """Say how an answer to the detail question was scored. Only the last answer is."""
+    if answer is not last_action(facts.log.actions, Verb.DETAIL):
+        return "replaced later"
+    return {True: "correct", False: "not accepted", None: "not scored"}[facts.drill.score.is_detail_correct]
 
 
 def _describe_resolve(facts: IncidentFacts, request: ActionRecord) -> str:

@@ -29,8 +29,8 @@ _USEFUL_ASSESSMENTS = (Assessment.HELPFUL, Assessment.ROLLBACK, Assessment.REPEA
 
 
 def is_change(record: ActionRecord) -> bool:
-    """Return whether an action changes the service."""
-    return record.action.verb in (Verb.MITIGATE, Verb.RESTART)
+    """Return whether an action changes the service. An unfinished repair does not."""
+    return record.action.verb in (Verb.MITIGATE, Verb.RESTART) and not record.is_unfinished
 
 
 def assess_changes(log: DrillLog) -> tuple[AssessedChange, ...]:

@@ -46,7 +46,7 @@ def test_triggering_and_harmless_releases_are_both_listed() -> None:
         (at_s, text) for at_s, text in build_timeline(replace(played, batches=batches, plan=plan)) if "release" in text
     ]
     assert told == [
-        (20, "release: ttl_ms=900 (unrelated to the incident)"),
+        (20, "release: ttl_ms=900 (did not cause the incident)"),
         (40, "release: lock=redis (started the incident)"),
     ]
 

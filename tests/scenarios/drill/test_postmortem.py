@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from scenarios.drill.actions import Verb
 from scenarios.drill.debrief import rate_setting
 from scenarios.drill.effects import load_shipped
-from scenarios.drill.ground_truth import GroundTruth
+from scenarios.drill.ground_truth import EvidenceExample, GroundTruth
 from scenarios.drill.history import FORMAT, SavedDrill
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.log import ActionOutcome, Pause, Remark
@@ -332,3 +332,70 @@ def test_resolve_during_a_batch_takes_effect_when_the_batch_ends() -> None:
     drill = with_log(drill, actions=(*earlier, replace(resolve, at_s=last.began_s + 1)))
     assert drill.spec is not None
     assert IncidentFacts(drill, drill.spec).resolved_s == last.ended_s
+
+
+def with_batch(drill: SavedDrill, number: int, **fields: object) -> SavedDrill:
+    batches = (replace(batch, **fields) if batch.number == number else batch for batch in drill.log.batches)
+    return with_log(drill, batches=tuple(batches))
+
+
+def test_clean_batch_with_failures_is_not_reported_as_having_no_impact() -> None:
+    drill = build_drill("..✖✓✓", (10, Verb.MITIGATE, "coordinator=raft"), slug="2pc-in-doubt")
+    assert "no impact" not in sections(drill)["Timeline"]  # older drills did not measure clean batches
+    found = sections(with_batch(drill, 4, truth=GroundTruth(impact=4)))
+    assert all("with 4 failed transfers" in found[title] for title in ("Impact", "Timeline", "What was tried"))
+    assert "Total: 15 failed transfers" in found["Impact"]
+
+
+def test_timeline_has_a_row_at_the_time_of_a_delayed_resolution() -> None:
+    found = sections(build_drill("..✖✖✓✓", *GOOD_RESPONSE[:-1], (45, Verb.RESOLVE, "")))
+    assert dict(rows(found["Response times"]))["Time to resolve"] == "1 min 2 s after the page"
+    assert rows(found["Timeline"])[-1] == ("T+1:02", "Incident resolved")
+
+
+@pytest.mark.parametrize("slug", SEEDED_SLUGS)
+def test_trigger_text_counts_the_releases_and_each_release_is_labelled(slug: str) -> None:
+    drill = build_drill("..✖", slug=slug)
+    assert drill.spec is not None
+    if count := len(drill.log.plan.trigger_releases):
+        assert drill.spec.drill.trigger.startswith(("A release ", "Two releases ", "Three releases ")[count - 1])
+        assert "another release" not in drill.spec.drill.trigger
+    assert all(text.endswith(")") for _, text in rows(sections(drill)["Timeline"]) if text.startswith("Release"))
+
+
+def test_each_symptom_has_one_example() -> None:
+    examples = (EvidenceExample("trace/w1", 1, "lock lost"), EvidenceExample("trace/w1", 2, "lock lost"))
+    drill = with_batch(build_drill("..✖"), 3, truth=GroundTruth(impact=1, examples=examples))
+    assert sections(drill)["Evidence"].count("lock lost") == 1
+
+
+@pytest.mark.parametrize(("answer", "label"), [("w1", "correct"), ("w2", "not accepted")])
+def test_timeline_assesses_the_last_detail(answer: str, label: str) -> None:
+    timeline = sections(build_drill("..✖✖", (5, Verb.DETAIL, "w3"), (6, Verb.DETAIL, answer)))["Timeline"]
+    assert re.findall(r"detail \((.*?)\)", timeline) == ["replaced later", label]
+
+
+@pytest.mark.parametrize(
+    ("slug", "counts_requests"), [("hll-bad-merge", False), ("outbox-double-publish", False), ("2pc-in-doubt", True)]
+)
+def test_shortfall_is_called_unserved_requests_only_if_requests_are_counted(slug: str, counts_requests: bool) -> None:
+    impact = sections(build_drill("..½", slug=slug))["Impact"]
+    assert "only 50% of" in impact
+    assert ("requests served" in impact) == counts_requests
+
+
+@pytest.mark.parametrize(
+    ("commands", "extent"),
+    [
+        ([(10, Verb.MITIGATE, "fencing=on")], "(batch 3)"),
+        ([(10, Verb.MITIGATE, "fencing=on"), (38, Verb.RESTART, "payd")], "(batches 3, 5)"),
+        ([], "(batches 3, 5)"),
+    ],
+    ids=["fixed", "fixed but restarted", "not fixed"],
+)
+def test_shortfall_despite_a_measured_fix_is_not_incident_impact(
+    commands: list[tuple[float, str, str]], extent: str
+) -> None:
+    impact = sections(build_drill("..✖✓½✓✓", *commands))["Impact"]
+    assert f"since the incident began {extent}" in impact
+    assert ("host load" in impact) == (extent == "(batch 3)")

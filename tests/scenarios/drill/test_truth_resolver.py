@@ -246,3 +246,8 @@ def test_answer_may_repeat_the_words_of_the_question():
 def test_example_of_a_gap_is_the_line_that_ends_it(outcome):
     rule = EvidenceRule(gap="w1", shows="w1 resumes")
     assert resolve(outcome, evidence=(rule,)).examples == (EvidenceExample("trace/w1", 5, "w1 resumes"),)
+
+
+def test_run_without_violations_has_the_impact_that_its_expression_counts(tmp_path):
+    unit = ImpactUnit(one="charge", many="charges", expression="count ledger/payd:charged")
+    assert resolve(write_run(tmp_path, LEDGER[:3], faults=[]), impact=unit).impact == 3

@@ -26,7 +26,9 @@ def test_scaled_drill_is_scored_unless_the_machine_is_still_overloaded(
     monkeypatch.setattr(session, "LOAD_SAMPLE_INTERVAL_S", 0.0)
     monkeypatch.setattr(
         "scenarios.drill.factory.create_session",
-        lambda card, plan, script, _runs, scale, _urls, tell: LoadSampledSession(card, plan, script, scale, tell),
+        lambda card, plan, script, _runs, scale, _urls, tell, _blind: LoadSampledSession(
+            card, plan, script, scale, tell
+        ),
     )
     script = tmp_path / "nothing.txt"
     script.write_text("")

@@ -35,7 +35,9 @@ def workspace(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(
         "scenarios.drill.factory.create_session",
-        lambda spec, plan, script, _runs, scale, _urls, listener: FakeSession(spec, plan, script, scale, listener),
+        lambda spec, plan, script, _runs, scale, _urls, listener, _blind: FakeSession(
+            spec, plan, script, scale, listener
+        ),
     )
     Path("script.txt").write_text("batch 1 note hello")
 

@@ -132,7 +132,14 @@ class DrillRun:
     def _new_session(self) -> DrillSession:
         options = self._options
         session = create_session(
-            options.spec, self._plan, (), options.runs_dir, options.scale, options.backends, lambda text: None
+            options.spec,
+            self._plan,
+            (),
+            options.runs_dir,
+            options.scale,
+            options.backends,
+            lambda text: None,
+            options.blind,
         )
         session.interactive = True
         if options.team is not None:
