@@ -64,7 +64,9 @@ def _legend_rows(legend: Legend, ui: UiState, query: str, width: int) -> Iterato
         if found:
             yield ((f"LEGEND: {section.upper()}", "heading"),)
         for glyph, symbol in found:
-            yield from wrap_to_rows(symbol.meaning, width, "", glyph.ljust(SYMBOL_CELLS), symbol.style, _LINES_MAX)
+            yield from wrap_to_rows(
+                symbol.meaning, width, "", f"{glyph} ".ljust(SYMBOL_CELLS), symbol.style, _LINES_MAX
+            )
 
 
 def key_rows(
