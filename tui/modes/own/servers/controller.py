@@ -6,9 +6,10 @@ import re
 
 from msgspec.structs import replace
 
+from cluster.core.errors import UsageError
 from cluster.telemetry.server_names import name_servers
 from tui.modes.lab.copy_text import format_events, format_selected_row
-from tui.modes.lab.panes.fault_preview import target_nodes
+from tui.modes.lab.panes.fault_preview import build_partition_command, preview_command, target_nodes
 from tui.modes.lab.panes.log_lines import filtered_groups, key_after_move
 from tui.modes.lab.reducer import LogLineSelected
 from tui.modes.own.controller import OwnController
@@ -23,6 +24,8 @@ from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.state import Prompt, UiState
 from tui.widgets.drawing.spans import text_of
 
+_PARTITION_VERBS = {"cut": "partition", "reject": "reject"}  # by action name
+_VOTERS_FOR_MINORITY = 3  # a primary and one replica have no minority
 _COPIED_PANES = {"links": links.rows, "checker": checker.rows}
 
 
@@ -33,16 +36,26 @@ class ServersController(OwnController):
         """Do nothing, because servers have no message timeline."""
 
     def do(self, action: Action, key: str = "") -> None:
-        if action.name == "reject":
-            self._propose_reject()
+        if action.name in _PARTITION_VERBS:
+            self._propose_split(_PARTITION_VERBS[action.name])
         else:
             super().do(action, key)
 
-    def _propose_reject(self) -> None:
-        self._propose_partition()
-        if (prompt := self._store.ui.prompt) is not None:
-            label, command = (text.replace("partition", "reject", 1) for text in (prompt.label, prompt.value))
-            self._store.dispatch(r.PromptOpened(replace(prompt, label=label, value=command)))
+    def _propose_split(self, verb: str) -> None:
+        """Preview a partition of the marked servers, or else of a minority that includes the leader."""
+        roster = self._roster
+        try:
+            if self._state.marked or len(roster.voters) >= _VOTERS_FOR_MINORITY:
+                sides = build_partition_command(self._store.ui, roster).removeprefix("partition ")
+            else:
+                sides = f"{roster.leader or self._state.cursor} | rest"
+            preview = preview_command(f"partition {sides}", roster, self._dialect)
+        except UsageError as error:
+            self._dashboard.show_toast(name_servers(self._store.view, str(error)), bad=True)
+            return
+        command = f"{verb} {sides}"
+        label = f"{command}   enter apply · e edit · esc cancel"
+        self._store.dispatch(r.PromptOpened(Prompt("cut", label, command, preview)))
 
     def _handle_menu_key(self, prompt: Prompt, key: str, character: str) -> None:
         if any(choice.key == key for choice in DEGRADE_MENU):

@@ -19,7 +19,6 @@ _LIVE: Legend = {
         Symbol("A B", "side.a", "partition sides, largest first"),
         Symbol("id", "text", "another name for the server in commands"),
         Symbol("pending", "text", "workload requests without a response"),
-        Symbol("rtt", "text", "time from a request to the server's response"),
     ],
     "Links": [
         Symbol("1.2k", "text", "bytes per second through the proxies"),

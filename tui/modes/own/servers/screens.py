@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from cluster.telemetry.chapters import Position
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import ClusterView
@@ -18,17 +20,20 @@ from tui.widgets.drawing.spans import clip
 
 
 class _NamedScreen(LabScreen):
+    """Replaces node IDs by names. List it as the last base class, because Textual takes CSS from the first."""
+
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
         assert isinstance(view, ClusterView)
         return super().repaint(with_server_names(view), ui, position)
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, ClusterView)
-        rows = super().status(view, ui, width)
+        # Roles are only sampled, so the duration of a leader change would be misleading.
+        rows = super().status(replace(view, leader_terms=()), ui, width)
         return [clip(tuple((name_servers(view, text), style) for text, style in row), width) for row in rows]
 
 
-class ServersLiveScreen(_NamedScreen, OwnLiveScreen):
+class ServersLiveScreen(OwnLiveScreen, _NamedScreen):
     PANES = (
         Pane("nodes", "SERVERS"),
         Pane("links", "LINKS"),
@@ -45,7 +50,7 @@ class ServersLiveScreen(_NamedScreen, OwnLiveScreen):
         return super().title_suffix(pane, view, room)
 
 
-class ServersFaultsScreen(_NamedScreen, FaultsScreen):
+class ServersFaultsScreen(FaultsScreen, _NamedScreen):
     pass
 
 

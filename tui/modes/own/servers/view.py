@@ -8,6 +8,8 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.own.view import node_state, traffic_of
 
 UNRESPONSIVE_GLYPH = "?"
+# By program name, for a server without a `client` URL.
+_PROTOCOLS = {"etcd": "etcd", "redis-server": "redis", "valkey-server": "redis"}
 
 
 def find_server(view: ClusterView, node: NodeId) -> ServerInfo | None:
@@ -43,8 +45,10 @@ def describe_server_state(view: ClusterView, node: NodeId) -> str:
 
 def format_connect_command(server: ServerInfo) -> str:
     """Return a shell command that connects to a server, or "" if its protocol is unknown."""
-    if server.client.startswith("etcd://"):
+    program = server.command.partition(" ")[0].rpartition("/")[2]
+    protocol = server.client.partition("://")[0] if "://" in server.client else _PROTOCOLS.get(program)
+    if protocol is None or not server.client_address:
+        return ""
+    if protocol == "etcd":
         return f"etcdctl --endpoints={server.client_address} put greeting hello"
-    if server.client.startswith("redis://"):
-        return f"redis-cli -p {server.client_address.rpartition(':')[2]}"
-    return ""
+    return f"redis-cli -p {server.client_address.rpartition(':')[2]}"

@@ -37,11 +37,10 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def format_bytes(size_bytes: float) -> str:
     """Format a size in at most four characters, with a decimal prefix: `870`, `1.2k`, `34M`."""
-    for unit in _UNITS:
-        if size_bytes < 999.5:
-            break
-        size_bytes /= 1000
-    return f"{size_bytes:.1f}{unit}" if unit and size_bytes < 9.95 else f"{size_bytes:.0f}{unit}"
+    power = sum(size_bytes >= 999.5 * 1000**smaller for smaller in range(len(_UNITS) - 1))
+    scaled = size_bytes / 1000**power
+    decimals = 1 if power and scaled < 9.95 else 0
+    return f"{scaled:.{decimals}f}{_UNITS[power]}"
 
 
 def _describe_link(link: LinkTraffic | None, fault: LinkFault | None) -> Span:

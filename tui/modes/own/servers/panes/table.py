@@ -19,7 +19,7 @@ _ADDRESS_WIDTH = 15
 _FIXED_WIDTH = 7 + _STATE_WIDTH + _ADDRESS_WIDTH  # with the cursor, mark, side and glyph, but without the name
 _COLUMNS = (
     Column("id", 4, 0, lambda node, traffic: (traffic.node, "dim")),
-    *(column for column in COLUMNS if column.heading in ("pid", "cpu", "mem", "restarts", "pending", "rtt")),
+    *(column for column in COLUMNS if column.heading in ("pid", "cpu", "mem", "restarts", "pending")),
 )
 
 

@@ -1,0 +1,147 @@
+"""The dashboard for a server file: its panes, and its keys against a fake session."""
+
+from __future__ import annotations
+
+from contextlib import asynccontextmanager
+
+import pytest
+
+from cluster.commands import parse
+from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.view import EMPTY
+from tests.tui.fake_session import FakeSession
+from tests.tui.modes.own.sample_servers import sample_servers, split_brain
+from tests.tui.modes.own.test_app import User
+from tests.tui.row_text import joined_text, line_with, lines
+from tests.tui.running_app import painted, toasts
+from tui.app import FaultlineApp
+from tui.modes.own.mode import OwnTimelineMode
+from tui.modes.own.servers.mode import ServersMode
+from tui.modes.own.servers.panes import inspector, links, narrator, table
+from tui.modes.registry import load_modes_for
+from tui.shell.controller import Click
+from tui.shell.help_entries import help_entries
+from tui.state import UiState
+from tui.widgets.drawing.spans import width_of
+
+UI = UiState()
+
+
+class ServersSession(FakeSession):
+    def __init__(self, dialect):
+        super().__init__()
+        self.dialect = dialect
+
+    async def submit(self, text):
+        parse(text, self.dialect)
+        self.submitted.append(text)
+        return len(self.submitted)
+
+
+@asynccontextmanager
+async def dashboard(view, size=(120, 36)):
+    session = ServersSession(view.dialect)
+    app = FaultlineApp(session, view, UiState())
+    async with app.run_test(size=size, notifications=True) as pilot:
+        await painted(pilot)
+        yield User(app, session, pilot)
+    assert app.errors == []
+
+
+def test_table_shows_roles_terms_and_client_addresses():
+    rows = table.rows(split_brain().view, UI, 78, 10)
+    assert line_with(rows, "etcd1").split()[:7] == ["▸", "etcd1", "◆", "stale", "t2", "127.0.0.1:15001", "n1"]
+    assert line_with(rows, "etcd2").split()[:5] == ["etcd2", "★", "leader", "t3", "127.0.0.1:15002"]
+    assert line_with(rows, "etcd3").split()[:4] == ["etcd3", "?", "unresponsive", "127.0.0.1:15003"]
+
+
+def test_long_names_do_not_displace_the_address_in_a_narrow_table():
+    rows = table.rows(sample_servers(9, "x" * 24).view, UI, 58, 10)
+    assert line_with(rows, "127.0.0.1:15009").split()[0].endswith("x9")
+
+
+def test_links_show_bytes_per_second_as_a_matrix_or_a_list():
+    view = sample_servers().view
+    assert [row.split() for row in lines(links.rows(view, UI, 70, 6))[:2]] == [
+        ["etcd1", "etcd2", "etcd3"],
+        ["etcd1", "·", "1.2k", "1.2k"],
+    ]
+    assert lines(links.rows(view, UI, 70, 3))[1].split() == ["etcd1", "→", "etcd2", "1.2k", "34M", "0"]
+
+
+@pytest.mark.parametrize(("size", "text"), [(999, "999"), (999.6, "1.0k"), (9_960, "10k"), (999_600, "1.0M")])
+def test_byte_counts_have_at_most_four_characters(size, text):
+    assert links.format_bytes(size) == text
+
+
+def test_narrator_and_inspector_give_a_command_that_connects():
+    view = sample_servers().view
+    assert "etcdctl --endpoints=127.0.0.1:15001" in narrator.narrate(view).next_step
+    assert "peer 127.0.0.1:16001, proxy 127.0.0.1:17001" in joined_text(inspector.rows(view, UI, 100, 20))
+
+
+def test_narrator_names_both_leaders_and_the_unresponsive_server():
+    text = narrator.narrate(split_brain().view).text
+    assert [text.count(name) for name in ("etcd1", "etcd2", "etcd3")] == [2, 2, 2]
+
+
+def test_only_whole_node_ids_are_replaced_by_names():
+    text = name_servers(sample_servers().view, "n1>n2,n3. n4 n12 n1-n3 /logs/n1/x in1")
+    assert text == "etcd1>etcd2,etcd3. n4 n12 n1-n3 /logs/n1/x in1"
+
+
+@pytest.mark.parametrize("pane", ["nodes", "links", "checker", "stderr", "narrator", "pulse", "inspector"])
+@pytest.mark.parametrize(("width", "height"), [(1, 1), (20, 3), (58, 8), (118, 30)])
+def test_pane_stays_within_its_size(pane, width, height):
+    rows_of = load_modes_for(sample_servers().view).load_selector(pane)
+    for view in (EMPTY, split_brain().view, sample_servers(9, "x" * 24).view):
+        rows = rows_of(view, UI, width, height)
+        assert len(rows) <= height
+        assert all(width_of(row) <= width for row in rows)
+
+
+def test_timeline_and_message_faults_are_not_offered():
+    modes = load_modes_for(sample_servers().view, OwnTimelineMode())
+    assert [type(mode) for mode in modes.modes] == [ServersMode]
+    assert [tab.key for tab in modes.tabs] == ["1", "6"]
+    for query in ("hold", "reorder", "skew"):
+        assert [entry.action for entry in help_entries(modes, UI, query) if entry.action == f":{query}"] == []
+    assert help_entries(modes, UI, "reject")
+
+
+async def test_fault_keys_use_server_names_and_offer_only_stream_faults():
+    async with dashboard(sample_servers().view) as user:
+        await user.press("p")
+        assert "etcd2 etcd3" in user.text("narrator")
+        await user.press("enter", "P", "enter", "down", "g", "2", "d")
+        assert [label for _, label in user.app.store.ui.prompt.choices] == ["latency", "throttle"]
+        await user.press("l", "t", "enter", "colon", '"loss etcd1 5%"', "enter")
+        assert user.session.submitted == [
+            *("partition etcd1 | rest", "reject etcd1 | rest", "pause etcd2 2s", "throttle etcd2 64kB/s")
+        ]
+        assert "loss" in toasts(user.app)[-1]
+
+
+async def test_partition_key_separates_the_leader_if_there_is_no_minority():
+    async with dashboard(sample_servers(2).view) as user:
+        await user.press("down", "p", "enter")
+        assert user.session.submitted == ["partition etcd1 | rest"]
+
+
+async def test_addresses_are_visible_at_80x24_and_copied_for_the_marked_servers():
+    async with dashboard(sample_servers(9).view, (80, 24)) as user:
+        assert all(f"127.0.0.1:1500{number}" in user.text("nodes") for number in range(1, 10))
+        controller = user.app.context.current
+        controller.click(Click("nodes", "  etcd4  ● follower t2  127.0.0.1:15004  n4", 3, 5, 1))
+        assert controller.row_text() == "127.0.0.1:15004"
+        await user.press("space", "down", "space")
+        assert controller.row_text() == "127.0.0.1:15004,127.0.0.1:15005"
+
+
+async def test_events_and_faults_name_the_servers():
+    async with dashboard(split_brain().view) as user:
+        await user.press("slash", '"etcd2"', "enter")
+        assert "etcd2 LEADER" in user.text("events")
+        assert "etcd1 LEADER" not in user.text("events")
+        await user.press("6")
+        assert "partition etcd1 |" in user.text("faultlist")
