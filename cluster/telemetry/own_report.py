@@ -10,6 +10,8 @@ from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.report import Reporter
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
+from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.server_report import build_server_fields
 from cluster.telemetry.traffic import FAILED
 from cluster.telemetry.view import ClusterView
 
@@ -43,16 +45,17 @@ def derive_own_verdict(
         unknown = "the run ended before the final checks"
     violated = [check for check in view.checks.values() if check.state == "violated"]
     verdict = derive_verdict(lines, violated=bool(violated), environment=environment, unknown=unknown)
-    if violated and not verdict.reason:
-        return RunVerdict(verdict.code, f"{display_check(violated[0].check_name)} violated: {violated[0].evidence}")
-    return verdict
+    reason = verdict.reason
+    if violated and not reason:
+        reason = f"{display_check(violated[0].check_name)} violated: {violated[0].evidence}"
+    return RunVerdict(verdict.code, name_servers(view, reason))
 
 
 def name_verdict(view: ClusterView, code: int) -> str:
     """Return "pass", "violation", "vacuous", "unknown" or "error"."""
     if code == ExitCode.UNKNOWN and view.traffic.result is not None and view.traffic.result.vacuous:
         return "vacuous"
-    return {0: "pass", 1: "violation", 4: "error"}.get(code, "unknown")
+    return {0: "pass", 1: "violation", 2: "error", 4: "error"}.get(code, "unknown")
 
 
 def build_own_document(reporter: Reporter, verdict: RunVerdict, exit_code: int) -> dict[str, Any]:
@@ -74,6 +77,7 @@ def build_own_document(reporter: Reporter, verdict: RunVerdict, exit_code: int) 
         "program": lab.program,
         "workload": lab.workload,
         "node_ids": list(lab.nodes),
+        **build_server_fields(view, shared["leaders"]),
         "log_dir": lab.log_dir,
         "started_ms": to_ms(traffic.started_us) if traffic.started_us else None,
         "ops": {**shared["ops"], "timeouts": counts.timeouts, "late": counts.late},

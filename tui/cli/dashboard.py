@@ -194,10 +194,10 @@ async def _show_own(
     session: Session, initial: ClusterView, ui: UiState, theme: str, script: ScriptTracker, modes: Sequence[Mode[Any]]
 ) -> int:
     """Run the dashboard on user-supplied nodes, then the final checks. Print the verdict and return its exit code."""
+    from cluster.telemetry.own_report import derive_own_verdict
     from tui.app import DashboardOptions
     from tui.cli.output_files import write_atomically
     from tui.cli.own_final_checks import format_verdict, needs_final_checks, run_final_checks
-    from tui.cli.own_report import derive_own_verdict
     from tui.modes.own.mode import OwnTimelineMode
     from tui.shell.store import Store
 

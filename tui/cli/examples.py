@@ -39,6 +39,8 @@ EXAMPLES = (
     Example("echo.mjs", "The smallest node in JavaScript (needs Node.js)", "-w echo -n 1"),
     Example("broadcast.mjs", "Batched broadcast in JavaScript (needs Node.js)", "-w broadcast --nemesis partition"),
     Example("node.mjs", "Library for the JavaScript nodes"),
+    Example("etcd.toml", "Server file for a three-member etcd cluster (needs etcd)", ""),
+    Example("redis.toml", "Server file for Redis with Sentinel (needs redis-server)", ""),
 )
 
 
@@ -46,9 +48,9 @@ EXAMPLES = (
 @click.argument("directory", metavar="[DIR]", type=click.Path(), required=False)
 @JSON_OPTION
 def command(directory: str | None, as_json: bool) -> int:
-    """List the example nodes for `faultline own`, or copy them to DIR.
+    """List the example nodes and server files for `faultline own`, or copy them to DIR.
 
-    Existing files are never overwritten. For a tutorial, see docs/own-tutorial.md.
+    Existing files are never overwritten. For a tutorial, see docs/own-tutorial.md or docs/servers.md.
     """
     if directory is None:
         _print_list(as_json)
@@ -89,7 +91,7 @@ def _format_command(example: Example, directory: Path) -> str | None:
         return None
     # The prefix keeps a name that starts with a dash from being parsed as an option.
     program = os.path.join(".", directory / example.name)
-    return f"faultline own {shlex.quote(program)} {example.options}"
+    return f"faultline own {shlex.quote(program)} {example.options}".rstrip()
 
 
 def copy_examples(directory: Path) -> list[str]:

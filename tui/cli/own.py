@@ -1,4 +1,4 @@
-"""`faultline own PROGRAM`: run a user's Maelstrom-protocol nodes under faults, in the dashboard or headless."""
+"""`faultline own`: run a user's Maelstrom-protocol nodes, or the servers of a server file, under faults."""
 
 from __future__ import annotations
 
@@ -7,22 +7,26 @@ import sys
 from typing import Any
 
 import click
+from click.core import ParameterSource
 from msgspec.structs import replace
 
-from cluster.commands.dialect import OWN_LAB
 from cluster.commands.script import ScriptLine, parse_script_lines
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, NODES_MAX, SECOND, Micros
 from cluster.maelstrom.topology import TOPOLOGIES
 from cluster.maelstrom.workloads import WORKLOADS
+from cluster.servers.loading import is_server_file
+from cluster.supervisor.own.options import parse_clients, parse_leader, parse_nodes, resolve_command, user_python_path
 from cluster.telemetry.control import SEED_MAX, LabSpec, OwnSpec
 from cluster.text.input_files import read_script
 from tui.cli import own_options
 from tui.cli.exits import GOOD, print_error
 from tui.cli.metrics_option import METRICS_OPTION
+from tui.cli.share_options import reject_share, share_options
 from tui.option_types import Duration, OperationsPerSecond
 
 HEADLESS_RUN_US: Micros = 20 * SECOND
+NODE_INIT_TIMEOUT_US: Micros = 10 * SECOND
 
 _TRANSACTIONS = ("txn-list-append", "txn-rw-register")
 # The options that only some workloads use.
@@ -40,6 +44,16 @@ _HEADLESS_OPTIONS = {
     "log_net_send": "--log-net-send",
     "log_net_recv": "--log-net-recv",
 }
+# The options that a server file cannot use, each with the alternative.
+_MESSAGE_NODE_OPTIONS = {
+    "node_count": "set count in the file",
+    "node_names": "set count in the file",
+    "latency": "use the latency command in a script or the dashboard",
+    "latency_dist": "use the latency command in a script or the dashboard",
+    "leader": "add a role probe to the file",
+    "log_net_send": "faultline does not decode the traffic of servers",
+    "log_net_recv": "faultline does not decode the traffic of servers",
+}
 
 EPILOG = """\b
 Examples:
@@ -47,9 +61,14 @@ Examples:
   faultline own go run . -n 3 -w broadcast -- --verbose
   faultline own ./raft.py --nemesis partition --headless --for 60s
   faultline own ./raft.py --headless --script faults.txt --json
+  faultline own etcd.toml
+  faultline own redis.toml --headless --nemesis partition
 
 Each node is one process of PROGRAM, which exchanges JSON messages on stdin and stdout as in Maelstrom. Node IDs start
 at n0. Put the program's own options after `--`. You can replace `maelstrom test` with `faultline own`.
+
+A FILE.toml describes real servers, which faultline starts behind a TCP proxy (see docs/servers.md). For example nodes
+and server files, run `faultline examples DIR`.
 
 \b
 Exit codes:
@@ -57,7 +76,7 @@ Exit codes:
   1  violation, protocol error or missed expectation
   2  usage error
   3  inconclusive, or too little activity to check (vacuous)
-  4  node startup failure or environment failure
+  4  node or server startup failure or environment failure
 """
 
 
@@ -70,15 +89,14 @@ class _OwnCommand(click.Command):
 
 
 @click.command("own", cls=_OwnCommand, epilog=EPILOG)
-@click.argument("program", nargs=-1, type=click.UNPROCESSED, metavar="PROGRAM... [-- ARGS]")
+@click.argument("program", nargs=-1, type=click.UNPROCESSED, metavar="PROGRAM... [-- ARGS] | FILE.toml")
 @click.option("--bin", "binary", default="", metavar="FILE", help="The program. Other arguments are passed to it.")
 @click.option(
     "-w",
     "--workload",
-    type=click.Choice(list(WORKLOADS), case_sensitive=False),
-    default="lin-kv",
+    type=click.Choice([*WORKLOADS, "none"], case_sensitive=False),
     metavar="NAME",
-    help=f"One of {', '.join(WORKLOADS)}.  [default: lin-kv]",
+    help=f"One of {', '.join(WORKLOADS)}; for servers, also none.  [default: lin-kv, or as in FILE.toml]",
 )
 @click.option("-n", "--node-count", type=click.IntRange(1, NODES_MAX), help="Number of nodes.  [default: 5]")
 @click.option("--nodes", "node_names", default="", metavar="N|IDS", help="Number of nodes, or their IDs: n1,n2,n3.")
@@ -136,8 +154,13 @@ class _OwnCommand(click.Command):
     help="Length of each faulty and healed period.  [default: 8s faulty, 3s healed]",
 )
 @click.option(
-    "--init-timeout", type=Duration(), default="10s", show_default=True, help="Time for a node to acknowledge init."
+    "--init-timeout",
+    "--ready-timeout",
+    "init_timeout",
+    type=Duration(),
+    help="Time for a node to acknowledge init, or for a server to become ready.  [default: 10s; servers: 30s]",
 )
+@click.option("--allow-external", is_flag=True, help="Allow servers to listen on addresses other than loopback.")
 @click.option(
     "--for",
     "--time-limit",
@@ -154,14 +177,15 @@ class _OwnCommand(click.Command):
 @click.option("--headless", is_flag=True, help="Run without the dashboard and print a report.")
 @click.option("--json", "as_json", is_flag=True, help="Print the headless report as JSON.")
 @click.option("--test-count", type=click.IntRange(1, 10_000), help="Repeat a headless run until one does not pass.")
-@click.option("--log-stderr", is_flag=True, help="Print the nodes' stderr (headless).")
+@click.option("--log-stderr", is_flag=True, help="Print the nodes' stderr or the servers' logs (headless).")
 @click.option("--log-net-send", is_flag=True, help="Print each message when it is sent (headless).")
 @click.option("--log-net-recv", is_flag=True, help="Print each message when it is delivered (headless).")
 @METRICS_OPTION
 @click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
+@share_options()
 def command(**options: Any) -> int:
-    """Test your own distributed system, written in any language, under faults.
+    """Test your own distributed system, written in any language, or real servers such as etcd, under faults.
 
     Without a terminal, or with an option that only a headless run has, the run is headless.
     """
@@ -173,6 +197,7 @@ def command(**options: Any) -> int:
     if options["headless"] or any(options[name] for name in _HEADLESS_OPTIONS) or not _has_terminal(options["script"]):
         from tui.cli.own_headless import Output, run_own_headless
 
+        reject_share(options["share"], "--headless or its options")
         runs = options["test_count"] or 1
         if runs > 1 and (spec.record or spec.keep):
             raise UsageError("--test-count cannot be combined with --record or --keep")
@@ -188,6 +213,7 @@ def command(**options: Any) -> int:
         theme=options["theme"],
         ascii_only=options["ascii_only"],
         reads_stdin=options["script"] == "-",
+        share=options["share"],
     )
 
 
@@ -196,7 +222,9 @@ def _warn_about_unused_options(options: dict[str, Any], own: OwnSpec) -> None:
     for name, workloads in _WORKLOADS_OF_OPTION.items():
         if options[name] is not None and own.workload not in workloads:
             option = f"--{name.replace('_', '-')}"
-            print_error(f"ignoring {option}: it applies to {', '.join(workloads)}, not to {own.workload}", GOOD)
+            print_error(
+                f"ignoring {option}: it applies to {', '.join(workloads)}, not to {own.workload or 'none'}", GOOD
+            )
     if own.nemesis_interval_us and not own.nemesis:
         print_error("ignoring --nemesis-interval: it needs --nemesis", GOOD)
 
@@ -210,8 +238,53 @@ def _build_spec(options: dict[str, Any]) -> LabSpec:
     from cluster.session.journal import check_recording_path
     from cluster.supervisor.profiles import check_spec
 
-    nodes = own_options.parse_nodes(options["node_count"], options["node_names"])
-    spec = LabSpec(
+    has_server_file = bool(options["program"]) and is_server_file(options["program"][0]) and not options["binary"]
+    spec = _build_server_spec(options) if has_server_file else _build_message_node_spec(options)
+    check_spec(spec)
+    if spec.record:
+        check_recording_path(spec.record)
+    return spec
+
+
+def _build_server_spec(options: dict[str, Any]) -> LabSpec:
+    from cluster.session.server_spec import READY_TIMEOUT_US, build_server_spec
+
+    path, *arguments = options["program"]
+    if arguments:
+        raise UsageError(f"unexpected argument {arguments[0][:40]!r} after {path}; set extra_args in the file")
+    context = click.get_current_context()
+    for option in context.command.params:
+        name = option.name or ""
+        if name in _MESSAGE_NODE_OPTIONS and context.get_parameter_source(name) is ParameterSource.COMMANDLINE:
+            raise UsageError(f"{option.opts[-1]} does not apply to a server file; {_MESSAGE_NODE_OPTIONS[name]}")
+    spec = build_server_spec(
+        path,
+        workload=options["workload"],
+        rate=options["rate"],
+        seed=options["seed"],
+        record=options["record"],
+        keep=options["keep"],
+        allow_external=options["allow_external"],
+        ready_timeout_us=options["init_timeout"] or READY_TIMEOUT_US,
+        options=_build_own_spec(options, command=()),
+    )
+    assert spec.own is not None
+    assert spec.own.servers is not None
+    own_options.check_nemesis(spec.own.nemesis, spec.nodes)
+    with_client = sum(server.client is not None for server in spec.own.servers.servers)
+    return replace(spec, clients=parse_clients(options["clients"], max(1, with_client)))
+
+
+def _build_message_node_spec(options: dict[str, Any]) -> LabSpec:
+    if options["allow_external"]:
+        raise UsageError("--allow-external applies only to a server file (FILE.toml)")
+    if options["workload"] == "none":
+        raise UsageError("--workload none applies only to a server file (FILE.toml); use --rate 0")
+    nodes = parse_nodes(options["node_count"], options["node_names"])
+    command = resolve_command([*filter(None, [options["binary"]]), *options["program"]])
+    own = _build_own_spec(options, command)
+    own_options.check_nemesis(own.nemesis, len(nodes))
+    return LabSpec(
         nodes=len(nodes),
         members=nodes,
         initial_voters=nodes,
@@ -219,27 +292,23 @@ def _build_spec(options: dict[str, Any]) -> LabSpec:
         keep=options["keep"],
         record=options["record"],
         workload_rate=options["rate"],
-        clients=own_options.parse_clients(options["clients"], len(nodes)),
+        clients=parse_clients(options["clients"], len(nodes)),
         preloads=("cluster.router.process",),
-        own=_build_own_spec(options, len(nodes)),
+        own=own,
     )
-    check_spec(spec)
-    if spec.record:
-        check_recording_path(spec.record)
-    return spec
 
 
-def _build_own_spec(options: dict[str, Any], nodes: int) -> OwnSpec:
+def _build_own_spec(options: dict[str, Any], command: tuple[bytes, ...]) -> OwnSpec:
     from cluster.check.workloads.consistency import parse_consistency
 
     interval_us = options["nemesis_interval"] or 0
     if interval_us and not 100 * MS <= interval_us <= 3_600 * SECOND:
         raise UsageError(f"--nemesis-interval must be from 100ms to 1h, not {interval_us / SECOND:g}s")
-    leader_type, leader_field = own_options.parse_leader(options["leader"])
+    leader_type, leader_field = parse_leader(options["leader"])
     return OwnSpec(
-        command=own_options.resolve_command([*filter(None, [options["binary"]]), *options["program"]]),
-        workload=options["workload"],
-        python_path=own_options.user_python_path(),
+        command=command,
+        workload=options["workload"] or "lin-kv",
+        python_path=user_python_path(),
         latency_us=options["latency"],
         latency_distribution=options["latency_dist"],
         topology=options["topology"] or "grid",
@@ -250,17 +319,19 @@ def _build_own_spec(options: dict[str, Any], nodes: int) -> OwnSpec:
         max_writes_per_key=options["max_writes_per_key"] or 0,
         leader_type=leader_type,
         leader_field=leader_field,
-        nemesis=own_options.parse_nemesis(options["nemesis"], nodes),
+        nemesis=own_options.parse_nemesis(options["nemesis"]),
         nemesis_interval_us=interval_us,
-        init_timeout_us=options["init_timeout"],
+        init_timeout_us=options["init_timeout"] or NODE_INIT_TIMEOUT_US,
     )
 
 
 def _load_script(path: str, spec: LabSpec) -> list[ScriptLine]:
     if not path:
         return []
+    from cluster.session.server_spec import dialect_of
+
     name, text = read_script(path)
-    return parse_script_lines(text, name, spec.members, OWN_LAB)
+    return parse_script_lines(text, name, spec.members, dialect_of(spec))
 
 
 def _run_length(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:

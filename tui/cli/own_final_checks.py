@@ -11,13 +11,15 @@ from collections.abc import Sequence
 
 from cluster.core.errors import FaultlineError
 from cluster.session.protocol import Session
+from cluster.telemetry.own_report import name_verdict
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import RunVerdict
+from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.traffic import FINISHING, RUNNING
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.cli.headless import stop_on_signals
-from tui.cli.own_report import format_own_exit_summary, name_verdict
+from tui.cli.own_report import format_own_exit_summary
 from tui.cli.script_report import format_rows, script_rows
 from tui.modes.lab.summary import stops_on_quit
 from tui.shell.store import Store
@@ -63,8 +65,8 @@ def format_verdict(view: ClusterView, script: Sequence[LineResult], verdict: Run
     result = view.traffic.result
     lines = format_rows(script_rows(line.document() for line in script))
     if result is not None:
-        lines += [f"witness: {line}" for line in result.witness]
-        lines += [f"note: {note}" for note in result.notes]
+        lines += [f"witness: {name_servers(view, line)}" for line in result.witness]
+        lines += [f"note: {name_servers(view, note)}" for note in result.notes]
     lines.append(format_own_exit_summary(view))
     if result is not None or verdict.code:
         manual = " (manual)" if view.traffic.interventions else ""

@@ -15,6 +15,7 @@ from cluster.core.types import SECOND, Micros
 from cluster.session.live import LiveSession, LostSupervisor
 from cluster.telemetry.control import SEED_MAX, LabSpec
 from cluster.telemetry.events import Event
+from cluster.telemetry.own_report import build_own_document, derive_own_verdict
 from cluster.telemetry.report import Reporter
 from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.script.verdict import RunVerdict
@@ -23,9 +24,8 @@ from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, INTERRUPTED, print_error
 from tui.cli.headless import ANSWERED_DEADLINE_S, CLOSE_DEADLINE_S, stop_on_signals
 from tui.cli.metrics_option import export_lab_metrics
-from tui.cli.own_headless_report import build_own_document, format_own_report
+from tui.cli.own_headless_report import format_client_addresses, format_own_report
 from tui.cli.own_options import create_log_dir
-from tui.cli.own_report import derive_own_verdict
 from tui.cli.script_player import Steps, run_script
 
 
@@ -135,6 +135,9 @@ class OwnRun:
     async def run_scenario(self, for_us: Micros) -> None:
         """Wait for the nodes, run the script, wait until `for_us` has passed, and start the final checks."""
         await self._wait_until(lambda: self.phase != STARTING)
+        if self.phase == RUNNING:
+            for line in format_client_addresses(self.reporter.view):
+                print_error(line, GOOD)
         async with asyncio.TaskGroup() as tasks:
             script = tasks.create_task(self._run_script(for_us))
             await self._wait_until(lambda: self.phase != RUNNING)  # a nemesis run finishes at its first violation
@@ -162,7 +165,7 @@ class OwnRun:
         output = self._output
         if isinstance(event, StderrLogged) and output.log_stderr:
             for line in event.lines:
-                self._print(line.at_us, f"{line.node}: {line.text}")
+                self._print(line.at_us, f"{self.reporter.view.name_of(line.node)}: {line.text}")
             if event.skipped:
                 self._print(event.at_us, f"({event.skipped} more lines are only in the log files)")
         elif isinstance(event, MessagesLogged) and (output.log_send or output.log_receive):

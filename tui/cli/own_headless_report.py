@@ -1,4 +1,4 @@
-"""The report of `faultline own --headless`, as JSON-compatible data and as text."""
+"""Formats the report of `faultline own --headless` as text."""
 
 from __future__ import annotations
 
@@ -6,72 +6,38 @@ from typing import Any
 
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.report import Reporter
-from cluster.telemetry.script.verdict import ExitCode, RunVerdict
+from cluster.telemetry.script.verdict import ExitCode
+from cluster.telemetry.server_names import substitute_names
+from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
-from tui.cli.own_report import name_verdict
 from tui.cli.script_report import Row, format_rows, script_rows
 from tui.cli.summary import format_fault, format_operations, other_command_row
 
-_SHARED_FIELDS = (
-    *("run", "version", "seed", "nodes", "ready_ms", "leader_ms", "leaders", "faults", "unexpected_exits", "script"),
-    *("other_commands", "expectations", "ops", "unavailable_ms", "unavailable_total_ms", "closed", "clean_exit"),
-)
 _SCRIPT_ORIGIN = "; script times count from that point, other times from lab startup"
 _WARNINGS_SHOWN_MAX = 10
 _LEADERS_SHOWN_MAX = 12
 
 
-def build_own_document(reporter: Reporter, verdict: RunVerdict, exit_code: int) -> dict[str, Any]:
-    """Return the headless report as JSON-compatible data."""
-    view = reporter.view
-    lab = view.lab
-    assert lab is not None, "a session begins with `LabOpened`"
-    shared = reporter.document()
-    traffic = view.traffic
-    counts = traffic.counts
-    result = traffic.result
-
-    def to_ms(at_us: int) -> float:
-        return round((at_us - lab.at_us) / 1000, 1)
-
-    warnings = [line for line in view.log if line.kind == "WARN"]
-    return {
-        **{name: shared[name] for name in _SHARED_FIELDS},
-        "program": lab.program,
-        "workload": lab.workload,
-        "node_ids": list(lab.nodes),
-        "log_dir": lab.log_dir,
-        "started_ms": to_ms(traffic.started_us) if traffic.started_us else None,
-        "ops": {**shared["ops"], "timeouts": counts.timeouts, "late": counts.late},
-        "messages": {"total": counts.messages, "server": counts.server_messages, "dropped": counts.dropped},
-        "metrics": dict(result.metrics) if result else {},
-        "checks": {
-            name: {"state": check.state, "evidence": check.evidence, "checked": check.checked}
-            for name, check in view.checks.items()
-        },
-        "witness": list(result.witness) if result else [],
-        "warnings": [{"at_ms": to_ms(line.at_us), "node": line.node, "text": line.text} for line in warnings],
-        "interventions": [
-            {"at_ms": to_ms(each.at_us), "text": each.text, "by": each.by} for each in traffic.interventions
-        ],
-        "notes": list(result.notes) if result else [],
-        "verdict": name_verdict(view, exit_code),
-        "reason": verdict.reason,
-        "vacuous": result.vacuous if result else "",
-        "exit_code": exit_code,
-    }
-
-
 def format_own_report(report: dict[str, Any]) -> str:
-    nodes = f"{report['nodes']} node{'s' * (report['nodes'] != 1)}"
-    heading = (f"{nodes} of {report['program']}", f"workload {report['workload']}", f"seed {report['seed']}")
-    return "\n".join([mask_controls(", ".join(heading)), *format_rows(_build_rows(report))])
+    names = {server["node"]: server["name"] for server in report.get("servers", ())}
+    nodes = f"{report['nodes']} {'server' if names else 'node'}{'s' * (report['nodes'] != 1)}"
+    heading = (f"{nodes} of {report['program']}", f"workload {report['workload'] or 'none'}", f"seed {report['seed']}")
+    rows = [(label, substitute_names(names, text)) for label, text in _build_rows(report)]
+    return "\n".join([mask_controls(", ".join(heading)), *format_rows(rows)])
+
+
+def format_client_addresses(view: ClusterView) -> list[str]:
+    """Return one line for each server that accepts clients."""
+    width = max((len(server.name) for server in view.servers), default=0)
+    return [
+        f"{each.name:<{width}}  client address {each.client_address}" for each in view.servers if each.client_address
+    ]
 
 
 def _build_rows(report: dict[str, Any]) -> list[Row]:
     ops = report["ops"]
-    messages = report["messages"]
+    has_servers = "servers" in report
+    started = "workload" if report["workload"] else "ready"
     manual = " (manual)" if report["interventions"] else ""
     # A violation is explained by the rows of its check or script line.
     cause = report["vacuous"] or report["reason"]
@@ -79,17 +45,17 @@ def _build_rows(report: dict[str, Any]) -> list[Row]:
     return [
         (
             "started",
-            f"workload at {(report['started_ms'] or 0) / 1000:.1f} s{_SCRIPT_ORIGIN if report['script'] else ''}",
+            f"{started} at {(report['started_ms'] or 0) / 1000:.1f} s{_SCRIPT_ORIGIN if report['script'] else ''}",
         ),
-        *_leader_rows(report["leaders"]),
+        *(_election_rows(report) if has_servers else _leader_rows(report["leaders"])),
         *[(f"fault #{fault['id']}", format_fault(fault)) for fault in report["faults"]],
         *script_rows(report["script"]),
         *[other_command_row(entry) for entry in report["other_commands"] if entry["outcome"] != CommandOutcome.DONE],
         *[("(manual)", f"{each['text']}, at {each['at_ms'] / 1000:.1f} s") for each in report["interventions"]],
         *_warning_rows(report["warnings"]),
-        ("operations", format_operations(ops)),
+        *([("operations", format_operations(ops))] if report["workload"] else []),
         *([("timeouts", f"{ops['timeouts']}, with {ops['late']} late responses")] if ops["timeouts"] else []),
-        ("messages", f"{messages['total']} sent, {messages['dropped']} dropped{_per_operation(report['metrics'])}"),
+        *([] if has_servers else [_message_row(report)]),
         *_quantile_rows(report["metrics"], "latency"),
         *_quantile_rows(report["metrics"], "propagation"),
         *[_check_row(name, check) for name, check in report["checks"].items()],
@@ -100,8 +66,16 @@ def _build_rows(report: dict[str, Any]) -> list[Row]:
     ]
 
 
-def _leader_rows(leaders: list[dict[str, Any]]) -> list[Row]:
+def _election_rows(report: dict[str, Any]) -> list[Row]:
+    if not report["leaders"]:
+        return []
+    return [*_leader_rows(report["leaders"], with_times=True), ("elections", f"{report['elections']} after startup")]
+
+
+def _leader_rows(leaders: list[dict[str, Any]], *, with_times: bool = False) -> list[Row]:
     names = [f"{each['node']} (term {each['term']})" if each["term"] else each["node"] for each in leaders]
+    if with_times:
+        names = [f"{name} at {each['at_ms'] / 1000:.1f} s" for name, each in zip(names, leaders, strict=True)]
     more = f" and {len(names) - _LEADERS_SHOWN_MAX} more" if len(names) > _LEADERS_SHOWN_MAX else ""
     return [("leaders", ", ".join(names[:_LEADERS_SHOWN_MAX]) + more)] if names else []
 
@@ -115,9 +89,11 @@ def _warning_rows(warnings: list[dict[str, Any]]) -> list[Row]:
     return [*rows, ("", f"and {hidden} more warnings (see --json)")] if hidden else rows
 
 
-def _per_operation(metrics: dict[str, float]) -> str:
-    ratio = metrics.get("server_messages_per_op")
-    return "" if ratio is None else f"; {ratio:g} server messages per operation"
+def _message_row(report: dict[str, Any]) -> Row:
+    messages = report["messages"]
+    ratio = report["metrics"].get("server_messages_per_op")
+    per_operation = "" if ratio is None else f"; {ratio:g} server messages per operation"
+    return "messages", f"{messages['total']} sent, {messages['dropped']} dropped{per_operation}"
 
 
 def _quantile_rows(metrics: dict[str, float], name: str) -> list[Row]:

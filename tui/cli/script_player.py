@@ -72,7 +72,7 @@ async def run_script(session: Session, script: ScriptTracker, zero_s: float) -> 
 def derive_interactive_verdict(view: ClusterView, script: ScriptTracker) -> RunVerdict:
     """Return the verdict of a run that the user ended. Lines that had not finished by then do not count."""
     if view.is_own:
-        from tui.cli.own_report import derive_own_verdict
+        from cluster.telemetry.own_report import derive_own_verdict
 
         return derive_own_verdict(view, script.results.snapshot(), is_interactive=True)
     finished = [line for line in script.results.snapshot() if line.overall.outcome not in _UNFINISHED]

@@ -63,7 +63,7 @@ def resolve_command(words: list[str]) -> tuple[bytes, ...]:
         raise UsageError("no program given; for example: faultline own ./node.py -w echo")
     name = words[0]
     if name.endswith(".toml"):
-        raise UsageError(f"{name} is not a program; pass one that speaks the Maelstrom protocol on stdin and stdout")
+        raise UsageError(f"{name} is a server file, not a program; pass it without --bin")
     if "/" not in name and os.path.isfile(name) and (os.access(name, os.X_OK) or not shutil.which(name)):
         name = f"./{name}"
     if " " in name.strip() and not os.path.exists(name) and not shutil.which(name):

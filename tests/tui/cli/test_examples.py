@@ -37,7 +37,7 @@ def test_printed_commands_name_executable_copies(directory, capsys):
         if entry["command"]:
             (program,) = own.command.make_context("own", shlex.split(entry["command"])[2:]).params["program"]
             assert os.path.samefile(program, os.path.join(directory, entry["name"]))
-            assert os.access(program, os.X_OK)
+            assert os.access(program, os.R_OK if program.endswith(".toml") else os.X_OK)
     assert sorted(os.listdir(directory)) == sorted(NAMES)
 
 

@@ -1,0 +1,40 @@
+"""The fields that a server file adds to the JSON report of `faultline own`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import msgspec
+
+from cluster.telemetry.view import ClusterView
+
+_LOST_WRITES_PREFIX = "lost_writes."  # of a metric; the rest of its name is the node that acknowledged the writes
+
+
+def build_server_fields(view: ClusterView, leaders: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
+    """Return the fields, or none for message nodes. `leaders` is the report's field of that name."""
+    if view.lab is None or not view.servers:
+        return {}
+    metrics = view.traffic.result.metrics if view.traffic.result else {}
+    started_ms = (view.traffic.started_us - view.lab.at_us) / 1000
+    # The first leader is not counted, even if it was elected after the workload started.
+    elections = sum(leader["at_ms"] > started_ms for leader in leaders[1:]) if view.traffic.started_us else 0
+    return {
+        "servers": [
+            {
+                "node": server.node,
+                "name": server.name,
+                "address": server.client_address,
+                "ports": [msgspec.structs.asdict(port) for port in server.ports],
+            }
+            for server in view.servers
+        ],
+        "elections": elections,
+        "two_leaders_ms": metrics.get("two_leaders_ms", 0.0),
+        "lost_writes": {
+            name.removeprefix(_LOST_WRITES_PREFIX): int(count)
+            for name, count in metrics.items()
+            if name.startswith(_LOST_WRITES_PREFIX)
+        },
+    }
