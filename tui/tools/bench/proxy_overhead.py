@@ -58,9 +58,15 @@ async def measure_overhead(for_us: Micros) -> Overhead:
     """Measure latency and throughput for `for_us` each on each lab. Raise `EnvironmentFailed` if etcd fails."""
     spec = build_server_spec(str(SERVER_FILE), workload=NO_WORKLOAD)
     count = max(1, for_us // _ROUND_US)
-    async with _running_lab(without_proxies(spec)) as direct, _running_lab(spec) as proxied:
-        latency_rounds = await _run_rounds(direct, proxied, 1, count)
-        throughput_rounds = await _run_rounds(direct, proxied, IN_FLIGHT, count)
+    try:
+        async with _running_lab(without_proxies(spec)) as direct, _running_lab(spec) as proxied:
+            latency_rounds = await _run_rounds(direct, proxied, 1, count)
+            throughput_rounds = await _run_rounds(direct, proxied, IN_FLIGHT, count)
+    except* (EnvironmentFailed, ConnectionError) as errors:
+        error: BaseException = errors
+        while isinstance(error, BaseExceptionGroup):  # each lab's task group adds a level
+            error = error.exceptions[0]
+        raise EnvironmentFailed(f"the etcd benchmark failed: {error}") from None
     return compare(latency_rounds, throughput_rounds)
 
 
@@ -118,7 +124,7 @@ class _Lab:
         view = self._view
         leader = next((server for server in view.servers if server.node == leader_of(view)), None)
         if leader is None or view.closed:
-            raise EnvironmentFailed(f"the etcd lab failed: {view.traffic.failure or view.closed or 'no leader'}")
+            raise EnvironmentFailed(view.traffic.failure or view.closed or "the cluster has no leader")
         port = int(leader.client_address.removeprefix(f"{LOOPBACK}:"))
         return await put_load(port, in_flight, _ROUND_US / SECOND, warm_up_s=_WARM_UP_S)
 
@@ -127,12 +133,13 @@ class _Lab:
 async def _running_lab(spec: LabSpec) -> AsyncIterator[_Lab]:
     session = await LiveSession.open(spec)
     lab = _Lab(session)
-    following = asyncio.create_task(lab.follow())  # a TaskGroup would wrap the caller's errors in a group
     try:
-        await lab.has_started.wait()
-        yield lab
+        async with asyncio.TaskGroup() as tasks:
+            following = tasks.create_task(lab.follow())
+            await lab.has_started.wait()
+            yield lab
+            following.cancel()
     finally:
-        following.cancel()
         await session.close()
 
 

@@ -60,3 +60,14 @@ def test_both_labs_are_measured() -> None:
     assert report.document["etcd"]["direct_puts_per_s"] > 0
     assert report.document["etcd"]["proxied_puts_per_s"] > 0
     assert len(report.targets) == 2
+
+
+@pytest.mark.exhaustive
+@pytest.mark.processes
+def test_etcd_that_exits_is_an_environment_error(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    program = tmp_path / "etcd"
+    program.write_text("#!/bin/sh\nexit 1\n")
+    program.chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    with pytest.raises(EnvironmentFailed):
+        measure_proxy(print, 1)
