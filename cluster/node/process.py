@@ -15,7 +15,6 @@ import asyncio
 import os
 import signal
 import sys
-from collections.abc import Callable
 from typing import Any, NoReturn
 
 import msgspec
@@ -23,6 +22,7 @@ import msgspec
 from cluster.core.errors import UNDECODABLE
 from cluster.node.node import EXIT_DEFECT, EXIT_ENVIRONMENT, EXIT_OK, Node
 from cluster.processes.limits import describe_limit_error
+from cluster.runtime.event_loop import loop_factory
 from cluster.telemetry.control import NodeSpec
 
 EXIT_USAGE = 2
@@ -81,15 +81,6 @@ def _exit(code: int, line: str = "") -> NoReturn:
     sys.stderr.flush()
     sys.stdout.flush()
     os._exit(code)
-
-
-def loop_factory() -> Callable[[], asyncio.AbstractEventLoop]:
-    """Return uvloop's event loop factory if it is installed, otherwise asyncio's."""
-    try:
-        import uvloop
-    except ImportError:
-        return asyncio.new_event_loop
-    return uvloop.new_event_loop
 
 
 loop_factory()  # imports uvloop once in the zygote, which saves 10 ms per node

@@ -319,7 +319,7 @@ def _fault_began_text(before: ClusterView, view: ClusterView, event: e.FaultBega
             return f"{subject} {are} paused"
         case "isolate":
             return f"{subject} {are} isolated"
-        case "cut":
+        case "cut" | "reject":
             return _without_time(event.text)
         case "disk":
             command = _parse_fault(event.text)
@@ -343,7 +343,7 @@ def _fault_ended_text(before: ClusterView, view: ClusterView, event: e.FaultEnde
             return f"{subject} {are} reconnected"
         case "disk":
             return f"disk recovers on {subject}"
-        case "cut":
+        case "cut" | "reject":
             return f"{_without_time(previous.fault.text)} heals"
     return f"{_without_time(previous.fault.text)} ends"
 

@@ -119,7 +119,7 @@ def _lab_opened(view: ClusterView, event: e.LabOpened) -> ClusterView:
     if event.kind == t.OWN:
         detail = f"{node_count} of {event.program}, workload {event.workload}"
     if event.servers:
-        names = ", ".join(f"{server.node} {server.name}" for server in event.servers)
+        names = ", ".join(server.name for server in event.servers)
         detail = f"{event.program}: {names}; workload {event.workload or 'none'}"
     return _add_log_line(view, event.at_us, "", "LAB", detail)
 
@@ -500,6 +500,8 @@ def _traffic(view: ClusterView, event: t.TrafficEvent) -> ClusterView:
 
 def _phase_changed(view: ClusterView, event: t.PhaseChanged) -> ClusterView:
     text = event.detail or _PHASE_TEXTS.get(event.phase, event.phase)
+    if event.phase == t.RUNNING and view.lab is not None and view.servers:
+        text = "all servers are ready" + ("; workload started" if view.lab.workload else "")
     return _add_log_line(_traffic(view, event), event.at_us, "", "LAB", text)
 
 

@@ -152,7 +152,7 @@ async def test_restart_keeps_an_edited_file_and_wipe_recreates_it(labs):
     # The adapter exits when its connection breaks, and is restarted.
     succeeded = view.ops.ok if view.ops else 0
     await lab.until(lambda view: view.ops and view.ops.ok > succeeded + 100)
-    assert any("db-adapter exited" in warning.text for warning in lab.all_of(NodeWarning))
+    assert any("db-adapter exited" in warning.message for warning in lab.all_of(NodeWarning))
 
 
 async def test_server_that_exits_by_itself_violates_a_check(labs):

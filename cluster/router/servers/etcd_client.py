@@ -9,7 +9,8 @@ import msgspec
 from cluster.core.errors import UNDECODABLE
 from cluster.maelstrom.message import quote
 from cluster.router.servers import http
-from cluster.router.servers.kv_client import RESPONSE_BYTES_MAX, Connection, KvClient, RequestFailed
+from cluster.router.servers.connection import Connection, InvalidResponse
+from cluster.router.servers.kv_client import RESPONSE_BYTES_MAX, KvClient, RequestFailed
 
 # The gateway's statuses for invalid, unauthenticated, forbidden and unknown requests, none of which etcd proposes.
 _REJECTED = (400, 401, 403, 404)
@@ -44,10 +45,10 @@ class EtcdClient(KvClient):
 
     async def _call(self, connection: Connection, method: str, request: dict[str, Any]) -> _Result:
         body = msgspec.json.encode(request)  # encodes bytes as base64, as the gateway requires
-        connection.writer.write(http.build_request(f"{self._host}:{self._port}", f"/v3/kv/{method}", body))
+        connection.send(http.build_request(self._port, f"/v3/kv/{method}", body))
         response = await http.read_response(connection.reader, RESPONSE_BYTES_MAX)
         if not response.is_reusable:
-            connection.writer.close()
+            connection.close()
         if response.status != 200:
             is_rejected = response.status in _REJECTED
             text = f"HTTP {response.status}: {quote(response.body)}"
@@ -55,4 +56,4 @@ class EtcdClient(KvClient):
         try:
             return msgspec.json.decode(response.body, type=_Result)
         except UNDECODABLE:
-            raise http.InvalidResponse(f"not an etcd response: {quote(response.body)}") from None
+            raise InvalidResponse(f"not an etcd response: {quote(response.body)}") from None

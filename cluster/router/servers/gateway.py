@@ -23,7 +23,7 @@ from cluster.router.servers.etcd_client import EtcdClient
 from cluster.router.servers.kv_client import KvClient
 from cluster.router.servers.live_clock import LiveClock
 from cluster.router.servers.redis_client import RedisClient
-from cluster.servers.model import LOOPBACK, Server
+from cluster.servers.model import Server
 
 _BUILT_IN: dict[str, type[KvClient]] = {"etcd": EtcdClient, "redis": RedisClient}
 
@@ -52,7 +52,7 @@ class Gateway:
         self._tasks = tasks
         self._on_response = on_response
         self._built_in = {
-            server.node: _BUILT_IN[server.client.kind](LOOPBACK, server.client.port, partial(self._warn, server.node))
+            server.node: _BUILT_IN[server.client.kind](server.client.port, partial(self._warn, server.node))
             for server in servers
             if server.client and server.client.kind in _BUILT_IN
         }

@@ -6,12 +6,11 @@ import asyncio
 import re
 from typing import NamedTuple
 
+from cluster.router.servers.connection import InvalidResponse
+from cluster.servers.model import LOOPBACK
+
 _HEADERS_MAX = 200
 _STATUS_LINE = re.compile(rb"HTTP/1\.([01]) ([0-9]{3})")
-
-
-class InvalidResponse(OSError):
-    """A server's response does not follow the protocol that the client speaks."""
 
 
 class Response(NamedTuple):
@@ -22,11 +21,11 @@ class Response(NamedTuple):
     is_reusable: bool
 
 
-def build_request(authority: str, path: str, body: bytes | None = None) -> bytes:
-    """Return a GET request, or a POST request if there is a body. `authority` is HOST:PORT."""
+def build_request(port: int, path: str, body: bytes | None = None) -> bytes:
+    """Return a GET request, or a POST request if there is a body."""
     if body is None:
-        return f"GET {path} HTTP/1.1\r\nHost: {authority}\r\n\r\n".encode()
-    head = f"POST {path} HTTP/1.1\r\nHost: {authority}\r\nContent-Type: application/json\r\n"
+        return f"GET {path} HTTP/1.1\r\nHost: {LOOPBACK}:{port}\r\n\r\n".encode()
+    head = f"POST {path} HTTP/1.1\r\nHost: {LOOPBACK}:{port}\r\nContent-Type: application/json\r\n"
     return f"{head}Content-Length: {len(body)}\r\n\r\n".encode() + body
 
 

@@ -7,21 +7,15 @@ Invariant: an error is definite only if the request was never sent, or if the se
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable
-from typing import Final, NamedTuple
+from typing import Final
 
 from cluster.maelstrom.errors import ErrorCode, error_body
 from cluster.maelstrom.message import Body
 from cluster.maelstrom.workloads.lin_kv import read_scalar
-from cluster.router.servers.http import InvalidResponse
+from cluster.router.servers.connection import Connection, InvalidResponse
 
 RESPONSE_BYTES_MAX: Final = 2 * 1024 * 1024
-
-
-class Connection(NamedTuple):
-    reader: asyncio.StreamReader
-    writer: asyncio.StreamWriter
 
 
 class RequestFailed(Exception):
@@ -39,8 +33,7 @@ class KvClient:
     `warn` receives the errors that suggest a misconfiguration, such as a missing password.
     """
 
-    def __init__(self, host: str, port: int, warn: Callable[[str], None]) -> None:
-        self._host = host
+    def __init__(self, port: int, warn: Callable[[str], None]) -> None:
         self._port = port
         self._warn = warn
         self._idle: list[Connection] = []
@@ -48,7 +41,7 @@ class KvClient:
     async def execute(self, request: Body) -> Body:
         """Return the Maelstrom response to a `read`, `write` or `cas`. There is no timeout: cancel the call instead."""
         try:
-            connection = self._take_idle() or Connection(*await asyncio.open_connection(self._host, self._port))
+            connection = self._take_idle() or await Connection.open(self._port)
         except OSError as error:
             return error_body(ErrorCode.TEMPORARILY_UNAVAILABLE, str(error))
         is_reusable = False
@@ -67,21 +60,21 @@ class KvClient:
             if is_reusable:
                 self._idle.append(connection)
             else:
-                connection.writer.transport.abort()
+                connection.close()
         return response
 
     def close(self) -> None:
         """Close the idle connections. The client remains usable."""
         for connection in self._idle:
-            connection.writer.transport.abort()
+            connection.close()
         self._idle.clear()
 
     def _take_idle(self) -> Connection | None:
         while self._idle:
             connection = self._idle.pop()
-            if not connection.reader.at_eof() and not connection.writer.is_closing():
+            if connection.is_open:
                 return connection
-            connection.writer.transport.abort()
+            connection.close()
         return None
 
     async def _dispatch(self, connection: Connection, request: Body) -> Body:

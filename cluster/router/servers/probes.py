@@ -10,7 +10,8 @@ from typing import Final, NamedTuple
 
 from cluster.maelstrom.message import quote
 from cluster.router.servers import http
-from cluster.servers.model import LOOPBACK, Probe
+from cluster.router.servers.connection import Connection
+from cluster.servers.model import Probe
 
 RESPONSE_BYTES_MAX: Final = 8 * 1024
 TIMEOUT_S: Final = 1.0
@@ -49,17 +50,18 @@ async def _request(probe: Probe, patterns: tuple[str, ...]) -> tuple[int, str]:
     """Return the HTTP status, or 0, and the start of the response. Without `patterns`, a TCP probe reads nothing."""
     try:
         async with asyncio.timeout(TIMEOUT_S):
-            reader, writer = await asyncio.open_connection(LOOPBACK, probe.port)
+            connection = await Connection.open(probe.port)
             try:
                 payload = None if probe.payload is None else probe.payload.encode()
                 if probe.is_http:
-                    writer.write(http.build_request(f"{LOOPBACK}:{probe.port}", probe.path, payload))
-                    response = await http.read_response(reader, RESPONSE_BYTES_MAX)
+                    connection.send(http.build_request(probe.port, probe.path, payload))
+                    response = await http.read_response(connection.reader, RESPONSE_BYTES_MAX)
                     return response.status, response.body.decode(errors="replace")
-                writer.write(payload or b"")
-                return 0, await _read_tcp_response(reader, patterns) if patterns else ""
+                if payload:
+                    connection.send(payload)
+                return 0, await _read_tcp_response(connection.reader, patterns) if patterns else ""
             finally:
-                writer.transport.abort()
+                connection.close()
     except TimeoutError:
         raise ProbeFailed(f"no response within {TIMEOUT_S:g} s") from None
     except OSError as error:

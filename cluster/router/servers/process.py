@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import math
 import os
 import random
 import signal
@@ -45,6 +46,7 @@ from cluster.router.servers.monitor import ServerMonitor
 from cluster.router.servers.output import OutputReader
 from cluster.router.servers.roles import RoleTracker
 from cluster.router.servers.workload import ServerWorkload
+from cluster.runtime.event_loop import loop_factory
 from cluster.telemetry.control import SetPlan, SetRate
 from cluster.telemetry.events import FaultPlanApplied
 from cluster.telemetry.traffic import NodeTraffic
@@ -75,7 +77,8 @@ def run(payload: bytes) -> None:
         listener.listen(2 * len(spec.nodes))
         listener.setblocking(False)
         gc.freeze()
-        asyncio.run(_serve(spec, listener, supervisor))
+        with asyncio.Runner(loop_factory=loop_factory()) as runner:
+            runner.run(_serve(spec, listener, supervisor))
 
 
 async def _serve(spec: control.RouterSpec, listener: socket.socket, supervisor: socket.socket) -> None:
@@ -151,7 +154,7 @@ class ServerRouter:
         wait_us = self._tick_due_us - self._clock.machine_us
         if (due_us := self._workload.next_due_us) is not None:
             wait_us = min(wait_us, due_us - self._clock.lab_us)
-        return max(0, wait_us) / SECOND
+        return math.ceil(max(0, wait_us) / MS) * MS / SECOND  # uvloop would fire a fraction of a millisecond early
 
     def _advance(self) -> None:
         self._clock.update()

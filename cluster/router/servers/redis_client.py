@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 
 from cluster.maelstrom.message import quote
-from cluster.router.servers.http import InvalidResponse
-from cluster.router.servers.kv_client import RESPONSE_BYTES_MAX, Connection, KvClient, RequestFailed
+from cluster.router.servers.connection import Connection, InvalidResponse
+from cluster.router.servers.kv_client import RESPONSE_BYTES_MAX, KvClient, RequestFailed
 
 _COMPARE_AND_SET = (
     b"if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end redis.call('SET', KEYS[1], ARGV[2]) return 1"
@@ -30,7 +30,7 @@ class RedisClient(KvClient):
 
 async def _call(connection: Connection, *words: bytes) -> bytes | None:
     """Run a command, and return its string or integer reply as text, or None for a null reply."""
-    connection.writer.write(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in words))
+    connection.send(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in words))
     try:
         return await _read_reply(connection.reader)
     except asyncio.IncompleteReadError:

@@ -2,6 +2,8 @@
 
 Several servers can claim to be the leader at once. The *current* leader, which the command target `leader` selects, is
 the one with the highest term, or the most recent one if there are no terms. The others are *stale*.
+
+Invariant: the term of the current leader never decreases while any server is running.
 """
 
 from __future__ import annotations
@@ -26,6 +28,7 @@ class RoleTracker:
         # Node -> term, oldest claim first. An unresponsive server keeps its claim, so it is not new when it responds.
         self._claims: dict[NodeId, int] = {}
         self._current: tuple[NodeId, int] | None = None
+        self._latest: tuple[NodeId, int] = ("", 0)  # the last current leader, even if it is gone
         self.roles: dict[NodeId, tuple[str, int]] = {}
         self.has_changed = False
 
@@ -43,13 +46,17 @@ class RoleTracker:
         return {node: self._claims[node] for node in self.leaders if node != self.leader}
 
     def observe(self, node: NodeId, *, is_leader: bool, term: int) -> None:
+        is_repeated = self.roles.get(node) == (LEADER, term)
         self._set_role(node, LEADER if is_leader else FOLLOWER, term)
         if is_leader:
             self._claims[node] = term
         elif (led_term := self._claims.pop(node, None)) is not None:
             reason = "no longer reports that it is the leader"
             self._outbox.emit(RoleReported(node, self._clock.machine_us, Role.FOLLOWER.value, led_term, None, reason))
-        self._choose_leader()
+        # A new etcd leader briefly reports the term of its predecessor, so wait for its next probe.
+        is_doubtful = is_leader and 0 < term == self._latest[1] and node != self._latest[0] and not is_repeated
+        if not is_doubtful:
+            self._choose_leader(node)
 
     def mark_unresponsive(self, node: NodeId) -> None:
         self._set_role(node, UNRESPONSIVE, self.roles.get(node, ("", 0))[1])
@@ -58,18 +65,28 @@ class RoleTracker:
         """End the role of a server whose process has exited."""
         self.has_changed |= self.roles.pop(node, None) is not None
         self._claims.pop(node, None)
-        self._choose_leader()
+        if node == self.leader:
+            self._current = None
+        if not self.roles:  # the servers may be wiped, and count their terms from the start
+            self._latest = ("", 0)
 
     def _set_role(self, node: NodeId, role: str, term: int) -> None:
         self.has_changed |= self.roles.get(node) != (role, term)
         self.roles[node] = (role, term)
 
-    def _choose_leader(self) -> None:
-        # A server that was replaced while it was unresponsive has to confirm its claim before it is chosen again.
-        candidates = [claim for claim in self._claims.items() if claim == self._current or claim[0] in self.leaders]
-        best = max(reversed(candidates), key=lambda claim: claim[1], default=None)
-        if best is not None and best != self._current:
-            node, term = best
-            reason = "reports that it is the leader"
-            self._outbox.emit(RoleReported(node, self._clock.machine_us, Role.LEADER.value, term, node, reason))
-        self._current = best
+    def _choose_leader(self, node: NodeId) -> None:
+        """Update the current leader after a probe of `node`."""
+        term = self._claims.get(node)
+        if term is None:
+            if node == self.leader:
+                self._current = None
+            return
+        if (node, term) == self._current or term < self._latest[1]:
+            return
+        if self._current is not None and term == self._current[1]:
+            oldest_first = list(self._claims)
+            if oldest_first.index(node) < oldest_first.index(self._current[0]):
+                return
+        self._current = self._latest = (node, term)
+        reason = "reports that it is the leader"
+        self._outbox.emit(RoleReported(node, self._clock.machine_us, Role.LEADER.value, term, node, reason))

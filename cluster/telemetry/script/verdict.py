@@ -14,6 +14,7 @@ from cluster.telemetry.script.results import LineResult
 class ExitCode(IntEnum):
     PASS = 0
     VIOLATION = 1
+    USAGE = 2
     UNKNOWN = 3
     ENVIRONMENT = 4
 

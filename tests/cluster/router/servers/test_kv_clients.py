@@ -17,7 +17,7 @@ CAS = {"type": "cas", "key": 0, "from": 5, "to": 6}
 async def execute(client_type, response, request):
     warnings = []
     async with responding(response) as (port, _):
-        client = client_type("127.0.0.1", port, warnings.append)
+        client = client_type(port, warnings.append)
         result = await client.execute(request)
         client.close()
     return result, warnings
@@ -63,13 +63,13 @@ async def test_write_error_is_definite_only_if_the_server_rejected_it(client_typ
 
 
 async def test_request_that_was_never_sent_fails_definitely(refused_port):
-    result = await RedisClient("127.0.0.1", refused_port, pytest.fail).execute(WRITE)
+    result = await RedisClient(refused_port, pytest.fail).execute(WRITE)
     assert is_definite(result["code"])
 
 
 async def test_connection_is_reused():
     async with responding(b"+OK\r\n", closes=False) as (port, requests):
-        client = RedisClient("127.0.0.1", port, pytest.fail)
+        client = RedisClient(port, pytest.fail)
         await client.execute(WRITE)
         await client.execute(WRITE)
         client.close()

@@ -34,6 +34,24 @@ def test_without_terms_a_resumed_leader_does_not_displace_its_successor():
     assert take_events() == [("n1", "leader", 0), ("n2", "leader", 0)]
 
 
+def test_neither_a_stale_term_nor_a_lagging_one_is_a_new_leader():
+    roles, take_events = create_tracker()
+    roles.observe("n3", is_leader=True, term=2)
+    roles.observe("n1", is_leader=True, term=3)
+    roles.forget("n1")
+    for node, term in (("n3", 2), ("n2", 3), ("n3", 2), ("n2", 4)):
+        roles.observe(node, is_leader=True, term=term)
+    assert take_events() == [("n3", "leader", 2), ("n1", "leader", 3), ("n2", "leader", 4)]
+
+
+def test_terms_may_restart_after_all_servers_were_down():
+    roles, _ = create_tracker()
+    roles.observe("n1", is_leader=True, term=9)
+    roles.forget("n1")
+    roles.observe("n1", is_leader=True, term=2)
+    assert roles.leader == "n1"
+
+
 def test_stale_leader_takes_over_only_while_it_responds():
     roles, _ = create_tracker()
     roles.observe("n1", is_leader=True, term=0)
