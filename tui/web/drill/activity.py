@@ -47,11 +47,14 @@ def list_ground_truth(spec: IncidentSpec, log: DrillLog, view: DrillView) -> tup
         declared = f"declared SEV{view.severity}" if view.severity else "none declared"
         answers.append(("severity", f"SEV{spec.drill.severity} ({declared})"))
     if log.rubric.fixes:
-        answers.append(("fix", ", ".join(log.rubric.fixes[0])))
+        answers.append(("fix", ", ".join(min(log.rubric.fixes, key=len))))
     if view.detail_question:
         details = tuple(dict.fromkeys(detail for batch in log.batches for detail in batch.truth.details))
         accepted = format_details(details) if details else "known after the first affected batch"
-        answers.append(("detail", f"{view.detail_question} {accepted} (team: {view.detail or 'no answer'})"))
+        answers += [
+            ("detail question", view.detail_question),
+            ("detail answer", f"{accepted} (team: {view.detail or 'no answer'})"),
+        ]
     verdict = "correct" if view.diagnosis == log.plan.root_cause else f"incorrect: {view.diagnosis}"
     answers.append(("team diagnosis", verdict if view.diagnosis else "none yet"))
     hints = [fact for fact in facts if fact[0] == "suggested hint"]

@@ -95,7 +95,7 @@ class Screen:
         state = ui.of(TeamState)
         if state.page != "help":
             return _PAGE_TEXTS[state.page](view, width)
-        below = ui.updated(replace(state, page=state.previous_page))
+        below = ui.updated(replace(state, page="" if state.previous_page == "guide" else state.previous_page))
         legend = self._modes.current(below).help(below).legend
         keys, _ = help_layout.key_rows(help_entries(self._modes, below), -1, {}, ui, "", width - 1)
         return [((" ", ""), *row) for row in (*keys, (), *help_layout.legend_rows(legend, ui, "", width - 1))]

@@ -1,0 +1,97 @@
+"""The layout of a browser console: it fills every size, and shows the same panes as the terminal console."""
+
+from __future__ import annotations
+
+import pytest
+from rich.cells import cell_len
+
+from scenarios.drill.team import Member, Role
+from tests.tui.web.drill.consoles import open_console, press, text_of
+from tests.tui.web.drill.stepped import ANN, BOB, INSTRUCTOR, MEMBERS, SteppedDrill
+from tui.modes.drill.screens import ConsoleScreen, DebriefScreen
+from tui.modes.drill.view import LOG_PANE
+from tui.state import Row
+from tui.web.drill.console import BrowserConsole
+from tui.web.drill.serving import load_styles
+from tui.web.drill.view import TeamState
+
+SIZES = ((80, 24), (100, 30), (141, 37), (300, 24), (300, 100))
+STYLES = load_styles("")
+
+
+def assert_fits(rows: list[Row], size: tuple[int, int]) -> None:
+    assert len(rows) == size[1]
+    for row in rows:
+        line = "".join(text for text, _ in row)
+        assert line.isprintable()
+        assert not line.startswith(("│", "╭", "╰")) or cell_len(line) == size[0], line
+        assert all(STYLES.is_defined(style) for _, style in row)
+
+
+@pytest.mark.parametrize("member", MEMBERS, ids=lambda member: member.role)
+async def test_every_screen_fills_every_size(drill: SteppedDrill, member: Member) -> None:
+    for name in ("山田太郎", "<img src=x>", "[bold]x", "W" * 24, "e", "f"):
+        drill.shared.team.add(name, Role.RESPONDER)
+    consoles = [BrowserConsole(drill.shared, member, print)]
+    assert_fits(consoles[0].draw((80, 24)), (80, 24))
+    await drill.run_to_page()
+    for keys in ("", "t", "?", "c z", "c tab", "c d", "c :", "c o", "i"):
+        consoles.append(console := open_console(drill, member))
+        press(console, *keys.split())
+    for size in SIZES:
+        for console in consoles:
+            assert_fits(console.draw(size), size)
+    await drill.run_to_debrief()
+    for size in SIZES:
+        assert_fits(consoles[1].draw(size), size)
+    assert [console.screen.painter.tracebacks for console in consoles] == [{}] * len(consoles)
+
+
+@pytest.mark.parametrize("size", SIZES)
+async def test_watched_screen_fits_above_the_instructors_prompt(drill: SteppedDrill, size: tuple[int, int]) -> None:
+    await drill.run_to_page()
+    bob = open_console(drill, BOB)
+    press(bob, ":")
+    instructor = open_console(drill, INSTRUCTOR)
+    instructor.size = size
+    for key in ("2", "9", "8", "i"):
+        press(instructor, key)
+        assert instructor.watched == BOB.name
+        assert_fits(instructor.draw_watching(bob), size)
+
+
+async def test_browser_has_every_pane_of_the_terminal(drill: SteppedDrill) -> None:
+    await drill.run_to_page()
+    console = open_console(drill, ANN)
+    assert all(f"╭─ {pane.title} " in text_of(console) for pane in ConsoleScreen.PANES)
+    await drill.run_to_debrief()
+    assert all(f"╭─ {pane.title} " in text_of(console) for pane in DebriefScreen.PANES)
+
+
+async def test_click_focuses_a_pane(drill: SteppedDrill) -> None:
+    await drill.run_to_page()
+    console = open_console(drill, BOB)
+    console.click(5, next(y for y, line in enumerate(text_of(console).splitlines()) if "LOG" in line))
+    assert console.store.ui.pane == LOG_PANE
+
+
+async def test_help_stops_scrolling_at_its_end_and_returns_to_the_previous_page(drill: SteppedDrill) -> None:
+    await drill.run_to_page()
+    console = open_console(drill, INSTRUCTOR)
+    console.size = (80, 24)
+    press(console, "2", "?", *["pagedown"] * 20)
+    end = text_of(console)
+    press(console, "up")
+    assert text_of(console) != end
+    press(console, "escape")
+    assert (console.store.ui.of(TeamState).page, console.watched) == ("watch", BOB.name)
+
+
+async def test_responder_is_not_advised_to_use_the_commanders_keys(drill: SteppedDrill) -> None:
+    await drill.run_to_page()
+    ann, bob = open_console(drill, ANN), open_console(drill, BOB)
+    drill.shared.execute(BOB, "ack")
+    assert ["press s" in text_of(console).lower() for console in (ann, bob)] == [True, False]
+    drill.shared.execute(BOB, "mitigate fencing on")
+    await drill.complete_batches(2)
+    assert ["D to resolve" in text_of(console) for console in (ann, bob)] == [True, False]
