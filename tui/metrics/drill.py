@@ -136,17 +136,17 @@ async def export_drill(
         nonlocal samples
         samples = tuple(sample_drill(session, drill, epoch))
 
-    def refresh_periodically() -> None:
-        nonlocal timer
-        timer = loop.call_later(REFRESH_INTERVAL_S, refresh_periodically)
-        refresh()
+    async def refresh_periodically() -> None:
+        while True:
+            await asyncio.sleep(REFRESH_INTERVAL_S)
+            refresh()
 
-    loop = asyncio.get_running_loop()
-    timer = loop.call_later(REFRESH_INTERVAL_S, refresh_periodically)
     refresh()
     follow(lambda: samples)
+    # A TaskGroup would wrap the drill's own errors in an exception group.
+    refresher = asyncio.create_task(refresh_periodically())
     try:
         yield
     finally:
-        timer.cancel()
+        refresher.cancel()
     refresh()
