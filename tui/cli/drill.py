@@ -162,7 +162,7 @@ def command(
     from scenarios.run.runner import choose_seed
     from tui.modes.drill.run import DrillOptions
 
-    blind = not slug  # the trainee does not see the incident's name until the debrief
+    blind = not slug or share is not None  # the responders do not see the incident's name until the debrief
     resumed = None
     trainee = _normalize_name(name)
     sink = ResultSink(out)
