@@ -32,7 +32,7 @@ def derive_own_verdict(
     """
     traffic = view.traffic
     if traffic.phase == FAILED:
-        return RunVerdict(ExitCode.ENVIRONMENT, traffic.failure)
+        return RunVerdict(ExitCode.USAGE if traffic.is_usage_error else ExitCode.ENVIRONMENT, traffic.failure)
     if is_interactive:
         lines = [line for line in lines if line.overall.outcome not in _UNFINISHED]
     unknown = ""

@@ -66,6 +66,8 @@ def _export_stdin(file: str, node: str, start: int) -> int:
         lab = recording.event(0) if recording.count else None
         if not isinstance(lab, LabOpened) or lab.kind != OWN:
             raise UsageError(f"--to stdin needs a recording of `faultline own`, and {file} is not one")
+        if lab.servers:
+            raise UsageError(f"--to stdin needs a recording of message nodes, and {file} is one of servers")
         if node not in lab.nodes:
             raise UsageError(f"--to stdin needs --node with one of {', '.join(lab.nodes)}")
         starts = 0

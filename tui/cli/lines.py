@@ -247,9 +247,9 @@ class LineClient:
         elif line.lower().split()[0] == "phi" and "phi" in queries:
             for text in plain_text.answer_phi_query(self.store.view, line.lower().split()[1:]):
                 print_line(text)
-        elif line in self.store.view.nodes:
+        elif node := _find_node(self.store.view, line):
             describe = own_plain_text.describe_node if self.store.view.is_own else plain_text.describe_node
-            print_line(plain_text.spell_out_symbols(describe(self.store.view, line)))
+            print_line(plain_text.spell_out_symbols(describe(self.store.view, node)))
         else:
             self._validate_and_enqueue(line)
 
@@ -346,6 +346,11 @@ class LineClient:
         """Exit at once, after a termination signal or the loss of the terminal."""
         self._signalled = True
         self.finished.set()
+
+
+def _find_node(view: ClusterView, name: str) -> str:
+    """Return the ID of the node or server with this name, or ""."""
+    return next((node for node in view.nodes if name in (node, view.name_of(node))), "")
 
 
 def _select_queries(view: ClusterView) -> Queries:

@@ -57,7 +57,7 @@ def format_lab_status(view: ClusterView) -> str:
     parts = [
         _format_count(len(view.nodes), "node"),
         f"{minutes}:{seconds:02}",
-        f"leader {leader}" if leader else "no leader",
+        f"leader {view.name_of(leader)}" if leader else "no leader",
     ]
     parts.append(_format_count(len(view.faults), "fault") if view.faults else "no faults")
     return ", ".join([*parts, *(["frozen"] if view.frozen else []), *(["kept"] if view.kept else [])])

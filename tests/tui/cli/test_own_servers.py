@@ -106,7 +106,7 @@ def test_report_counts_elections_and_attributes_lost_writes():
     assert not {"n1", "n2", "messages"} & set(text.split())
 
 
-@pytest.mark.parametrize(("is_usage_error", "code"), [(False, 4)])
+@pytest.mark.parametrize(("is_usage_error", "code"), [(True, 2), (False, 4)])
 def test_exit_code_of_a_failed_start_depends_on_its_cause(is_usage_error, code):
     lab = sample_servers()
     lab.add(traffic.PhaseChanged(lab.tick(), traffic.FAILED, "etcd1 failed", is_usage_error))

@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from cluster.commands import parse
+from cluster.telemetry.chapters import Chapter, Outline, Position
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import EMPTY
 from tests.tui.fake_session import FakeSession
@@ -17,6 +18,7 @@ from tests.tui.running_app import painted, toasts
 from tui.app import FaultlineApp
 from tui.modes.own.mode import OwnTimelineMode
 from tui.modes.own.servers.mode import ServersMode
+from tui.modes.own.servers.names import with_named_chapters
 from tui.modes.own.servers.panes import inspector, links, narrator, table
 from tui.modes.registry import load_modes_for
 from tui.shell.controller import Click
@@ -66,7 +68,7 @@ def test_links_show_bytes_per_second_as_a_matrix_or_a_list():
         ["etcd1", "etcd2", "etcd3"],
         ["etcd1", "·", "1.2k", "1.2k"],
     ]
-    assert lines(links.rows(view, UI, 70, 3))[1].split() == ["etcd1", "→", "etcd2", "1.2k", "34M", "0"]
+    assert lines(links.rows(view, UI, 70, 3))[1].split() == ["etcd1", "→", "etcd2", "1.2k", "34M"]
 
 
 @pytest.mark.parametrize(("size", "text"), [(999, "999"), (999.6, "1.0k"), (9_960, "10k"), (999_600, "1.0M")])
@@ -83,6 +85,14 @@ def test_narrator_and_inspector_give_a_command_that_connects():
 def test_narrator_names_both_leaders_and_the_unresponsive_server():
     text = narrator.narrate(split_brain().view).text
     assert [text.count(name) for name in ("etcd1", "etcd2", "etcd3")] == [2, 2, 2]
+
+
+def test_replay_chapters_name_the_servers():
+    lab = split_brain()
+    position = Position(0, 1, 1, Outline((Chapter(0, 0, ("n2 wins term 3",)),)))
+    named = with_named_chapters(lab.view, position).outline
+    assert named.chapters[0].text == "etcd2 wins term 3"
+    assert with_named_chapters(lab.view, position).outline is named
 
 
 def test_only_whole_node_ids_are_replaced_by_names():

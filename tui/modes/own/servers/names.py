@@ -7,6 +7,7 @@ from functools import lru_cache
 from msgspec.structs import replace
 
 from cluster.core.types import NodeId
+from cluster.telemetry.chapters import Outline, Position
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.server_names import substitute_names
@@ -41,6 +42,22 @@ def with_server_names(view: ClusterView) -> ClusterView:
         last_command=rename(view.last_command),
         last_answer=rename(view.last_answer),
     )
+
+
+def with_named_chapters(view: ClusterView, position: Position) -> Position:
+    """Return a replay position whose chapters mention servers by name."""
+    pairs = tuple((server.node, server.name) for server in view.servers)
+    return replace(position, outline=_rename_outline(pairs, position.outline))
+
+
+@lru_cache(maxsize=1)  # the replay bar caches by the outline's identity
+def _rename_outline(pairs: Names, outline: Outline) -> Outline:
+    names = dict(pairs)
+    chapters = tuple(
+        replace(chapter, descriptions=tuple(substitute_names(names, text) for text in chapter.descriptions))
+        for chapter in outline.chapters
+    )
+    return replace(outline, chapters=chapters)
 
 
 @lru_cache(maxsize=4_096)  # every frame has almost the same log

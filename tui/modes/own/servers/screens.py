@@ -12,7 +12,7 @@ from tui.modes.lab.screens.faults import FaultsScreen
 from tui.modes.lab.screens.inspector import InspectorScreen
 from tui.modes.lab.state import LabState
 from tui.modes.own.screens.live import OwnLiveScreen
-from tui.modes.own.servers.names import with_server_names
+from tui.modes.own.servers.names import with_named_chapters, with_server_names
 from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.state import Row, UiState
@@ -24,6 +24,9 @@ class _NamedScreen(LabScreen):
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
         assert isinstance(view, ClusterView)
+        if position is not None:
+            position = with_named_chapters(view, position)
+            ui = replace(ui, status=replace(ui.status, text=name_servers(view, ui.status.text)))
         return super().repaint(with_server_names(view), ui, position)
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.core.types import NodeId
-from cluster.telemetry.servers import LEADER, UNRESPONSIVE, ServerInfo
+from cluster.telemetry.servers import UNRESPONSIVE, ServerInfo
 from cluster.telemetry.view import ClusterView
 from tui.modes.own.view import node_state, traffic_of
 
@@ -19,12 +19,8 @@ def find_server(view: ClusterView, node: NodeId) -> ServerInfo | None:
 def server_state(view: ClusterView, node: NodeId) -> str:
     """Return `UNRESPONSIVE`, or a key of `node_glyphs.SHAPES`. A running server that does not lead is a "follower"."""
     state = node_state(view, node)
-    if state not in ("leader", "stale", "follower"):
-        return state
-    role = traffic_of(view, node).role
-    if role == UNRESPONSIVE:
-        return UNRESPONSIVE
-    return "leader" if role == LEADER and state == "follower" else state
+    is_running = state in ("leader", "stale", "follower")
+    return UNRESPONSIVE if is_running and traffic_of(view, node).role == UNRESPONSIVE else state
 
 
 def servers_in_state(view: ClusterView, *states: str) -> list[str]:

@@ -12,11 +12,11 @@ from cluster.telemetry.traffic import LinkTraffic
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import faulty_links
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import fit, format_number
+from tui.widgets.drawing.spans import fit
 
 _COLUMN_WIDTH_MIN = 6
 _COLUMN_WIDTH_MAX = 11
-_LIST_NUMBERS_WIDTH = 26
+_LIST_NUMBERS_WIDTH = 17
 _UNITS = ("", "k", "M", "G", "T")
 
 
@@ -76,7 +76,7 @@ def _list_rows(view: ClusterView, label_width: int, height: int) -> list[Row]:
     )
     shown = links[: max(1, height - 1)]
     title = f" {len(shown)} of {len(links)} links"
-    lines: list[Row] = [((f"{title:<{label_width}}{'bytes/s':>9}{'total':>8}{'blocked':>9}", "axis"),)]
+    lines: list[Row] = [((f"{title:<{label_width}}{'bytes/s':>9}{'total':>8}", "axis"),)]
     for link in shown:
         rate, style = _describe_link(link, faults.get((link.source, link.target)))
         source, target = (
@@ -86,7 +86,7 @@ def _list_rows(view: ClusterView, label_width: int, height: int) -> list[Row]:
             (
                 (f" {source} → {target}".ljust(label_width), "text"),
                 (rate.rjust(9), style),
-                (f"{format_bytes(link.sent_bytes):>8}{format_number(link.dropped):>9}", "dim"),
+                (f"{format_bytes(link.sent_bytes):>8}", "dim"),
             )
         )
     return lines
