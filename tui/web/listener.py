@@ -64,6 +64,8 @@ class Listener:
         limits: Limits,
     ) -> None:
         self._listening = listening
+        # Accepted sockets inherit this. The kernel would otherwise buffer minutes of frames for a slow viewer.
+        listening.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, limits.send_buffer_bytes)
         self._tls = tls
         self._create_protocol = create_protocol
         self._limits = limits
@@ -106,8 +108,6 @@ class Listener:
         try:
             async with asyncio.timeout(self._limits.pending_s):
                 await loop.connect_accepted_socket(self._create_protocol, accepted, ssl=self._tls)
-                accepted.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, self._limits.send_buffer_bytes)
-                accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 await loop.create_future()
         except OSError:  # the deadline has passed, the TLS handshake failed, or the peer has disconnected
             pass

@@ -37,12 +37,12 @@ class StartupTimes(msgspec.Struct, frozen=True):
 
 
 class Pilot:
-    """Launches `faultline live` in a terminal of `columns` × `lines`, and operates it."""
+    """Launches `faultline live` with further `options` in a terminal of `columns` × `lines`, and operates it."""
 
-    def __init__(self, nodes: int, voters: int, columns: int, lines: int) -> None:
+    def __init__(self, nodes: int, voters: int, columns: int, lines: int, *options: str) -> None:
         self._nodes = nodes
         command = [sys.executable, "-P", "-m", "tui", "live", "--nodes", str(nodes), "--voters", str(voters)]
-        self.terminal = Terminal(command, environment(), columns, lines)
+        self.terminal = Terminal([*command, *options], environment(), columns, lines)
 
     def start(self) -> StartupTimes:
         """Wait for the dashboard to be ready. On a timeout, raise `EnvironmentFailed` with the screen's text."""
