@@ -20,6 +20,7 @@ from scenarios.drill.history import RESUMABLE_S, ClaimedCheckpoint, drill_state,
 from scenarios.drill.log import Rubric
 from scenarios.drill.results import read_results
 from scenarios.drill.scoring import ActionRecord, BatchResult
+from scenarios.drill.team import Role
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
 from tui.cli import drill_join
@@ -68,6 +69,17 @@ def test_resumed_drill_of_rules_1_asks_for_no_detail(tmp_path: Path) -> None:
     assert session.detail_question
     session.resume(replace(claimed, log=replace(claimed.log, rules=1, rubric=Rubric())))
     assert (session.log().rules, session.detail_question) == (1, "")
+
+
+def test_resumed_team_drill_keeps_its_team(tmp_path: Path) -> None:
+    earlier = interactive_session()
+    commander = earlier.team.add("Ann", Role.COMMANDER)
+    lost(tmp_path, earlier)
+    claimed = claim_checkpoint(tmp_path, 7)
+    assert claimed is not None
+    session = interactive_session()
+    session.resume(claimed)
+    assert session.team.members == (commander,)
 
 
 def test_only_one_terminal_can_resume(tmp_path: Path) -> None:

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+from typing import Any, cast
+
 import msgspec
 import pytest
 
@@ -15,6 +18,7 @@ from scenarios.drill.log import DrillLog
 from scenarios.drill.session import MEMBER_ACTIONS_MAX
 from scenarios.drill.team import MEMBERS_MAX, NAME_CHARS_MAX, RESPONDERS_MAX, Member, NotPermitted, Role, Team
 from scenarios.records.outcome import AlertFired
+from scenarios.watch.messages import CommandResponse
 from tests.scenarios.drill.fakes import FakeSession
 from tests.scenarios.drill.test_attach import PLAN as ATTACH_PLAN
 from tests.scenarios.drill.test_attach import THIS, heard
@@ -146,6 +150,15 @@ def test_named_instructor_can_inject_only_faults(line: str) -> None:
     with pytest.raises(NotPermitted):
         instructor.execute(f"inject {line}", ignore)
     assert instructor.execute("inject pause payd 3s", ignore).startswith("queued")
+
+
+def test_injected_fault_names_the_instructor() -> None:
+    session = create_team_session()
+    Instructor(session, IDA).execute("inject pause payd 3s", ignore)
+    session.driver._session = cast(Any, SimpleNamespace(submit=lambda line: 1))
+    session.driver._enter_phase("running", 1)
+    session.driver._handle_event(CommandResponse(1, True, "pause payd"), baseline=False)
+    assert [(remark.kind, remark.actor) for remark in session.remarks] == [("inject", "Ida")]
 
 
 def test_named_instructor_can_still_resume_at_the_command_limit() -> None:
