@@ -36,6 +36,7 @@ FIRST = (
 )
 # Directories whose tests mostly wait for real processes.
 LABS = (
+    "tests/api/",
     "tests/cluster/backends/",
     "tests/cluster/node/",
     "tests/cluster/processes/",

@@ -21,8 +21,10 @@ from cluster.telemetry import traffic
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import CommandDone, Event, FaultPlanApplied
 from cluster.telemetry.view import ClusterView
-from faultline._errors import EnvironmentFailed, LabStopped, UsageError
+from faultline._errors import EnvironmentFailed, LabStopped, UsageError, is_deliberate
 from faultline._events import EventLog
+
+__tracebackhide__ = is_deliberate
 
 _EXIT_TIMEOUT_S = 6.0
 _CHECKER_TIMEOUT_S = 10.0
@@ -165,6 +167,8 @@ class LabClient(LabDriver):
     async def run_final_checks(self) -> None:
         """Heal all faults, and wait for the checkers. If they do not finish in time, the verdict is "unknown"."""
         if self.view.is_own:
+            with suppress(TimeoutError):
+                await self._complete_short_workload()
             await self.session.submit("finish")
             await self.wait_until(lambda: self.view.traffic.phase == traffic.FINISHED, None)
             return
@@ -173,6 +177,21 @@ class LabClient(LabDriver):
             await self.heal_and_audit()
             checked_by_us = now_us() + _CHECKER_LAG_US
             await self.wait_until(lambda: self._has_checked_history(checked_by_us), _CHECKER_TIMEOUT_S)
+
+    async def _complete_short_workload(self) -> None:
+        """Heal all faults and let the workload continue, if it is on and has done too little for a verdict."""
+        from cluster.supervisor.own.checkers import SUCCESSES_MIN
+
+        began_us = now_us()
+
+        def is_complete() -> bool:
+            ops = self.view.ops
+            return ops is not None and (ops.ok >= SUCCESSES_MIN or (not ops.rate and ops.at_us > began_us))
+
+        if not is_complete():
+            await self.resume_if_frozen()
+            await self.session.submit("heal")
+            await self.wait_until(is_complete, _CHECKER_TIMEOUT_S)
 
     def _has_checked_history(self, by_us: Micros) -> bool:
         """Return whether the checker has run after `by_us`, and has seen an operation unless the workload is off."""

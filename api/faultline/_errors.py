@@ -7,6 +7,14 @@ from cluster.core.errors import FaultlineError as FaultlineError
 from cluster.core.errors import UsageError as UsageError
 
 
+def is_deliberate(caught: object) -> bool:
+    """Return whether pytest's `ExceptionInfo` holds one of these errors.
+
+    As a module's `__tracebackhide__`, this makes pytest show such an error at the line of the user's test.
+    """
+    return isinstance(getattr(caught, "value", None), FaultlineError)
+
+
 class LabStopped(EnvironmentFailed):
     """The lab stopped while it was in use, for example because its supervisor process was killed."""
 

@@ -29,10 +29,13 @@ from faultline._errors import (
     LabStopped,
     UsageError,
     WaitTimeout,
+    is_deliberate,
 )
 from faultline._events import Event
 from faultline._options import LabOptions, StrPath
 from faultline._report import Report, build_report
+
+__tracebackhide__ = is_deliberate
 
 LEADER_TIMEOUT_S = 30.0
 _APPLY_TIMEOUT_S = 30.0

@@ -61,7 +61,7 @@ class RunSession:
         except BaseException:
             # Killing the runner closes its channel to the zygote, which then kills the run's processes.
             process.kill()
-            await asyncio.to_thread(process.wait)
+            process.wait()  # not in a thread: a second cancellation would skip the cleanup
             launch.close_pipes(process)
             raise
         return cls(process, connection, Path(accepted.run_dir))

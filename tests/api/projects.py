@@ -1,0 +1,100 @@
+"""A user's project that runs the API in separate processes, and the search for what those processes leave behind."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+import textwrap
+from contextlib import suppress
+from pathlib import Path
+
+import psutil
+
+CHECKOUT = Path(__file__).resolve().parents[2]
+EXAMPLES = CHECKOUT / "cluster" / "examples"
+DEADLINE_S = 200
+
+
+class Project:
+    """An empty directory. Without `python`, it uses the checkout as the manual describes, and only named plugins."""
+
+    def __init__(self, directory: Path, python: Path | None = None) -> None:
+        directory.mkdir()
+        self.directory = directory
+        self.python = str(python or sys.executable)
+        self.is_installed = python is not None
+        dropped = ("PYTHONPATH", "PYTEST_", "FAULTLINE_")
+        self.environ = {name: value for name, value in os.environ.items() if not name.startswith(dropped)}
+        self.environ["XDG_STATE_HOME"] = str(directory.parent / "state")
+        if not self.is_installed:
+            self.environ["PYTHONPATH"] = os.pathsep.join(map(str, (CHECKOUT, CHECKOUT / "api")))
+            self.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
+
+    def write(self, name: str, text: str) -> None:
+        path = self.directory / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(textwrap.dedent(text))
+
+    def start(self, *arguments: str) -> subprocess.Popen[str]:
+        """Start Python, with its standard error merged into its standard output."""
+        return subprocess.Popen(
+            [self.python, *arguments],
+            cwd=self.directory,
+            env=self.environ,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
+
+    def run(self, *arguments: str, code: int = 0, deadline_s: float = DEADLINE_S) -> str:
+        """Run Python, assert its exit code and return its output."""
+        with self.start(*arguments) as process:
+            try:
+                output, _ = process.communicate(timeout=deadline_s)
+            finally:
+                process.kill()
+        assert process.returncode == code, output
+        return output
+
+    def pytest_command(self, *arguments: str, plugins: tuple[str, ...] = ("pytest_asyncio.plugin",)) -> list[str]:
+        named = [] if self.is_installed else [f"-p{name}" for name in ("faultline.pytest_plugin", *plugins)]
+        # pytest-asyncio warns about its own default for the loop scope.
+        strict = ["--strict-markers", "-Werror", "-Wignore:The configuration option"]
+        return ["-m", "pytest", *named, *strict, f"--basetemp={self.basetemp}", *arguments]
+
+    @property
+    def basetemp(self) -> Path:
+        return self.directory.parent / "basetemp"
+
+
+def processes_of(runtime: Path) -> list[psutil.Process]:
+    """Return the other live processes that a test with this `runtime` fixture has started, directly or not."""
+    found = {}
+    for process in psutil.process_iter():
+        with suppress(psutil.Error):
+            if process.pid != os.getpid() and process.environ().get("XDG_RUNTIME_DIR") == str(runtime):
+                found |= {each.pid: each for each in (process, *process.children(recursive=True))}
+    return list(filter(_is_alive, found.values()))
+
+
+def _is_alive(process: psutil.Process) -> bool:
+    try:
+        return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
+        return False
+
+
+def wait_for_exit(processes: list[psutil.Process]) -> list[psutil.Process]:
+    """Wait until the processes have exited, and return those that have not. An orphan may stay a zombie."""
+    for _ in range(300):
+        if not (processes := list(filter(_is_alive, processes))):
+            break
+        psutil.wait_procs(processes, timeout=0.1)
+    return processes
+
+
+def assert_nothing_left(runtime: Path) -> None:
+    assert [process.cmdline() for process in wait_for_exit(processes_of(runtime))] == []
+    assert [path for path in runtime.glob("*/*") if path.is_dir()] == []

@@ -1,0 +1,179 @@
+"""However a lab ends, it leaves no process or directory, and repeated labs leak nothing in the caller's process."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import signal
+
+import pytest
+
+import faultline
+from tests.api.projects import EXAMPLES, assert_nothing_left, processes_of, wait_for_exit
+
+pytestmark = pytest.mark.processes
+
+
+async def test_exception_stops_a_frozen_lab(runtime):
+    async def fail():
+        async with faultline.Lab(nodes=1) as lab:
+            await lab.run("freeze")
+            raise KeyError
+
+    with pytest.raises(KeyError):
+        await fail()
+    assert processes_of(runtime) == []
+    assert_nothing_left(runtime)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("moment", ["launching", "electing", "running"])
+@pytest.mark.parametrize("is_repeated", [False, True], ids=["once", "repeatedly"])
+async def test_cancellation_stops_the_lab(runtime, moment, is_repeated):
+    lab = faultline.Lab(nodes=3)
+    is_running = False
+
+    async def use():
+        nonlocal is_running
+        async with lab, lab.fault("pause n1"):
+            is_running = True
+            await asyncio.Event().wait()
+
+    has_come = {"launching": lambda: True, "electing": lambda: lab._client, "running": lambda: is_running}[moment]
+    task = asyncio.create_task(use())
+    await asyncio.sleep(0)
+    while not has_come() and not task.done():
+        await asyncio.wait({task}, timeout=0.005)
+    task.cancel()
+    while is_repeated and not task.done():
+        await asyncio.sleep(0)
+        task.cancel()
+    await asyncio.wait({task})
+    assert task.cancelled()
+    assert_nothing_left(runtime)
+
+
+@pytest.mark.exhaustive
+async def test_killed_supervisor_ends_every_wait(runtime):
+    async def read_events():
+        return [event async for event in lab.events()]
+
+    async with faultline.Lab(nodes=1) as lab, lab.fault("skew n1 +1s"):
+        waits = asyncio.gather(
+            lab.wait_for_leader(other_than="n1", timeout=200),
+            lab.run("expect n1 up for 200s"),
+            read_events(),
+            return_exceptions=True,
+        )
+        await lab.run("workload off")
+        (supervisor,) = (each for each in processes_of(runtime) if each.pid == lab._client.session.supervisor_pid)
+        supervisor.kill()
+        assert [type(error) for error in await waits] == [faultline.LabStopped] * 3
+        with pytest.raises(faultline.LabStopped):
+            await lab.finish()
+    assert_nothing_left(runtime)
+
+
+WAITING_TEST = """
+    import pytest
+
+    @pytest.mark.asyncio
+    @pytest.mark.timeout(200, method="signal")
+    async def test_waits(make_lab):
+        async with make_lab({options}) as lab, lab.fault("pause {node}"):
+            print("READY", flush=True)
+            await lab.run("expect {node} paused for 500s")
+"""
+TIMEOUT_PLUGINS = ("pytest_asyncio.plugin", "pytest_timeout")
+LABS = {
+    "built-in": ("nodes=1", "n1"),
+    "program": (f"program=[__import__('sys').executable, {str(EXAMPLES / 'echo.py')!r}], workload='echo'", "n0"),
+    "servers": (f"servers={str(EXAMPLES / 'redis.toml')!r}", "replica"),
+}
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("kind", "number"),
+    [*((kind, signal.SIGKILL) for kind in LABS), ("built-in", signal.SIGINT), ("built-in", signal.SIGALRM)],
+)
+def test_signal_to_pytest_stops_the_lab(project, runtime, kind, number):
+    """SIGALRM is how pytest-timeout ends a test."""
+    options, node = LABS[kind]
+    project.write("test_wait.py", WAITING_TEST.format(options=options, node=node))
+    with project.start(*project.pytest_command("-s", plugins=TIMEOUT_PLUGINS)) as process:
+        try:
+            assert any("READY" in line for line in process.stdout)
+            processes = [each for each in processes_of(runtime) if each.pid != process.pid]
+            process.send_signal(number)
+            output, _ = process.communicate(timeout=100)
+        finally:
+            process.kill()
+    assert len(processes) >= 3
+    assert wait_for_exit(processes) == []
+    assert_nothing_left(runtime)
+    assert process.returncode == {signal.SIGKILL: -9, signal.SIGINT: 2, signal.SIGALRM: 1}[number], output
+    if number == signal.SIGALRM:
+        assert " replay " in output
+        assert "1 failed in" in output
+
+
+MEASURE_LEAKS = """
+    import asyncio, gc, json, sys, tracemalloc
+    import psutil
+    import faultline
+
+    kept = []
+
+    async def run_lab():
+        async with faultline.Lab(nodes=1) as lab:
+            async with lab.fault("pause n1"):
+                pass
+            await lab.put("k", "v")
+        if sys.argv[2] == "leak":
+            kept.append((lab, open(__file__)))
+
+    def measure():
+        gc.collect()
+        process = psutil.Process()
+        return {
+            "descriptors": process.num_fds(),
+            "children": len(process.children()),
+            "tasks": len(asyncio.all_tasks()),
+            "labs": sum(type(each).__name__ in ("Lab", "LabClient") for each in gc.get_objects()),
+            "bytes": tracemalloc.get_traced_memory()[0],
+        }
+
+    async def main():
+        await run_lab()
+        tracemalloc.start()
+        await run_lab()
+        before = measure()
+        for _ in range(int(sys.argv[1])):
+            await run_lab()
+        print(json.dumps({name: value - before[name] for name, value in measure().items()}))
+
+    asyncio.run(main())
+"""
+# Caches of the interpreter and of asyncio's thread pool account for a little. One retained lab holds more than this.
+BYTES_PER_LAB_MAX = 4_000
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(
+    "labs", [pytest.param(50, marks=pytest.mark.slow), pytest.param(5, marks=pytest.mark.exhaustive)]
+)
+def test_labs_in_a_row_leak_nothing(project, runtime, labs):
+    project.write("measure.py", MEASURE_LEAKS)
+    growth = json.loads(project.run("-Werror", "measure.py", str(labs), "clean", deadline_s=800))
+    assert growth.pop("bytes") < BYTES_PER_LAB_MAX * labs
+    assert growth == {"descriptors": 0, "children": 0, "tasks": 0, "labs": 0}
+    assert_nothing_left(runtime)
+
+
+@pytest.mark.exhaustive
+def test_leak_measurement_finds_a_planted_leak(project):
+    project.write("measure.py", MEASURE_LEAKS)
+    growth = json.loads(project.run("measure.py", "1", "leak"))
+    assert (growth["descriptors"], growth["labs"]) == (1, 2)
+    assert growth["bytes"] > BYTES_PER_LAB_MAX

@@ -1,0 +1,159 @@
+"""`check`, `simulate` and `run_incident` agree with their commands, and find planted bugs."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import json
+
+import pytest
+
+import faultline
+from cluster.sweep import seeds
+from tests.api.projects import assert_nothing_left, processes_of
+from tui.cli import run
+
+
+def operation(process, f, value, result=None):
+    record = {"process": process, "f": f, "value": value}
+    return [{**record, "type": "invoke"}, {**record, "type": "ok", "value": value if result is None else result}]
+
+
+def write_then_read(value):
+    return [*operation(0, "write", 1), *operation(1, "read", None, value)]
+
+
+def test_check_accepts_records_and_files_like_the_command(tmp_path, capsys):
+    assert faultline.check([]).verdict == "unknown"
+    assert faultline.check(iter(write_then_read(1))).linearizable is True
+    path = tmp_path / "history.jsonl"
+    path.write_text("\n".join(map(json.dumps, write_then_read(2))))
+    frozen_before = gc.get_freeze_count()
+    reports = [faultline.check(path), faultline.check(write_then_read(2))]
+    assert gc.get_freeze_count() <= frozen_before
+    assert run(["check", "--json", str(path)]) == 1
+    document = json.loads(capsys.readouterr().out)
+    for report in reports:
+        assert (report.verdict, report.linearizable, report.operations) == ("violation", False, 2)
+        assert {**report.details, "ms": 0} == {**document, "ms": 0}
+        assert report.reason.count("\n") > 3
+
+
+@pytest.mark.parametrize(
+    ("options", "verdict"),
+    [({}, "unknown"), ({"initial": "a"}, "pass"), ({"initial": 0}, "violation"), ({"initial": None}, "violation")],
+)
+def test_check_uses_the_initial_value(options, verdict):
+    history = [*operation(0, "read", None, "a"), *operation(0, "write", "b")]
+    assert faultline.check(history, **options).verdict == verdict
+
+
+def test_check_detects_a_transaction_workload():
+    history = [
+        *operation(0, "txn", [["append", "x", 1]]),
+        *operation(1, "txn", [["r", "x", None]], [["r", "x", []]]),
+        *operation(1, "txn", [["r", "x", None]], [["r", "x", [1]]]),
+    ]
+    report = faultline.check(history)
+    assert (report.verdict, report.workload, report.linearizable) == ("violation", "txn-list-append", None)
+    assert report.anomalies
+    assert faultline.check(history, consistency="serializable").passed
+
+
+@pytest.mark.parametrize(
+    ("history", "options"),
+    [
+        ("no-such-file", {}),
+        ("-", {}),
+        ([{"type": "done"}], {}),
+        (["text"], {}),
+        ([{"value": object()}], {}),
+        (write_then_read(1), {"workload": "lin"}),
+        (write_then_read(1), {"consistency": "serializable"}),
+        (write_then_read(1), {"steps": 0}),
+    ],
+)
+def test_check_rejects_invalid_input(history, options):
+    with pytest.raises(faultline.UsageError):
+        faultline.check(history, **options)
+
+
+def test_simulate_runs_the_same_traces_as_the_command(capsys):
+    report = faultline.simulate(seeds=range(3, 5), nodes=3, steps=1500, faults=["crash", "partition"])
+    run(["sim", "--seeds", "3..4", "-n", "3", "--steps", "1500", "--faults", "crash,partition", "--json"])
+    document = json.loads(capsys.readouterr().out)
+    assert (report.verdict, report.seeds, report.trace_hash) == ("pass", 2, document["trace_hash"])
+    assert report.details.keys() == document.keys()
+
+
+@pytest.mark.exhaustive
+def test_simulate_saves_a_failure_that_the_command_reproduces(tmp_path):
+    report = faultline.simulate(
+        "at 0 expect no leader for 1s", seeds=range(4, 9), nodes=1, calm=True, repro_dir=tmp_path
+    )
+    (failure,) = report.failures
+    assert (report.verdict, report.seeds, failure.seed) == ("violation", 1, 4)
+    assert run(["sim", "--repro", str(failure.repro), "--out", str(tmp_path)]) == 1
+
+
+def test_interrupted_simulation_has_no_verdict(monkeypatch):
+    def interrupt(setup):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(seeds, "run_whole_script", interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        faultline.simulate()
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"seeds": range(0)},
+        {"seeds": range(0, 9, 2)},
+        {"seeds": 5},
+        {"faults": "flood"},
+        {"bugs": "no_such_bug"},
+        {"script": "at 1 crsh leader"},
+        {"stop_after": -1},
+    ],
+)
+def test_simulate_rejects_invalid_options(options):
+    with pytest.raises(faultline.UsageError):
+        faultline.simulate(**options)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.processes
+async def test_broken_incident_has_violations(tmp_path, runtime):
+    report = await faultline.run_incident("retry-double-charge", seed=7, runs_dir=tmp_path)
+    assert (report.verdict, report.seed, report.run_dir.parent) == ("violation", 7, tmp_path)
+    assert report.violations
+    assert report.details == json.loads((report.run_dir / "verdict.json").read_text())["outcome"]
+    assert_nothing_left(runtime)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.processes
+async def test_cancelled_incident_stops(tmp_path, runtime):
+    task = asyncio.create_task(faultline.run_incident("retry-double-charge", scale=20, runs_dir=tmp_path))
+    while len(processes_of(runtime)) < 5 and not task.done():
+        await asyncio.wait({task}, timeout=0.2)
+    task.cancel()
+    await asyncio.wait({task})
+    assert task.cancelled()
+    assert_nothing_left(runtime)
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"incident": "no-such-incident"},
+        {"variant": "best"},
+        {"scale": 0},
+        {"seed": -1},
+        pytest.param({"settings": {"no": "such"}}, marks=pytest.mark.exhaustive),
+    ],
+)
+async def test_run_incident_rejects_invalid_options(options, tmp_path):
+    with pytest.raises(faultline.UsageError):
+        await faultline.run_incident(**{"incident": "retry-double-charge", "runs_dir": tmp_path, **options})

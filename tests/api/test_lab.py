@@ -1,0 +1,230 @@
+"""`faultline.Lab` with the built-in cluster, a program and servers."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import shutil
+import sys
+
+import psutil
+import pytest
+
+import faultline
+from tests.api.projects import EXAMPLES, assert_nothing_left, processes_of
+
+pytestmark = pytest.mark.processes
+
+
+async def collect(lab, kind):
+    return [event async for event in lab.events() if isinstance(event, kind)]
+
+
+async def test_failover_is_reported_and_recorded(runtime, tmp_path):
+    async with faultline.Lab(nodes=3, seed=7, record=tmp_path / "run.flt") as lab:
+        assert (lab.nodes, lab.endpoints) == (("n1", "n2", "n3"), {})
+        assert len(processes_of(runtime)) > 3
+        old = await lab.leader()
+        async with lab.fault(f"isolate {old}") as fault:
+            new = await lab.wait_for_leader(other_than=old)
+        report = await lab.finish()
+        assert await lab.finish() is report
+        with pytest.raises(faultline.UsageError):
+            await lab.run("heal")
+    assert fault == faultline.Fault(1, f"isolate {old}", (old,))
+    assert (report.verdict, report.linearizable, report.violations, report.seed) == ("pass", True, (), 7)
+    assert report.checks["linearizability"].checked > 0
+    assert json.loads(json.dumps(report.details))["clean_exit"]
+    assert new != old
+    assert {old, new} <= set(report.leaders)
+    assert [event.node for event in await collect(lab, faultline.LeaderElected)] == list(report.leaders)
+    started, ended = await collect(lab, (faultline.FaultStarted, faultline.FaultEnded))
+    assert (started.id, started.nodes, ended.id) == (1, (old,), 1)
+    assert 0 < started.time < ended.time
+    assert faultline.check(lab.recording).linearizable
+    assert processes_of(runtime) == []
+    assert_nothing_left(runtime)
+
+
+@pytest.mark.exhaustive
+async def test_commands_raise_typed_errors():
+    async with faultline.Lab(nodes=1) as lab:
+        await lab.put("color", "dark  blue | #1")
+        assert await asyncio.gather(lab.get("color"), lab.get("absent")) == ["dark  blue | #1", None]
+        for key, value in (("two words", "v"), ("k", ""), ("k", " v"), ("k", "a\nb"), ("", "v")):
+            with pytest.raises(faultline.UsageError):
+                await lab.put(key, value)
+        for text in ("crsh n1", "keep", ""):
+            with pytest.raises(faultline.UsageError):
+                await lab.run(text)
+        with pytest.raises(faultline.UsageError):
+            async with lab.fault("put k v"):
+                pass
+        with pytest.raises(faultline.UsageError):
+            await lab.wait_for_leader(other_than="n9")
+        with pytest.raises(faultline.WaitTimeout):
+            await lab.wait_for_leader(other_than="n1", timeout=0.01)
+        with pytest.raises(faultline.CommandRejected) as rejected:
+            await lab.run("restart n1")
+        assert rejected.value.command == "restart n1"
+        with pytest.raises(faultline.CommandRejected):
+            async with lab.fault("crash n7"):
+                pass
+        with pytest.raises(faultline.UsageError):
+            await asyncio.to_thread(asyncio.run, lab.leader())
+        async with lab.fault("crash n1"):
+            with pytest.raises(faultline.CommandFailed):
+                await lab.put("k", "v")
+        with pytest.raises(faultline.ExpectationMissed):
+            await lab.run("expect n1 paused within 10ms")
+        await lab.run("freeze")
+        report = await lab.finish()
+    assert not report
+    assert (report.verdict, [each.check for each in report.violations]) == ("violation", ["expectations"])
+    assert [(event.check, event.state) for event in await collect(lab, faultline.CheckChanged)] == [
+        ("expectations", "violated")
+    ]
+    with pytest.raises(faultline.UsageError):
+        await lab.__aenter__()
+
+
+async def test_fault_block_applies_and_heals_only_its_own_fault(runtime):
+    def count_stopped():
+        return sum(process.status() == psutil.STATUS_STOPPED for process in processes_of(runtime))
+
+    async def enter_and_wait():
+        async with lab.fault("pause n3"):
+            await asyncio.Event().wait()
+
+    async def fail_inside():
+        async with lab.fault("pause n2"):
+            await lab.run("expect n1,n2 paused within 1ms")
+            raise KeyError
+
+    async with faultline.Lab(nodes=3, rate=0) as lab, lab.fault("pause n1"):
+        with pytest.raises(KeyError):
+            await fail_inside()
+        task = asyncio.create_task(enter_and_wait())
+        await asyncio.sleep(0)  # the command is sent, but has no response yet
+        task.cancel()
+        await asyncio.wait({task})
+        assert task.cancelled()
+        assert count_stopped() == 1
+        await lab.finish()
+    events = await collect(lab, (faultline.FaultStarted, faultline.FaultEnded))
+    assert [event.id for event in events] == [1, 2, 2, 3, 3, 1]
+    assert events[0].command == "pause n1 for 600s"
+
+
+@pytest.mark.exhaustive
+async def test_lab_without_operations_is_vacuous():
+    async with faultline.Lab(nodes=1, rate=0) as lab:
+        report = await lab.finish()
+    assert (report.verdict, report.linearizable, report.passed) == ("vacuous", None, False)
+
+
+@pytest.mark.exhaustive
+async def test_lost_data_is_a_violation():
+    async with faultline.Lab(nodes=1, rate=200) as lab:
+        await lab.run("expect writes within 30s")
+        async with lab.fault("crash n1"):
+            await lab.run("wipe n1")
+        report = await lab.finish()
+    assert report.verdict == "violation"
+    assert report.violations
+
+
+@pytest.mark.exhaustive
+async def test_program_that_invents_values_is_not_linearizable(tmp_path):
+    (tmp_path / "node.py").write_text("""if True:
+        import json, sys
+        for line in sys.stdin:
+            message = json.loads(line)
+            body = {"type": message["body"]["type"] + "_ok", "in_reply_to": message["body"]["msg_id"]}
+            if body["type"] == "read_ok":
+                body["value"] = 99
+            print(json.dumps({"src": message["dest"], "dest": message["src"], "body": body}), flush=True)
+    """)
+    async with faultline.Lab(program=[sys.executable, tmp_path / "node.py"], nodes=2, log_dir=tmp_path / "a/b") as lab:
+        assert lab.nodes == ("n0", "n1")
+        await lab.put("1", 5)
+        assert await lab.get("1") == "99"
+        report = await lab.finish()
+    assert (report.verdict, report.linearizable) == ("violation", False)
+    assert report.witness
+    assert (tmp_path / "a/b/n0.log").exists()
+
+
+@pytest.mark.exhaustive
+async def test_short_run_of_a_program_has_a_verdict():
+    async with faultline.Lab(program=[sys.executable, EXAMPLES / "echo.py"], workload="echo", nodes=1) as lab:
+        report = await lab.finish()
+    assert (report.verdict, report.linearizable) == ("pass", None)
+
+
+@pytest.mark.exhaustive
+async def test_program_that_exits_at_startup_fails_the_lab(runtime):
+    with pytest.raises(faultline.EnvironmentFailed, match="planted"):
+        async with faultline.Lab(program=[sys.executable, "-c", "raise ValueError('planted')"], nodes=1):
+            pass
+    assert_nothing_left(runtime)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.skipif(shutil.which("redis-server") is None, reason="redis-server is not installed")
+async def test_servers_are_named_and_reachable(runtime):
+    async with faultline.Lab(servers=EXAMPLES / "redis.toml", workload="none") as lab:
+        assert lab.nodes == tuple(lab.endpoints) == ("redis", "replica", "sentinel1", "sentinel2", "sentinel3")
+        endpoint = lab.endpoints["sentinel2"]
+        assert (endpoint.group, endpoint.ports, list(endpoint.proxy_ports)) == (
+            "sentinel",
+            {"client": endpoint.port},
+            ["client"],
+        )
+        _, writer = await asyncio.open_connection(endpoint.host, endpoint.port)
+        writer.close()
+        async with lab.fault("crash sentinel2") as fault:
+            with pytest.raises(ConnectionRefusedError):
+                await asyncio.open_connection(endpoint.host, endpoint.port)
+        assert (fault.command, fault.nodes) == ("crash sentinel2", ("sentinel2",))
+        report = await lab.finish()
+    assert (report.verdict, report.linearizable, report.leaders[0]) == ("pass", None, "redis")
+    assert_nothing_left(runtime)
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"nodes": 0},
+        {"nodes": 3, "voters": 4},
+        {"rate": float("nan")},
+        {"seed": -1},
+        {"profile": "moon"},
+        {"bugs": "no_such_bug"},
+        {"tuning": {"threshold": "high"}},
+        {"workload": "echo"},
+        {"program": []},
+        {"program": "no-such-program"},
+        {"program": EXAMPLES / "etcd.toml"},
+        {"program": sys.executable, "nodes": 0},
+        {"program": sys.executable, "workload": "eco"},
+        {"program": sys.executable, "voters": 1},
+        {"servers": "no-such-file.toml"},
+        {"servers": EXAMPLES / "etcd.toml", "nodes": 3},
+        {"servers": EXAMPLES / "etcd.toml", "program": sys.executable},
+    ],
+    ids=lambda options: "-".join(options),
+)
+def test_invalid_options_are_rejected_before_anything_starts(options):
+    with pytest.raises(faultline.UsageError):
+        faultline.Lab(**options)
+
+
+async def test_existing_recording_is_not_overwritten(tmp_path):
+    (tmp_path / "run.flt").write_text("mine")
+    lab = faultline.Lab(record=tmp_path / "run.flt")
+    with pytest.raises(faultline.UsageError):
+        await lab.__aenter__()
+    with pytest.raises(faultline.UsageError):
+        await lab.leader()
+    assert (tmp_path / "run.flt").read_text() == "mine"
