@@ -97,7 +97,11 @@ def press_and_confirm(console: BrowserConsole, key: str) -> None:
     console.press(key, CHARACTERS.get(key, ""))
     if console.store.ui.prompt is not None:
         console.press("paste", "pause w1 1s")
-    for confirming in ("down", "right", "enter", "enter"):
+    elif selecting := {"mitigate": "right", "diagnose": "down", "severity": "down"}.get(
+        console.store.ui.of(DrillState).dialog
+    ):
+        console.press(selecting)
+    for confirming in ("enter", "enter"):
         if console.store.ui.prompt is not None or console.store.ui.of(DrillState).dialog:
             console.press(confirming)
 

@@ -1,0 +1,235 @@
+"""The team drill part of `bench share`: key-to-screen latency with eight responders, and the batches that are voided.
+
+It runs `faultline drill --share` on real processes. Each simulated responder searches the logs, scrolls and opens
+dialogs without a break. A key's latency ends when a frame that shows its effect has arrived over loopback, so it
+excludes the browser's own drawing.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import random
+import re
+import sys
+import tempfile
+import time
+from collections.abc import AsyncIterator, Callable
+from contextlib import AsyncExitStack, asynccontextmanager
+from pathlib import Path
+from typing import NamedTuple
+
+import aiohttp
+import msgspec
+import psutil
+
+from cluster.core.errors import EnvironmentFailed
+from scenarios.drill.history import load_all
+from scenarios.drill.team import RESPONDERS_MAX
+from tui.tools.bench.pilot import environment
+from tui.tools.bench.report import Progress, Report, Summary, Target, summarise, table
+
+DEFAULT_INCIDENT = "stale-lock-holder"
+DEFAULT_BATCHES = 6
+SEED = 1
+SIZE = {"columns": 170, "rows": 48}  # a laptop's browser window
+KEY_INTERVAL_S = (0.05, 0.35)  # five keys a second on average, as in fast typing
+KEY_TIMEOUT_S = 5.0
+START_TIMEOUT_S = 120.0
+BATCH_TIMEOUT_S = 120.0
+# Every responder searches for a different spelling, so that none benefits from another's cached result.
+PHRASES = ("info", "infO", "inFo", "inFO", "iNfo", "iNfO", "iNFo", "iNFO")
+LATENCY_P99_MS = 200.0  # the performance target
+_SELECTED_LINE = re.compile(r"e pin (\S+)")
+
+
+class TeamResults(NamedTuple):
+    """The measurements of one team drill.
+
+    Attributes:
+        runs: The number of batch runs, including reruns.
+        voided: The runs that were not scored.
+        host_cpu_percent: The CPU use of the host's process, without the service, in percent of a core.
+    """
+
+    incident: str
+    responders: int
+    latency_ms: Summary
+    runs: int
+    voided: int
+    host_cpu_percent: float
+
+
+class _Responder:
+    """A simulated browser tab that times its own keys."""
+
+    def __init__(self, socket: aiohttp.ClientWebSocketResponse, number: int) -> None:
+        self._socket = socket
+        self._phrase = PHRASES[number]
+        self._rng = random.Random(number)
+        self._lines: dict[int, str] = {}
+        self._changed = asyncio.Event()
+        self.latencies_ms: list[float] = []
+        self.timed_out = 0
+
+    def shows(self, text: str) -> bool:
+        return any(text in line for line in self._lines.values())
+
+    @property
+    def has_ended(self) -> bool:
+        return self.shows("DEBRIEF") or self.shows("ended early") or self._socket.closed
+
+    async def receive(self) -> None:
+        """Apply frames and answer pings until the connection closes."""
+        async for received in self._socket:
+            message = json.loads(received.data)
+            if message["type"] == "ping":
+                await self._socket.send_json({"type": "pong"})
+            elif message["type"] == "frame":
+                self._lines |= {y: "".join(run[0] for run in runs) for y, runs in message["changed"]}
+                self._changed.set()
+        self._changed.set()
+
+    async def wait_until(self, condition: Callable[[], object]) -> None:
+        """Wait until `condition` holds or the drill has ended."""
+        while not condition() and not self.has_ended:
+            self._changed.clear()
+            await self._changed.wait()
+
+    async def investigate(self) -> None:
+        """Repeat a sequence of keys from the second batch until the drill ends."""
+        await self.wait_until(lambda: self.shows("batch 2 of"))
+        while not self.has_ended:
+            await self._press_for("/", "Search all batches")
+            for length in range(1, len(self._phrase) + 1):
+                await self._press_for(self._phrase[length - 1], f" /{self._phrase[:length]}")
+            await self._press_for("enter", f"matching {self._phrase}")
+            for _ in range(4):
+                await self._select_previous_line()
+            await self._press_for("z", "all panes")
+            await self._press_for("z", "╭─ METRICS")
+            for key, title in (("d", "╭─ ROOT CAUSE"), ("m", "╭─ MITIGATIONS"), ("t", "╭─ TEAM ─")):
+                await self._press_for(key, title)
+                await self._press_for("escape", "╭─ METRICS")
+            await self._press("escape", lambda: not self.shows("matching"))
+
+    async def _select_previous_line(self) -> None:
+        if before := self._find_selected_line():
+            await self._press("up", lambda: self._find_selected_line() != before)
+
+    def _find_selected_line(self) -> str:
+        return next((match[1] for line in self._lines.values() if (match := _SELECTED_LINE.search(line))), "")
+
+    async def _press_for(self, key: str, text: str) -> None:
+        await self._press(key, lambda: self.shows(text))
+
+    async def _press(self, key: str, has_effect: Callable[[], bool]) -> None:
+        """Send a key after a pause, and record the time until the screen shows its effect."""
+        await asyncio.sleep(self._rng.uniform(*KEY_INTERVAL_S))
+        if self.has_ended:
+            return
+        was_shown = has_effect()  # possible only after a timeout; such a key cannot be timed
+        sent_s = time.perf_counter()
+        await self._socket.send_json({"type": "text", "text": key} if len(key) == 1 else {"type": "key", "key": key})
+        try:
+            await asyncio.wait_for(self.wait_until(has_effect), KEY_TIMEOUT_S)
+        except TimeoutError:
+            self.timed_out += 1
+        if not was_shown and not self.has_ended:
+            self.latencies_ms.append(1_000 * (time.perf_counter() - sent_s))
+
+
+def measure_team_drill(
+    progress: Progress, incident: str = DEFAULT_INCIDENT, batches: int = DEFAULT_BATCHES
+) -> TeamResults:
+    """Run a level 3 drill of `batches` batches at time scale 1. Raise `EnvironmentFailed` if it does not complete."""
+    progress(f"a team drill of {incident} with {RESPONDERS_MAX} responders, for {batches} batches of 15 s")
+    with tempfile.TemporaryDirectory(prefix="faultline-bench-") as directory:
+        try:
+            return asyncio.run(_measure(Path(directory), incident, batches))
+        except (TimeoutError, aiohttp.ClientError) as error:
+            raise EnvironmentFailed(f"the team drill did not complete: {str(error) or 'timeout'}") from error
+
+
+async def _measure(home: Path, incident: str, batches: int) -> TeamResults:
+    async with AsyncExitStack() as stack:
+        host = await stack.enter_async_context(_run_host(home, incident, batches))
+        assert host.stdin is not None
+        session = await stack.enter_async_context(aiohttp.ClientSession())
+        responders = []
+        for number, url in enumerate(await asyncio.wait_for(_read_links(host), START_TIMEOUT_S)):
+            base, _, token = url.partition("#")
+            socket = await stack.enter_async_context(session.ws_connect(f"{base}socket", origin=base.rstrip("/")))
+            await socket.send_json({"type": "hello", "token": token})
+            await socket.send_json({"type": "resize", **SIZE})
+            responders.append(_Responder(socket, number))
+        process = psutil.Process(host.pid)
+        async with asyncio.timeout(START_TIMEOUT_S + batches * BATCH_TIMEOUT_S), asyncio.TaskGroup() as tasks:
+            receivers = [tasks.create_task(responder.receive()) for responder in responders]
+            await responders[0].wait_until(lambda: responders[0].shows("All responders are connected"))
+            host.stdin.write(b"start\n")
+            process.cpu_percent()
+            await asyncio.gather(*(responder.investigate() for responder in responders))
+            cpu_percent = process.cpu_percent()
+            for receiver in receivers:
+                receiver.cancel()
+    saved, _ = load_all(home / "faultline" / "drills")
+    latencies_ms = [latency for responder in responders for latency in responder.latencies_ms]
+    if not saved or not latencies_ms:
+        raise EnvironmentFailed(f"the team drill ended early: try `faultline drill {incident} --share` for the cause")
+    runs = saved[0].log.batches
+    summary = summarise(latencies_ms, sum(responder.timed_out for responder in responders))
+    return TeamResults(incident, len(responders), summary, len(runs), sum(run.invalid for run in runs), cpu_percent)
+
+
+@asynccontextmanager
+async def _run_host(home: Path, incident: str, batches: int) -> AsyncIterator[asyncio.subprocess.Process]:
+    """Run the host's process, with its state and its runs under `home`."""
+    names = ",".join(f"R{number}" for number in range(1, RESPONDERS_MAX + 1))
+    host = await asyncio.create_subprocess_exec(
+        *(sys.executable, "-m", "tui", "drill", incident, "--share", "--responders", names, "--level", "3"),
+        *("--batches", str(batches), "--seed", str(SEED), "--scale", "1", "--runs", str(home / "runs")),
+        stdin=asyncio.subprocess.PIPE,
+        stdout=asyncio.subprocess.DEVNULL,
+        stderr=asyncio.subprocess.PIPE,
+        env={**environment(), "XDG_STATE_HOME": os.fspath(home)},
+    )
+    try:
+        yield host
+    finally:
+        if host.returncode is None:
+            host.terminate()
+        await host.communicate()
+
+
+async def _read_links(host: asyncio.subprocess.Process) -> list[str]:
+    """Return the responders' links, which the host prints first."""
+    assert host.stderr is not None
+    links: list[str] = []
+    last_line = ""
+    while len(links) < RESPONDERS_MAX:
+        line = (await host.stderr.readline()).decode(errors="replace")
+        if not line:
+            raise EnvironmentFailed(f"the team drill did not start: {last_line}")
+        last_line = line.strip()
+        if last_line.startswith("http"):
+            links.append(last_line)
+    return links
+
+
+def build_team_report(results: TeamResults) -> Report:
+    latency = results.latency_ms
+    figures = (str(latency.count), *(f"{value:.1f}" for value in (latency.p50, latency.p90, latency.p99, latency.max)))
+    lines = (
+        f"Team drill of {results.incident} with {results.responders} responders",
+        *table(("", "keys", "p50", "p90", "p99", "max"), [("key to screen, ms", *figures)]),
+        f"  host process: {results.host_cpu_percent:.1f} % of a core; "
+        f"voided batches: {results.voided} of {results.runs}; keys that timed out: {latency.timed_out}",
+        "",
+    )
+    targets = (
+        Target(f"key to screen with {results.responders} responders, p99", LATENCY_P99_MS, latency.p99, "ms"),
+        Target("voided batches in the team drill", 0, results.voided, ""),
+    )
+    return Report({"team_drill": {**results._asdict(), "latency_ms": msgspec.to_builtins(latency)}}, lines, targets)
