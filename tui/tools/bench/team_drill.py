@@ -30,8 +30,6 @@ from scenarios.drill.team import RESPONDERS_MAX
 from tui.tools.bench.pilot import environment
 from tui.tools.bench.report import Progress, Report, Summary, Target, summarise, table
 
-DEFAULT_INCIDENT = "stale-lock-holder"
-DEFAULT_BATCHES = 6
 SEED = 1
 SIZE = {"columns": 170, "rows": 48}  # a laptop's browser window
 KEY_INTERVAL_S = (0.05, 0.35)  # five keys a second on average, as in fast typing
@@ -140,9 +138,7 @@ class _Responder:
             self.latencies_ms.append(1_000 * (time.perf_counter() - sent_s))
 
 
-def measure_team_drill(
-    progress: Progress, incident: str = DEFAULT_INCIDENT, batches: int = DEFAULT_BATCHES
-) -> TeamResults:
+def measure_team_drill(progress: Progress, incident: str, batches: int) -> TeamResults:
     """Run a level 3 drill of `batches` batches at time scale 1. Raise `EnvironmentFailed` if it does not complete."""
     progress(f"a team drill of {incident} with {RESPONDERS_MAX} responders, for {batches} batches of 15 s")
     with tempfile.TemporaryDirectory(prefix="faultline-bench-") as directory:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import signal
 from pathlib import Path
@@ -127,9 +128,8 @@ async def test_lab_drill_is_shared_without_a_terminal(tmp_path: Path) -> None:
         await responder.wait_for_text("WELCOME")
         host.type("start")
         await responder.wait_until(lambda: "n5" in responder.text and "INFO" in responder.text)
-        code, output = await host.quit()
-        assert await responder.wait_for_close() == CloseCode.ENDED
-    assert (code, json.loads(output)) == (UNKNOWN, {"drills": []})
+        (code, output), close_code = await asyncio.gather(host.quit(), responder.wait_for_close())
+    assert (code, json.loads(output), close_code) == (UNKNOWN, {"drills": []}, CloseCode.ENDED)
     assert tmp_path.name not in "".join(responder.received)
 
 

@@ -1,8 +1,10 @@
-"""CPU and memory cost of sharing the dashboard with browsers.
+"""Cost of sharing the dashboard with browsers, and key latency in a team drill.
 
-Runs `faultline live` in a pseudo-terminal, first without --share and then with it. The shared dashboard is measured
-without viewers, and then with simulated viewers on loopback, one of which never reads. The figures are those of the UI
-process, which contains the server.
+The mirror part runs `faultline live` in a pseudo-terminal, first without --share and then with it. The shared dashboard
+is measured without viewers, and then with simulated viewers on loopback, one of which never reads. The figures are
+those of the UI process, which contains the server.
+
+The drill part runs `faultline drill --share` with eight simulated responders, who search and scroll without a break.
 """
 
 from __future__ import annotations
@@ -44,6 +46,23 @@ PARAMETERS: list[click.Parameter] = [
     click.Option(
         ["--for", "for_us"], type=Duration(), default="20s", show_default=True, help="Length of each measurement."
     ),
+    click.Option(
+        ["--part"],
+        type=click.Choice(("all", "mirror", "drill")),
+        default="all",
+        show_default=True,
+        help="What to measure.",
+    ),
+    click.Option(
+        ["--incident"],
+        default="stale-lock-holder",
+        show_default=True,
+        metavar="SLUG",
+        help="The team drill's incident.",
+    ),
+    click.Option(
+        ["--batches"], type=click.IntRange(3, 100), default=6, show_default=True, help="Length of the team drill."
+    ),
 ]
 
 SETTLE_S = 2.0
@@ -79,13 +98,38 @@ class MirrorResults(NamedTuple):
     delivery: Delivery
 
 
-def measure(progress: Progress, *, viewers: int, nodes: int, size: tuple[int, int], for_us: Micros) -> Report:
-    """Measure the dashboard without sharing, without viewers, and with `viewers` viewers."""
+def measure(
+    progress: Progress,
+    *,
+    viewers: int,
+    nodes: int,
+    size: tuple[int, int],
+    for_us: Micros,
+    part: str,
+    incident: str,
+    batches: int,
+) -> Report:
+    """Measure the dashboard without sharing, without viewers, and with `viewers` viewers, and then a team drill."""
     if importlib.util.find_spec("aiohttp") is None:
         raise EnvironmentFailed(
             f"this benchmark needs aiohttp from the 'web' extra: {install_command('web', 'aiohttp')}"
         )
-    return build_report(viewers, nodes, size, _measure_mirror(progress, viewers, nodes, size, for_us / SECOND))
+    from scenarios.drill.factory import load_drill_spec
+    from tui.tools.bench.team_drill import SEED, build_team_report, measure_team_drill
+
+    load_drill_spec(incident, SEED)  # rejects an unknown incident before anything is measured
+    reports = []
+    if part != "drill":
+        reports.append(
+            build_report(viewers, nodes, size, _measure_mirror(progress, viewers, nodes, size, for_us / SECOND))
+        )
+    if part != "mirror":
+        reports.append(build_team_report(measure_team_drill(progress, incident, batches)))
+    return Report(
+        {name: value for report in reports for name, value in report.document.items()},
+        tuple(line for report in reports for line in report.lines),
+        tuple(target for report in reports for target in report.targets),
+    )
 
 
 def _measure_mirror(progress: Progress, viewers: int, nodes: int, size: tuple[int, int], for_s: float) -> MirrorResults:
