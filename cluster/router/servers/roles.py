@@ -47,6 +47,9 @@ class RoleTracker:
 
     def observe(self, node: NodeId, *, is_leader: bool, term: int) -> None:
         is_repeated = self.roles.get(node) == (LEADER, term)
+        if is_leader and node not in self.roles:
+            # A server that starts as a leader was not elected. It is typically a former primary with its old settings.
+            self._claims = {node: term, **self._claims}
         self._set_role(node, LEADER if is_leader else FOLLOWER, term)
         if is_leader:
             self._claims[node] = term

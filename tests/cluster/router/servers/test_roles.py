@@ -28,10 +28,19 @@ def test_without_terms_a_resumed_leader_does_not_displace_its_successor():
     roles.observe("n1", is_leader=True, term=0)
     roles.mark_unresponsive("n1")
     assert (roles.leaders, roles.roles["n1"]) == ([], (UNRESPONSIVE, 0))
+    roles.observe("n2", is_leader=False, term=0)
     roles.observe("n2", is_leader=True, term=0)
     roles.observe("n1", is_leader=True, term=0)
     assert (roles.leader, roles.leaders) == ("n2", ["n1", "n2"])
     assert take_events() == [("n1", "leader", 0), ("n2", "leader", 0)]
+
+
+def test_without_terms_a_restarted_leader_does_not_displace_its_successor():
+    roles, _ = create_tracker()
+    roles.observe("n2", is_leader=True, term=0)
+    for _probe in range(2):
+        roles.observe("n1", is_leader=True, term=0)
+    assert (roles.leader, roles.stale_leaders) == ("n2", {"n1": 0})
 
 
 def test_neither_a_stale_term_nor_a_lagging_one_is_a_new_leader():
@@ -55,6 +64,7 @@ def test_terms_may_restart_after_all_servers_were_down():
 def test_stale_leader_takes_over_only_while_it_responds():
     roles, _ = create_tracker()
     roles.observe("n1", is_leader=True, term=0)
+    roles.observe("n2", is_leader=False, term=0)
     roles.observe("n2", is_leader=True, term=0)
     roles.mark_unresponsive("n1")
     roles.forget("n2")
