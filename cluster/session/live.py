@@ -94,7 +94,7 @@ class LiveSession:
         except BaseException:
             # The supervisor would exit by itself without its client, but the caller cannot wait for that.
             process.kill()
-            await asyncio.to_thread(process.wait)
+            process.wait()  # not awaited, because a second cancellation would skip the cleanup below
             launch.close_pipes(process)
             rundir.remove_stale(rundir.base_dir(spec.run_base))
             raise

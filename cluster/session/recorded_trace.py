@@ -25,6 +25,7 @@ def load_recorded_run(recording: Recording) -> RecordedRun:
     name = recording.path
     opened = recording.event(0)
     assert isinstance(opened, LabOpened), "`Recording` checks the first event"
+    _reject_servers(opened, name)
     if opened.kind == OWN:
         raise UsageError(
             f"{name} is a run of your own nodes; to view its messages: faultline replay {quote_path(name)}"
@@ -61,6 +62,7 @@ def load_observed_run(recording: Recording) -> ObservedRun:
     """Load the recording of a lab of user-supplied nodes. Their messages are recorded as events, not as a trace."""
     opened = recording.event(0)
     assert isinstance(opened, LabOpened), "`Recording` checks the first event"
+    _reject_servers(opened, recording.path)
     run = ObservedRun(opened, over=True)
     for event in recording.events(1, recording.count):
         run.add_event(event)
@@ -71,3 +73,10 @@ def load_observed_run(recording: Recording) -> ObservedRun:
 def _check_node_name(node: str, path: str) -> None:
     if not is_node_id(node):
         raise UsageError(f"{path}: a recorded message has an invalid node name: {node[:40]!r}")
+
+
+def _reject_servers(opened: LabOpened, path: str) -> None:
+    if opened.servers:
+        raise UsageError(
+            f"{path} is a run of servers, which has no messages; to view it: faultline replay {quote_path(path)}"
+        )

@@ -118,6 +118,13 @@ async def test_workload_runs_through_an_adapter(labs, defect, adapter, failed):
 
 
 @exhaustive
+async def test_adapter_runs_another_workload(labs):
+    adapter = json.dumps([sys.executable, str(cli_process.ROOT / "cluster/examples/echo.py")])
+    view = await finish(await start_text(labs, f'workload = "echo"\n{describe_server()}client = {adapter}'))
+    assert (view.checks["echo"].state, list_failed_checks(view), view.traffic.result.vacuous) == ("ok", [], "")
+
+
+@exhaustive
 async def test_pause_and_freeze_stop_the_whole_process_group(labs):
     wrapper = ("sh", "-c", '"$@"; exit 1', "sh", *PROGRAM)
     lab = await start_text(labs, describe_server(program=wrapper) + ROLE)
@@ -189,7 +196,7 @@ async def test_external_listener_is_a_usage_error_unless_allowed(labs, monkeypat
     assert is_allowed or view.servers[0].client_address in view.traffic.failure
 
 
-@exhaustive
+@pytest.mark.slow
 def test_recording_is_checked_and_exported_without_starting_a_program(runtime):
     marker = runtime / "started"
     wrapper = ("sh", "-c", f'touch {shlex.quote(str(marker))}; exec "$@"', "sh", *PROGRAM)
@@ -202,11 +209,13 @@ def test_recording_is_checked_and_exported_without_starting_a_program(runtime):
     assert cli_process.faultline(runtime, "check", recording).returncode == 1
     opened = json.loads(cli_process.faultline(runtime, "export", recording).stdout.splitlines()[0])
     assert [server["name"] for server in opened["servers"]] == ["db"]
+    assert cli_process.faultline(runtime, "debug", recording).returncode == 2
     assert not marker.exists()
 
 
 @exhaustive
 @pytest.mark.usefixtures("system")
+@pytest.mark.parametrize("system", ["linux", pytest.param("macos", marks=pytest.mark.slow)], indirect=True)
 @pytest.mark.parametrize("victim", VICTIMS)
 async def test_kill_leaves_no_process_or_run_directory(runtime, victim):
     wrapper = ("sh", "-c", 'trap "" TERM; "$@"; exit 1', "sh", *PROGRAM)

@@ -133,8 +133,14 @@ async def test_nemesis_that_injected_nothing_is_noted(has_fault):
         ('Exception in thread "main" java.lang.NullPointerException', ["\tat Node.main(Node.java:3)"]),
         ("thread 'main' panicked at src/main.rs:3:5:\nindex out of bounds", ["note: run with `RUST_BACKTRACE=1`"]),
         ("node.rb:3:in 'Integer#/': divided by 0 (ZeroDivisionError)", ["\tfrom node.rb:3"]),
+        ("flag provided but not defined: -loger", ["Usage:", "  etcd [flags]"]),
         ("./node.sh: line 3: jq: not found", []),
     ],
 )
 def test_error_is_found_before_a_stack_trace(error, rest):
     assert find_error(["received error 22 from lin-kv", *error.splitlines(), *rest]) == error.replace("\n", " ")
+
+
+def test_fatal_json_record_is_reduced_to_its_message():
+    record = r'{"level":"fatal","ts":1,"msg":"discovery failed","error":"no \"etcd1\"","stacktrace":"main.main'
+    assert find_error([record, '{"level":"info","msg":"closed"}']) == 'discovery failed: no "etcd1"'
