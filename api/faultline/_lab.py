@@ -156,6 +156,11 @@ class Lab:
         self._report: Report | None = None
         self._finish_lock = asyncio.Lock()
 
+    def __repr__(self) -> str:
+        if self._client is None or (lab := self._client.view.lab) is None:
+            return "<faultline.Lab, not started>"
+        return f"<faultline.Lab {lab.run}, seed {lab.seed}>"
+
     async def __aenter__(self) -> Self:
         if self._was_entered:
             raise UsageError("a Lab can be started only once: create a new one")

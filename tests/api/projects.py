@@ -95,6 +95,10 @@ def wait_for_exit(processes: list[psutil.Process]) -> list[psutil.Process]:
     return processes
 
 
+def run_directories(runtime: Path) -> list[Path]:
+    return [path for path in runtime.glob("*/*") if path.is_dir()]
+
+
 def assert_nothing_left(runtime: Path) -> None:
     assert [process.cmdline() for process in wait_for_exit(processes_of(runtime))] == []
-    assert [path for path in runtime.glob("*/*") if path.is_dir()] == []
+    assert run_directories(runtime) == []

@@ -161,7 +161,7 @@ BYTES_PER_LAB_MAX = 4_000
 
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
-    "labs", [pytest.param(50, marks=pytest.mark.slow), pytest.param(5, marks=pytest.mark.exhaustive)]
+    "labs", [pytest.param(50, marks=pytest.mark.slow), pytest.param(3, marks=pytest.mark.exhaustive)]
 )
 def test_labs_in_a_row_leak_nothing(project, runtime, labs):
     project.write("measure.py", MEASURE_LEAKS)

@@ -11,7 +11,7 @@ import psutil
 import pytest
 
 import faultline
-from tests.api.projects import EXAMPLES, assert_nothing_left, processes_of
+from tests.api.projects import EXAMPLES, assert_nothing_left, processes_of, run_directories
 
 pytestmark = pytest.mark.processes
 
@@ -24,6 +24,7 @@ async def test_failover_is_reported_and_recorded(runtime, tmp_path):
     async with faultline.Lab(nodes=3, seed=7, record=tmp_path / "run.flt") as lab:
         assert (lab.nodes, lab.endpoints) == (("n1", "n2", "n3"), {})
         assert len(processes_of(runtime)) > 3
+        assert len(run_directories(runtime)) == 1
         old = await lab.leader()
         async with lab.fault(f"isolate {old}") as fault:
             new = await lab.wait_for_leader(other_than=old)
