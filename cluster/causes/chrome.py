@@ -41,8 +41,8 @@ _PHASE_ORDER: Final = ("X", "s", "f", "i")
 
 
 class _SliceBounds(msgspec.Struct, frozen=True, gc=False):
-    begin: float
-    end: float
+    begin_us: float
+    end_us: float
 
 
 def export_chrome(trace: RunTrace, first_step: int, last_step: int) -> Export:
@@ -114,7 +114,7 @@ def _slice_event(track: int, begin_us: float, end_us: float, name: str, category
 
 def _turn_events(turns: list[Turn], slices: list[_SliceBounds], trace: RunTrace) -> Iterator[ChromeEvent]:
     for turn, bounds in zip(turns, slices, strict=True):
-        delivery = trace.message(turn.trigger)
+        delivery = trace.find_message(turn.trigger)
         changed = {changed.field: [changed.before, changed.after] for changed in turn.changed}
         sentence = describe_turn(trace, turn)
         transit = (
@@ -125,7 +125,7 @@ def _turn_events(turns: list[Turn], slices: list[_SliceBounds], trace: RunTrace)
         # Perfetto counts time from the first event of a file, which may be a part of a run.
         args = {"step": turn.step, "at": format_seconds(turn.at_us), "told": sentence, **transit, **changed}
         yield {
-            **_slice_event(_track_id(turn.node), bounds.begin, bounds.end, turn.input_kind, turn.input_kind),
+            **_slice_event(_track_id(turn.node), bounds.begin_us, bounds.end_us, turn.input_kind, turn.input_kind),
             "args": args,
         }
 
@@ -139,20 +139,20 @@ def _leader_term_events(turns: list[Turn], slices: list[_SliceBounds], trace: Ru
         term = _term_as_leader(trace, turn)
         led, span = spans.get(turn.node, (0, bounds))
         if led == term:
-            spans[turn.node] = (led, _SliceBounds(span.begin, bounds.end))
+            spans[turn.node] = (led, _SliceBounds(span.begin_us, bounds.end_us))
             continue
         if led:
             yield _slice_event(
                 _track_id(turn.node),
-                span.begin,
-                span.end if turn.input_kind == START else bounds.begin,
+                span.begin_us,
+                span.end_us if turn.input_kind == START else bounds.begin_us,
                 f"leader of term {led}",
                 "leader",
             )
         spans[turn.node] = (term, bounds)
     for node, (led, span) in spans.items():
         if led:
-            yield _slice_event(_track_id(node), span.begin, span.end, f"leader of term {led}", "leader")
+            yield _slice_event(_track_id(node), span.begin_us, span.end_us, f"leader of term {led}", "leader")
 
 
 def _term_as_leader(trace: RunTrace, turn: Turn) -> int:
@@ -171,14 +171,14 @@ def _arrow_events(trace: RunTrace, turns: list[Turn], slices: list[_SliceBounds]
     }
     for turn, bounds in zip(turns, slices, strict=True):
         for sent in turn.sent:
-            if sent.number in received_slices and trace.sender_of(sent.number) is turn:  # an edit resends
+            if sent.number in received_slices and trace.sending_turn(sent.number) is turn:  # an edit resends
                 common: ChromeEvent = {"cat": "message", "name": sent.kind, "id": sent.number, "pid": _PROCESS_ID}
-                yield {**common, "ph": "s", "ts": bounds.begin, "tid": _track_id(sent.sender)}
+                yield {**common, "ph": "s", "ts": bounds.begin_us, "tid": _track_id(sent.sender)}
                 yield {
                     **common,
                     "ph": "f",
                     "bp": "e",
-                    "ts": received_slices[sent.number].begin,
+                    "ts": received_slices[sent.number].begin_us,
                     "tid": _track_id(sent.receiver),
                 }
 
@@ -190,10 +190,10 @@ def _loss_events(turns: list[Turn], trace: RunTrace) -> Iterator[ChromeEvent]:
         for sent in turn.sent:
             if (
                 sent.kind not in trace.protocols.background_kinds
-                and (end := trace.message(sent.number)) is not None
+                and (end := trace.find_message(sent.number)) is not None
                 and end.lost is not None
             ):
-                node = sent.sender if end.lost.where == "sender" else sent.receiver
+                node = sent.sender if end.lost.location == "sender" else sent.receiver
                 lost.setdefault((node, end.lost.at_us, describe_loss(end.lost)), []).append(sent)
     for (node, at_us, why), messages in lost.items():
         kinds = {sent.kind for sent in messages}

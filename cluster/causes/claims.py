@@ -54,7 +54,7 @@ class Losses(msgspec.Struct, frozen=True):
     """Messages that were lost for the same cause.
 
     Attributes:
-        cause: A code such as "cut" (partition) or "down". `cluster.telemetry.turns.LostMessage.why` lists them.
+        cause: A code such as "cut" (partition) or "down". `cluster.telemetry.turns.LostMessage.cause` lists them.
         fault: The id of the responsible fault, or 0.
     """
 

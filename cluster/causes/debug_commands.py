@@ -96,7 +96,7 @@ class DelayMessage(msgspec.Struct, frozen=True):
     """Delay a message. Id 0 means the next message to be delivered."""
 
     message: int
-    by_us: Micros
+    delay_us: Micros
 
 
 class LabCommand(msgspec.Struct, frozen=True):
@@ -108,14 +108,17 @@ class LabCommand(msgspec.Struct, frozen=True):
 class Continue(msgspec.Struct, frozen=True):
     """Run for a duration. With 0, run to the end or, in a live cluster, until a breakpoint or the time limit."""
 
-    for_us: Micros = 0
+    duration_us: Micros = 0
 
 
 class Break(msgspec.Struct, frozen=True):
-    """Set a breakpoint in a live cluster. Without a pattern, list the breakpoints or, if `off`, remove them all."""
+    """Set a breakpoint in a live cluster.
+
+    Without a pattern, list the breakpoints or, if `remove_all`, remove them all.
+    """
 
     pattern: Pattern | None = None
-    off: bool = False
+    remove_all: bool = False
 
 
 class Branches(msgspec.Struct, frozen=True):
@@ -145,12 +148,12 @@ class Blame(msgspec.Struct, frozen=True):
 
 
 class ExportSteps(msgspec.Struct, frozen=True):
-    """Export steps `first` to `last`. A `last` of 0 means the end of the run."""
+    """Export steps `first_step` to `last_step`. A `last_step` of 0 means the end of the run."""
 
     format: str
     file: str
-    first: int = 0
-    last: int = 0
+    first_step: int = 0
+    last_step: int = 0
 
 
 DebuggerCommand = (
@@ -185,7 +188,7 @@ def parse_command(text: str, protocols: ProtocolSet) -> DebuggerCommand:
         return _parse_lab_command(text, words[0])
     line = WordReader(text, words[1:])
     command = parser(line, protocols)
-    line.end()
+    line.expect_end()
     return command
 
 
@@ -204,7 +207,7 @@ def parse_pattern_line(text: str, protocols: ProtocolSet) -> Pattern:
     """Parse a line that contains only a pattern. Raise `UsageError` if it is invalid or more words follow."""
     line = WordReader(text, split(text, signs=False))
     pattern = read_pattern(line, protocols)
-    line.end()
+    line.expect_end()
     return pattern
 
 
@@ -244,22 +247,22 @@ _SUGGESTIONS: Final = {
 
 def read_position(line: WordReader, protocols: ProtocolSet) -> RunPosition:
     """Parse a position: `877`, `m906`, `1.188s`, `begin`, `end`, `violation`, or a pattern."""
-    if line.next in ("begin", "end", "violation"):
+    if line.next_word in ("begin", "end", "violation"):
         return RunPosition(line.take("").key)
-    line.skip("step")
-    if NUMBER_PATTERN.match(line.next) and not is_unit(line.after):
+    line.accept("step")
+    if NUMBER_PATTERN.match(line.next_word) and not is_unit(line.word_after_next):
         return RunPosition("step", int(line.take("").text))
-    if message_id := _MESSAGE_ID.match(line.next):
+    if message_id := _MESSAGE_ID.match(line.next_word):
         line.take("")
         return RunPosition("message", int(message_id[1]))
-    if line.next[:1].isdigit():
+    if line.next_word[:1].isdigit():
         word = line.take("")
-        unit = line.take("").text if line.next and is_unit(line.next) else ""  # `20 s`
+        unit = line.take("").text if line.next_word and is_unit(line.next_word) else ""  # `20 s`
         at_us = read_duration(word.text + unit)
         if at_us is None:
             raise invalid_word(word, "a step such as 877, or a time such as 1.188s")
         return RunPosition("time", at_us)
-    if not line.next:
+    if not line.next_word:
         raise incomplete_command(line.text, "a step, a message such as m906, a time or a pattern")
     return RunPosition("pattern", pattern=read_pattern(line, protocols))
 
@@ -268,7 +271,7 @@ def read_position(line: WordReader, protocols: ProtocolSet) -> RunPosition:
 
 
 def _read_step_count(line: WordReader) -> int:
-    if not line.next:
+    if not line.next_word:
         return 1
     word = line.take("")
     if not NUMBER_PATTERN.match(word.text):
@@ -277,7 +280,7 @@ def _read_step_count(line: WordReader) -> int:
 
 
 def _read_continue(line: WordReader) -> Continue:
-    if not line.next:
+    if not line.next_word:
         return Continue()
     word = line.take("")
     for_us = read_duration(word.text)
@@ -287,22 +290,22 @@ def _read_continue(line: WordReader) -> Continue:
 
 
 def _read_break(line: WordReader, protocols: ProtocolSet) -> Break:
-    if not line.next or line.skip("off"):
-        return Break(off=line.text.strip().lower().endswith("off"))
-    if not line.skip("on"):
+    if not line.next_word or line.accept("off"):
+        return Break(remove_all=line.text.strip().lower().endswith("off"))
+    if not line.accept("on"):
         raise invalid_word(line.take(""), "'on' or 'off'", ("on", "off"))
     return Break(read_pattern(line, protocols))
 
 
 def _read_why(line: WordReader, protocols: ProtocolSet) -> Why:
-    if not line.next:
+    if not line.next_word:
         return Why()
-    if line.skip("violation"):
+    if line.accept("violation"):
         return Why(violation=True)
-    if message_id := _MESSAGE_ID.match(line.next):
+    if message_id := _MESSAGE_ID.match(line.next_word):
         line.take("")
         return Why(message=int(message_id[1]))
-    if line.skip("step") or NUMBER_PATTERN.match(line.next):
+    if line.accept("step") or NUMBER_PATTERN.match(line.next_word):
         word = line.take("a step such as 877")
         if not NUMBER_PATTERN.match(word.text):
             raise invalid_word(word, "a step such as 877")
@@ -311,9 +314,9 @@ def _read_why(line: WordReader, protocols: ProtocolSet) -> Why:
 
 
 def _read_show(line: WordReader, protocols: ProtocolSet) -> Show:
-    all_nodes = line.skip("all") or line.next in ("", *protocols.parts)
+    all_nodes = line.accept("all") or line.next_word in ("", *protocols.parts)
     nodes = () if all_nodes else read_targets(line)
-    if not line.next:
+    if not line.next_word:
         return Show(nodes)
     word = line.take("")
     if word.key not in (*protocols.parts, *protocols.fields):
@@ -332,7 +335,7 @@ def _read_message_id(line: WordReader) -> int:
 
 
 def _read_delay(line: WordReader) -> DelayMessage:
-    number = _read_message_id(line) if line.next.startswith("m") else 0
+    number = _read_message_id(line) if line.next_word.startswith("m") else 0
     word = line.take("a duration such as 80ms")
     by_us = read_duration(word.text)
     if by_us is None or by_us <= 0:
@@ -345,8 +348,8 @@ def _read_export(line: WordReader) -> ExportSteps:
     if word.key not in EXPORT_FORMATS:
         raise invalid_word(word, f"a format ({', '.join(EXPORT_FORMATS)})", EXPORT_FORMATS)
     file = line.take("a file name").text
-    first = _read_step_count(line) if line.skip("from") else 0
-    return ExportSteps(word.key, file, first, _read_step_count(line) if line.skip("to") else 0)
+    first = _read_step_count(line) if line.accept("from") else 0
+    return ExportSteps(word.key, file, first, _read_step_count(line) if line.accept("to") else 0)
 
 
 _PARSERS: Final[dict[str, Callable[[WordReader, ProtocolSet], DebuggerCommand]]] = {
@@ -358,13 +361,13 @@ _PARSERS: Final[dict[str, Callable[[WordReader, ProtocolSet], DebuggerCommand]]]
     "find": lambda line, protocols: Find(read_pattern(line, protocols)),
     "why": _read_why,
     "show": _read_show,
-    "drop": lambda line, protocols: Drop(_read_message_id(line) if line.next else 0),
+    "drop": lambda line, protocols: Drop(_read_message_id(line) if line.next_word else 0),
     "delay": lambda line, protocols: _read_delay(line),
     "branches": lambda line, protocols: Branches(),
-    "branch": lambda line, protocols: Branches(line.take("").text if line.next else ""),
+    "branch": lambda line, protocols: Branches(line.take("").text if line.next_word else ""),
     "undo": lambda line, protocols: Undo(),
-    "compare": lambda line, protocols: Compare(line.take("").text if line.next else ""),
-    "save": lambda line, protocols: Save(line.rest() or line.take("a file name").text),
+    "compare": lambda line, protocols: Compare(line.take("").text if line.next_word else ""),
+    "save": lambda line, protocols: Save(line.take_rest() or line.take("a file name").text),
     "blame": lambda line, protocols: Blame(),
     "export": lambda line, protocols: _read_export(line),
 }

@@ -99,7 +99,7 @@ class DebuggableRun(Protocol):
         steps_available: The number of steps available so far.
         over: Whether the run has ended.
         violation_step: The step at which `violation` was detected.
-        mistakes: The names of the injected bugs.
+        injected_bugs: The names of the injected bugs.
     """
 
     @property
@@ -123,7 +123,7 @@ class DebuggableRun(Protocol):
     @property
     def violation_step(self) -> int: ...
     @property
-    def mistakes(self) -> Sequence[str]: ...
+    def injected_bugs(self) -> Sequence[str]: ...
 
     def at_us(self, step: int) -> Micros:
         """Return the time of an available step."""
@@ -141,8 +141,8 @@ class DebuggableRun(Protocol):
         """Advance to the end of the run, if it is simulated."""
         ...
 
-    def find_message(self, number: int) -> TracedMessage | None:
-        """Return a message with its delivery or loss, or None if `number` is not a message id."""
+    def find_message(self, message_id: int) -> TracedMessage | None:
+        """Return a message with its delivery or loss, or None if `message_id` is not a message id."""
         ...
 
     def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
@@ -150,7 +150,7 @@ class DebuggableRun(Protocol):
         ...
 
 
-RunT = TypeVar("R", bound=DebuggableRun)
+RunT = TypeVar("RunT", bound=DebuggableRun)
 
 
 class ReadOnlyDebugger(Generic[RunT]):
@@ -213,9 +213,9 @@ class ReadOnlyDebugger(Generic[RunT]):
 
     # ---- navigation ---------------------------------------------------------------------------------------------
 
-    def _check_nodes(self, named: Iterable[str]) -> None:
+    def _check_nodes(self, names: Iterable[str]) -> None:
         members = self.run.nodes
-        for name in named:
+        for name in names:
             if name not in (*ROLES, *members):
                 raise UsageError(f"unknown node {name} (choose from {', '.join(members)})")
 
@@ -236,34 +236,34 @@ class ReadOnlyDebugger(Generic[RunT]):
             heading, *([f"  {reason.text}" for reason in reasons] or [f"  {NO_TURN_TEXT}"]), reasons=reasons
         )
 
-    def _to(self, command: debug_commands.GoTo) -> Answer:
+    def _go_to_position(self, command: debug_commands.GoTo) -> Answer:
         position = command.position
         run = self.run
         if position.pattern is not None:
-            return self._to_next(position.pattern)
+            return self._go_to_next_match(position.pattern)
         match position.kind:
             case "begin":
                 return self._go_to_step(0)
             case "end":
                 run.finish()
-                return self._go_to_step(run.steps_available, f"end of the run{self._verdict()}")
+                return self._go_to_step(run.steps_available, f"end of the run{self._violation_suffix()}")
             case "violation":
-                return self.to_violation()
+                return self.go_to_violation()
             case "message":
-                return self._to_message(position.number)
+                return self._go_to_message(position.number)
             case "time":
                 step = run.step_at(position.number)
                 if step is None:
                     raise NotReached(f"the run ends at {format_seconds(run.at_us(run.steps_available))}")
                 return self._go_to_step(step)
-        return self._to_step(position.number)
+        return self._go_to_existing_step(position.number)
 
-    def _to_step(self, step: int) -> Answer:
+    def _go_to_existing_step(self, step: int) -> Answer:
         if not self.run.advance_to(step):
-            raise NotReached(f"the run ends at step {self.run.steps_available:,}{self._verdict()}")
+            raise NotReached(f"the run ends at step {self.run.steps_available:,}{self._violation_suffix()}")
         return self._go_to_step(step)
 
-    def _to_next(self, pattern: Pattern) -> Answer:
+    def _go_to_next_match(self, pattern: Pattern) -> Answer:
         hit = next((hit for hit in self.run.hits(pattern, self.step) if hit.stop_step > self.step), None)
         if hit is None:
             raise NotReached(self._not_found_text(pattern))
@@ -278,7 +278,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         self._current_hit = hit
         return answer
 
-    def to_violation(self) -> Answer:
+    def go_to_violation(self) -> Answer:
         """Go to the next violation, or to the last one if none follows. Raise `NotReached` if the run has none."""
         self.run.finish()
         if self.run.violation is None:
@@ -290,32 +290,32 @@ class ReadOnlyDebugger(Generic[RunT]):
             self.run.violation_step, format_violation(self.run.violation.check_name, self.run.violation.evidence)
         )
 
-    def _to_message(self, number: int) -> Answer:
-        message = self.run.find_message(number)
+    def _go_to_message(self, message_id: int) -> Answer:
+        message = self.run.find_message(message_id)
         if message is None:
-            raise NotReached(self._no_message_text(number))
+            raise NotReached(self._no_message_text(message_id))
         end = message.received or message.lost
         if end is None:
-            raise NotReached(f"m{number} is still in flight when the run ends")
+            raise NotReached(f"m{message_id} is still in flight when the run ends")
         return self._go_to_hit(
-            Hit(end.step, end.step - 1, render(describe_message_outcome(self.run.trace, number)), number)
+            Hit(end.step, end.step - 1, render(describe_message_outcome(self.run.trace, message_id)), message_id)
         )
 
     def _move(self, command: debug_commands.MoveBySteps) -> Answer:
         if self.step + command.steps < 0:
             raise NotReached(f"cannot run 'back {-command.steps}' at step {self.step}: the run starts at step 0")
-        return self._to_step(self.step + command.steps)
+        return self._go_to_existing_step(self.step + command.steps)
 
     def _continue(self, command: debug_commands.Continue) -> Answer:
         """Move forward by a duration, or to the end of the run."""
         position = (
-            debug_commands.RunPosition("time", self.run.at_us(self.step) + command.for_us)
-            if command.for_us
+            debug_commands.RunPosition("time", self.run.at_us(self.step) + command.duration_us)
+            if command.duration_us
             else debug_commands.RunPosition("end")
         )
-        return self._to(debug_commands.GoTo(position))
+        return self._go_to_position(debug_commands.GoTo(position))
 
-    def _verdict(self) -> str:
+    def _violation_suffix(self) -> str:
         """Return a suffix that describes the run's violation, or "" if there is none."""
         violation = self.run.violation
         return "" if violation is None else f"; {format_violation(violation.check_name, violation.evidence)}"
@@ -349,7 +349,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         """Answer a `why` question as claims. Return nothing if its subject is not in the run."""
         trace = self.run.trace
         if command.violation:
-            return self._why_violated()
+            return self._explain_violation()
         if command.message:
             self.run.find_message(command.message)
             return explain_message(trace, command.message)
@@ -371,22 +371,24 @@ class ReadOnlyDebugger(Generic[RunT]):
             )
         return explain_step(trace, self.step)
 
-    def _why_violated(self) -> list[Claim]:
+    def _explain_violation(self) -> list[Claim]:
         """Explain the violation at the current step, or else the one that `to violation` goes to."""
         trace = self.run.trace
         if self.step not in dict(list_violations(trace)):
-            self.to_violation()
+            self.go_to_violation()
         first = self.run.violation
         assert first is not None, "the current step is that of a violation"
         violation = dict(list_violations(trace)).get(self.step)
-        witnesses = [Witnessed(self._step_of(cited), cited.node, cited.text) for cited in first.observations]
+        witnesses = [
+            Witnessed(self._step_of_observation(cited), cited.node, cited.text) for cited in first.observations
+        ]
         witnesses = witnesses or [Witnessed(self.step, "", line) for line in first.witness]
         violation = violation or CheckStatusChanged(
             self.run.at_us(self.step), first.check_name, "violated", first.evidence, 1
         )
-        return explain_violation(trace, violation, self.step, self.run.nodes, self.run.mistakes, witnesses)
+        return explain_violation(trace, violation, self.step, self.run.nodes, self.run.injected_bugs, witnesses)
 
-    def _step_of(self, cited: CitedObservation) -> int:
+    def _step_of_observation(self, cited: CitedObservation) -> int:
         step = self.run.step_at(cited.at_us)
         return self.step if step is None else step
 
@@ -399,17 +401,17 @@ class ReadOnlyDebugger(Generic[RunT]):
             if gaps:
                 no_match = f"no match for '{command.pattern.text}' up to step {step}"
                 return f"{no_match}, but the trace is incomplete; {render(gaps[0])}"
-            return f"no match for '{command.pattern.text}' up to step {step}{self._later_hint(command.pattern)}"
+            return f"no match for '{command.pattern.text}' up to step {step}{self._suggest_later_step(command.pattern)}"
         return f"step {self.step if command.step is None else command.step}: {NO_TURN_TEXT}"
 
-    def _no_message_text(self, number: int) -> str:
-        """Explain why `number` is not a message. Timers, disk writes and requests share the same id sequence."""
-        turn = self.run.trace.handler_of(number)
+    def _no_message_text(self, message_id: int) -> str:
+        """Explain why `message_id` is not a message. Timers, disk writes and requests share the same id sequence."""
+        turn = self.run.trace.handling_turn(message_id)
         if turn is None or turn.input_kind not in _NON_MESSAGE_INPUT_PHRASES:
-            return f"there is no message m{number} in {self.run.steps_available:,} steps"
-        return f"m{number} is {_NON_MESSAGE_INPUT_PHRASES[turn.input_kind]} {turn.node}, not a message"
+            return f"there is no message m{message_id} in {self.run.steps_available:,} steps"
+        return f"m{message_id} is {_NON_MESSAGE_INPUT_PHRASES[turn.input_kind]} {turn.node}, not a message"
 
-    def _later_hint(self, pattern: Pattern) -> str:
+    def _suggest_later_step(self, pattern: Pattern) -> str:
         """Suggest a later step at which the pattern matches, for a question that was asked too early."""
         trace = self.run.trace
         for explainer in trace.protocols.explainers:
@@ -448,7 +450,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         lines: list[str] = []
         reasons: list[Reason] = []
         for node in nodes:
-            listing = trace.protocols.parts[part].show(trace, node, part, self.step)
+            listing = trace.protocols.parts[part].list_state(trace, node, part, self.step)
             lines += [f"{node} {part}", *listing.lines]
             reasons += render_reasons(listing.claims)
         return self._answer_with(*lines, reasons=reasons)
@@ -457,8 +459,8 @@ class ReadOnlyDebugger(Generic[RunT]):
         self.run.finish()
         trace = self.run.trace
         steps = self.run.steps_available
-        first = command.first
-        last = min(command.last or steps, steps)
+        first = command.first_step
+        last = min(command.last_step or steps, steps)
         if first > last:
             raise UsageError(f"invalid step range {first} to {last}: the run has {steps:,} steps")
         if command.format not in self.formats:
@@ -471,7 +473,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         return self._answer_with(f"{command.file}: exported steps {first} to {last}", *notes)
 
     handlers: ClassVar[Mapping[type, Callable[[Any, Any], Answer]]] = {
-        debug_commands.GoTo: _to,
+        debug_commands.GoTo: _go_to_position,
         debug_commands.MoveBySteps: _move,
         debug_commands.Continue: _continue,
         debug_commands.Find: _find,

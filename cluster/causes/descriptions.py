@@ -41,7 +41,7 @@ def describe_message(protocols: ProtocolSet, sent: SentMessage) -> str:
 
 def describe_loss(lost: LostMessage) -> str:
     """Describe why a message was lost."""
-    return rendering.format_loss_cause(lost.why, lost.fault)
+    return rendering.format_loss_cause(lost.cause, lost.fault)
 
 
 def describe_input(protocols: ProtocolSet, turn: Turn) -> str:
@@ -61,7 +61,7 @@ def describe_turn(trace: RunTrace, turn: Turn, subjects: Collection[NodeId] = ()
     protocols = trace.protocols
     if turn.input_kind == RECORD:
         return describe_input(protocols, turn)
-    handled = describe_input_and_effects(protocols, turn, turn.trigger if trace.message(turn.trigger) else 0)
+    handled = describe_input_and_effects(protocols, turn, turn.trigger if trace.find_message(turn.trigger) else 0)
     events = [claim for claim in protocols.event_claims(turn) if not subjects or claim.subject_node in subjects]
     more = len(events) - _EVENTS_DESCRIBED_MAX
     parts = [rendering.render(claim) for claim in (handled, *events[:_EVENTS_DESCRIBED_MAX])]

@@ -49,7 +49,7 @@ ROW_SPAN_MAX_US = 20 * MS  # the maximum time between the first and the last mes
 
 
 class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
-    """One row, which covers steps `step` to `last`.
+    """One row, which covers steps `step` to `last_step`.
 
     Attributes:
         messages: Message ids, in the order in which they were received or lost.
@@ -67,30 +67,30 @@ class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
 
     kind: str
     step: int
-    last: int
+    last_step: int
     at_us: Micros
     messages: tuple[int, ...] = ()
     turns: tuple[Turn, ...] = ()
     events: tuple[ExternalEvent, ...] = ()
-    inside: tuple[DiagramRow, ...] = ()
+    folded_rows: tuple[DiagramRow, ...] = ()
     message_kind: str = ""
-    kinds: tuple[tuple[str, int], ...] = ()
-    lost: int = 0
-    ahead: tuple[tuple[NodeId, int], ...] = ()
+    count_by_kind: tuple[tuple[str, int], ...] = ()
+    lost_count: int = 0
+    early_role_changes: tuple[tuple[NodeId, int], ...] = ()
     is_background: bool = False
 
     @property
-    def count(self) -> int:
+    def message_count(self) -> int:
         """The number of messages in the row."""
-        return len(self.messages) or sum([number for _, number in self.kinds])
+        return len(self.messages) or sum([number for _, number in self.count_by_kind])
 
 
 def rows_between(rows: Iterable[DiagramRow], first_step: int, last_step: int) -> list[DiagramRow]:
     """Return the rows for steps `first_step` to `last_step`. A fold that crosses a boundary is trimmed to the range."""
     found: list[DiagramRow] = []
     for row in rows:
-        contained = row.inside or (row,)
-        inside = [inner for inner in contained if inner.last >= first_step and inner.step <= last_step]
+        contained = row.folded_rows or (row,)
+        inside = [inner for inner in contained if inner.last_step >= first_step and inner.step <= last_step]
         if len(inside) == len(contained):
             found.append(row)
             continue
@@ -105,42 +105,42 @@ class _OpenRow:
     """A mutable row to which more messages can be added."""
 
     __slots__ = (
-        "_ahead",
         "_cached",
+        "_early_role_changes",
         "at_us",
         "events",
         "index",
         "is_background",
+        "is_routine",
         "kind",
         "message_kind",
         "messages",
-        "routine",
         "steps",
         "turns",
     )
 
     def __init__(
-        self, kind: str, index: int, step: int, at_us: Micros, *, routine: bool = False, message_kind: str = ""
+        self, kind: str, index: int, step: int, at_us: Micros, *, is_routine: bool = False, message_kind: str = ""
     ) -> None:
         self.kind = kind
         self.index = index
         self.at_us = at_us
-        self.routine = routine
+        self.is_routine = is_routine
         self.is_background = False
         self.message_kind = message_kind
         self.steps = [step]
         self.messages: list[int] = []
         self.turns: list[Turn] = []
         self.events: list[ExternalEvent] = []
-        self._ahead: dict[NodeId, int] = {}
+        self._early_role_changes: dict[NodeId, int] = {}
         self._cached: DiagramRow | None = None
 
-    def node_is_ahead(self, node: NodeId, step: int) -> None:
+    def add_early_role_change(self, node: NodeId, step: int) -> None:
         """Record that an earlier row already shows the role change that `node` makes at the later `step`."""
-        self._ahead[node] = step
+        self._early_role_changes[node] = step
         self._cached = None
 
-    def join(self, step: int) -> None:
+    def add_step(self, step: int) -> None:
         """Extend the row to cover `step`."""
         self.steps.append(step)
         self._cached = None
@@ -157,7 +157,7 @@ class _OpenRow:
                 tuple(self.turns),
                 tuple(self.events),
                 message_kind=self.message_kind,
-                ahead=tuple(self._ahead.items()),
+                early_role_changes=tuple(self._early_role_changes.items()),
                 is_background=self.is_background,
             )
         return self._cached
@@ -214,10 +214,10 @@ class Diagram:
         return (record for _, _, record in records)
 
     def _new_row(
-        self, kind: str, step: int, at_us: Micros, *, routine: bool = False, message_kind: str = ""
+        self, kind: str, step: int, at_us: Micros, *, is_routine: bool = False, message_kind: str = ""
     ) -> _OpenRow:
         row = _OpenRow(
-            kind, self._older_count + len(self._rows), step, at_us, routine=routine, message_kind=message_kind
+            kind, self._older_count + len(self._rows), step, at_us, is_routine=is_routine, message_kind=message_kind
         )
         row.is_background = message_kind in self.trace.protocols.background_kinds
         self._rows.append(row)
@@ -232,7 +232,7 @@ class Diagram:
         before = self._role_of.get(turn.node, "follower")
         if role is not None:
             self._role_of[turn.node] = role.after
-        delivery = self.trace.message(turn.trigger) if turn.sender else None
+        delivery = self.trace.find_message(turn.trigger) if turn.sender else None
         if delivery is None:
             changes_role = role is not None and turn.input_kind not in (START, RECORD)
             if changes_role or turn.truncated is not None or turn.input_kind == WAKE or protocols.event_claims(turn):
@@ -248,39 +248,43 @@ class Diagram:
         content = protocols.grouping_key(sent)
         broadcast = None if kind.is_response else (sent.step, sent.sender, sent.kind, content, routine)
         responses = (turn.node, sent.kind, content) if kind.is_response else None
-        row = self._row_to_join(turn, sent, broadcast, responses) or self._new_message_row(
-            turn, broadcast, responses, routine=routine
+        row = self._join_related_row(turn, sent, broadcast, responses) or self._new_message_row(
+            turn, broadcast, responses, is_routine=routine
         )
         row.messages.append(sent.number)
         row.turns.append(turn)
         self._row_of[turn.node] = row.index
 
-    def _new_message_row(self, turn: Turn, broadcast: object, responses: object, *, routine: bool) -> _OpenRow:
-        row = self._new_row(MESSAGE, turn.step, turn.at_us, routine=routine, message_kind=turn.input_kind)
-        self._joinable[broadcast or responses] = row
+    def _new_message_row(
+        self, turn: Turn, broadcast_key: object, responses_key: object, *, is_routine: bool
+    ) -> _OpenRow:
+        row = self._new_row(MESSAGE, turn.step, turn.at_us, is_routine=is_routine, message_kind=turn.input_kind)
+        self._joinable[broadcast_key or responses_key] = row
         return row
 
-    def _row_to_join(self, turn: Turn, sent: SentMessage, broadcast: object, responses: object) -> _OpenRow | None:
+    def _join_related_row(
+        self, turn: Turn, sent: SentMessage, broadcast_key: object, responses_key: object
+    ) -> _OpenRow | None:
         """Add the turn's step to a row of related messages and return the row, or None if none fits in causal order.
 
         Only one key is set: `responses_key` if `sent` is a response, and `broadcast_key` otherwise.
         """
         last_index = self._row_of.get(turn.node, -1)
-        row = self._joinable_row(broadcast or responses, turn.at_us)
+        row = self._joinable_row(broadcast_key or responses_key, turn.at_us)
         if row is None:
             return None
-        if broadcast is not None:
+        if broadcast_key is not None:
             fits = last_index < row.index
         else:
             fits = last_index == row.index and self._row_of.get(sent.sender, -1) < row.index
         if not fits:
             return None
-        row.kind = GATHER if broadcast is None else FAN
-        row.routine = row.routine and not _has_visible_effect(self.trace.protocols, turn)
-        row.join(turn.step)
+        row.kind = GATHER if broadcast_key is None else FAN
+        row.is_routine = row.is_routine and not _has_visible_effect(self.trace.protocols, turn)
+        row.add_step(turn.step)
         if turn.change("role") is not None:
             for newer in self._rows[row.index + 1 - self._older_count :]:
-                newer.node_is_ahead(turn.node, turn.step)
+                newer.add_early_role_change(turn.node, turn.step)
         return row
 
     def _joinable_row(self, key: object, at_us: Micros) -> _OpenRow | None:
@@ -290,19 +294,19 @@ class Diagram:
     # ---- losses, faults, processes ------------------------------------------------------------------------------
 
     def _add_loss(self, lost: LostMessage) -> None:
-        delivery = self.trace.message(lost.number)
+        delivery = self.trace.find_message(lost.number)
         assert delivery is not None, "a lost message has a traced sender"
         sent = delivery.sent
         kind = self.trace.protocols.message_kinds[sent.kind]
-        key = (sent.step, sent.sender, sent.kind, lost.where, lost.why, lost.fault)
+        key = (sent.step, sent.sender, sent.kind, lost.location, lost.cause, lost.fault)
         row = self._joinable_row(key, lost.at_us)
         if row is None:
             routine = self.trace.protocols.is_routine(sent, lost)
             row = self._joinable[key] = self._new_row(
-                LOSS, lost.step, lost.at_us, routine=routine, message_kind=sent.kind
+                LOSS, lost.step, lost.at_us, is_routine=routine, message_kind=sent.kind
             )
         else:
-            row.join(lost.step)
+            row.add_step(lost.step)
         row.messages.append(lost.number)
         if kind.awaited_by:
             # Keep later votes below this row: one of them may decide the election in place of the lost vote.
@@ -317,7 +321,7 @@ class Diagram:
             or not (row.steps[0] == external_event.step or all(map(is_first_start, (*row.events, external_event))))
         ):
             row = self._new_row(FAULT, external_event.step, external_event.event.at_us)
-        row.join(external_event.step)
+        row.add_step(external_event.step)
         row.events.append(external_event)
         if isinstance(external_event.event, ProcessChanged):
             self._row_of[external_event.event.node] = row.index
@@ -361,15 +365,15 @@ class _FoldBuilder:
 
     def add(self, row: _OpenRow) -> None:
         """Add the next row, which must be complete."""
-        if row.routine:
+        if row.is_routine:
             self.queue(row.to_row())
             return
-        self._fold(quiet=row.at_us - self._previous_row_us > ROW_SPAN_MAX_US)
+        self._flush(is_lull=row.at_us - self._previous_row_us > ROW_SPAN_MAX_US)
         self._rows.append(row.to_row())
         self._previous_row_us = row.at_us
 
-    def rows_with(self, newest: Iterable[_OpenRow]) -> tuple[DiagramRow, ...]:
-        """Return all rows as if the trace ended after `newest`. This does not modify the object."""
+    def rows_with(self, open_rows: Iterable[_OpenRow]) -> tuple[DiagramRow, ...]:
+        """Return all rows as if the trace ended after `open_rows`. This does not modify the object."""
         folds = _FoldBuilder()
         folds._rows = self._rows.copy()
         folds._waiting = self._waiting.copy()
@@ -379,12 +383,12 @@ class _FoldBuilder:
         folds._lost = self._lost
         folds._last = self._last
         folds._previous_row_us = self._previous_row_us
-        for row in newest:
+        for row in open_rows:
             folds.add(row)
-        folds._fold(quiet=True)
+        folds._flush(is_lull=True)
         if folds._waiting:  # background traffic that was waiting behind too few routine rows for a fold
             folds._previous_row_us = folds._rows[-1].at_us
-            folds._fold(quiet=True)
+            folds._flush(is_lull=True)
         return tuple(folds._rows)
 
     def queue(self, row: DiagramRow) -> None:
@@ -394,14 +398,14 @@ class _FoldBuilder:
             self._background_kinds.add(row.message_kind)
         else:
             self._routine.append(row)
-            self._last = max(self._last, row.last)
+            self._last = max(self._last, row.last_step)
         self._kinds[row.message_kind] += len(row.messages)
         self._lost += len(row.messages) * (row.kind == LOSS)
 
-    def _fold(self, *, quiet: bool) -> None:
+    def _flush(self, *, is_lull: bool) -> None:
         """Collapse the waiting rows into a fold, or emit the routine ones singly if they have too few messages.
 
-        If only background rows are waiting, they are collapsed only if `quiet` is set, and otherwise keep waiting.
+        If only background rows are waiting, they are collapsed only if `is_lull` is set, and otherwise keep waiting.
 
         Args:
             is_lull: Whether the trace ends here, or the rows were queued during a lull: the rows that stay visible
@@ -410,13 +414,21 @@ class _FoldBuilder:
         waiting = self._waiting
         routine = self._routine
         background = sum([self._kinds[kind] for kind in self._kinds if kind in self._background_kinds])
-        if self._kinds.total() - background >= FOLD_MESSAGES_MIN or (quiet and waiting and not routine):
+        if self._kinds.total() - background >= FOLD_MESSAGES_MIN or (is_lull and waiting and not routine):
             timed = routine or waiting
             kinds = tuple([(kind, number) for kind, number in self._kinds.items() if number])
-            last = self._last or max([row.last for row in waiting])
+            last = self._last or max([row.last_step for row in waiting])
             at_us = max(timed[0].at_us, self._previous_row_us)  # row times must not decrease
             self._rows.append(
-                DiagramRow(FOLD, timed[0].step, last, at_us, inside=tuple(waiting), kinds=kinds, lost=self._lost)
+                DiagramRow(
+                    FOLD,
+                    timed[0].step,
+                    last,
+                    at_us,
+                    folded_rows=tuple(waiting),
+                    count_by_kind=kinds,
+                    lost_count=self._lost,
+                )
             )
             waiting = []
         elif routine:
@@ -436,5 +448,5 @@ class _FoldBuilder:
 def count_messages(row: DiagramRow) -> tuple[Counter[str], int]:
     """Return a row's message counts by kind, and the number of lost messages."""
     if row.kind == FOLD:
-        return Counter(dict(row.kinds)), row.lost
-    return +Counter({row.message_kind: row.count}), row.count * (row.kind == LOSS)
+        return Counter(dict(row.count_by_kind)), row.lost_count
+    return +Counter({row.message_kind: row.message_count}), row.message_count * (row.kind == LOSS)

@@ -50,7 +50,7 @@ class MessageKind(msgspec.Struct, frozen=True):
     """
 
     name: str
-    traffic: Prominence = Prominence.NOTABLE
+    prominence: Prominence = Prominence.NOTABLE
     alias: str = ""
     is_response: bool = False
     awaited_by: str = ""
@@ -84,7 +84,7 @@ class EventType(msgspec.Struct, frozen=True):
     choices: tuple[str, ...] = ()
     aliases: tuple[str, ...] = ()
     shorthands: tuple[tuple[str, str], ...] = ()
-    read: Callable[[WordReader, Pattern], Pattern] | None = None
+    parse_arguments: Callable[[WordReader, Pattern], Pattern] | None = None
     check_trace: Callable[[RunTrace], None] | None = None
 
 
@@ -92,7 +92,7 @@ class Causes(msgspec.Struct, frozen=True):
     """The causes of a turn, and the earlier turn or gap with which the causal chain continues, if any."""
 
     claims: Sequence[Claim]
-    earlier: Turn | Gap | None = None
+    continues_at: Turn | Gap | None = None
 
 
 class StateListing(msgspec.Struct, frozen=True):
@@ -138,7 +138,7 @@ class Explainer:
     fields: ClassVar[Mapping[str, Value]] = {}
     notable_fields: ClassVar[Sequence[str]] = ()
     durable_fields: ClassVar[Sequence[str]] = ()
-    parts: ClassVar[Sequence[str]] = ()
+    state_parts: ClassVar[Sequence[str]] = ()
     invariants: ClassVar[Sequence[str]] = ()
     indexes: ClassVar[Sequence[type[TraceIndex]]] = ()
 
@@ -152,7 +152,7 @@ class Explainer:
         """Return a value that is equal for this protocol's messages if they may share a row in the diagram."""
         return None
 
-    def refine(self, handled: Handled, turn: Turn) -> Handled:
+    def refine_description(self, handled: Handled, turn: Turn) -> Handled:
         """Add details of the input, or the effects, to the description of a turn."""
         return handled
 
@@ -166,8 +166,8 @@ class Explainer:
         """Find the causes of a turn, if there is more to it than its input."""
         return None
 
-    def find_decision(self, trace: RunTrace, sent: SentMessage, sender: Turn) -> Turn | None:
-        """Find the turn that decided to send a message, if the message left in the later turn `sender`."""
+    def find_decision(self, trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
+        """Find the turn that decided to send a message, if the message left in the later turn `sending_turn`."""
         return None
 
     def find_later_messages(self, trace: RunTrace, turn: Turn) -> Sequence[int]:
@@ -198,7 +198,7 @@ class Explainer:
 
     # ---- node state ---------------------------------------------------------------------------------------------
 
-    def status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
+    def describe_status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
         """Describe a node's state for `show NODE`."""
         return ()
 
@@ -206,8 +206,11 @@ class Explainer:
         """List what is unusual about a node at `step`, for `why NODE`."""
         return ()
 
-    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
-        """List one part of a node's state (see `parts`). Raise `UsageError` if the trace does not have that part."""
+    def list_state(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
+        """List one part of a node's state (see `state_parts`).
+
+        Raise `UsageError` if the trace does not have that part.
+        """
         raise NotImplementedError(part)
 
     def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
@@ -234,13 +237,13 @@ class ProtocolSet:
         self.fields = {field: initial for each in explainers for field, initial in each.fields.items()}
         self.notable_fields = frozenset([field for each in explainers for field in each.notable_fields])
         self.durable_fields = tuple([field for each in explainers for field in each.durable_fields])
-        self.parts = {part: each for each in explainers for part in each.parts}
+        self.parts = {part: each for each in explainers for part in each.state_parts}
         self.background_kinds = self._kinds_with(Prominence.BACKGROUND)
         self.periodic_kinds = self._kinds_with(Prominence.PERIODIC) | self.background_kinds
         self._owners = {kind.name: each for each in explainers for kind in each.message_kinds}
 
-    def _kinds_with(self, traffic: Prominence) -> frozenset[str]:
-        return frozenset([name for name, kind in self.message_kinds.items() if kind.traffic is traffic])
+    def _kinds_with(self, prominence: Prominence) -> frozenset[str]:
+        return frozenset([name for name, kind in self.message_kinds.items() if kind.prominence is prominence])
 
     def add_kind(self, kind: MessageKind, owner: Explainer) -> None:
         """Add a kind of message that was discovered while tracing."""
@@ -249,7 +252,7 @@ class ProtocolSet:
 
     def is_routine(self, sent: SentMessage, lost: LostMessage | None = None) -> bool:
         """Return whether the diagram may collapse the message's delivery, or its loss."""
-        return self.message_kinds[sent.kind].traffic is not Prominence.NOTABLE
+        return self.message_kinds[sent.kind].prominence is not Prominence.NOTABLE
 
     def explainer_of_invariant(self, invariant: str) -> Explainer:
         """Return the explainer that lists an invariant, or else the first one."""

@@ -16,8 +16,8 @@ def export_hints(format_name: str, export: Export) -> Iterator[str]:
     """Yield the hints to print after an export: which viewer opens it, and what was left out."""
     if format_name == "shiviz":
         yield "open the file in ShiViz: click “Try out ShiViz”, then “Select a file”"
-        if export.events > _SHIVIZ_FAST_EVENTS_MAX:
-            yield f"ShiViz is slow with {export.events:,} events: use 'from' and 'to' to select fewer steps"
+        if export.event_count > _SHIVIZ_FAST_EVENTS_MAX:
+            yield f"ShiViz is slow with {export.event_count:,} events: use 'from' and 'to' to select fewer steps"
     if format_name == "chrome":
         yield "open the file in Perfetto: https://ui.perfetto.dev"
     if (step := export.ends_before_step) is not None:

@@ -53,9 +53,9 @@ class LoggedRun(ABC):
     def finish(self) -> None:  # noqa: B027 - not abstract: no subclass has anything to do
         """Do nothing, because only a simulation can be run to its end."""
 
-    def find_message(self, number: int) -> TracedMessage | None:
-        """Return the message with the id `number`, or None if the trace has none."""
-        return self.trace.message(number)
+    def find_message(self, message_id: int) -> TracedMessage | None:
+        """Return the message with the id `message_id`, or None if the trace has none."""
+        return self.trace.find_message(message_id)
 
     def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
         """Yield the matches of a search pattern after step `after`."""

@@ -120,14 +120,14 @@ def _describe_events(group: list[ExternalEvent]) -> str:
 
 def _lines_of_turn(trace: RunTrace, turn: Turn) -> Iterator[str]:
     """Yield the lines for the received message, the node's state change, and the sent messages that were lost."""
-    delivery = trace.message(turn.trigger)
+    delivery = trace.find_message(turn.trigger)
     if delivery is not None:
         arrow = f"{escape_identifier(turn.sender)}->>{escape_identifier(turn.node)}"
         yield f"{arrow}: {_wrap_label(_message_label(trace, delivery.sent))}"
     if changes := _describe_changes(trace, turn):
         yield f"Note over {escape_identifier(turn.node)}: {escape_mermaid(f'{turn.node} {changes}')}"
     for sent in turn.sent:
-        end = trace.message(sent.number)
+        end = trace.find_message(sent.number)
         if end is not None and end.lost is not None and sent.kind not in trace.protocols.periodic_kinds:
             arrow = f"{escape_identifier(sent.sender)}-x{escape_identifier(sent.receiver)}"
             yield f"{arrow}: {_wrap_label(f'{_message_label(trace, sent)}, {describe_loss(end.lost)}')}"

@@ -55,7 +55,7 @@ def responsible_fault_id(trace: RunTrace, lost: LostMessage) -> int:
     On a link with several faults, the loss record names the fault that is most likely to drop messages. If a throttled
     link overflowed, that id is used only if it belongs to a throttle fault.
     """
-    if lost.why != "throttle":
+    if lost.cause != "throttle":
         return lost.fault
     throttles = (
         record.event.id
@@ -69,7 +69,7 @@ def group_losses(trace: RunTrace, losses: Iterable[LostMessage]) -> list[tuple[i
     """Group losses by cause. Return each group with the step of its first loss."""
     groups: dict[tuple[str, int], list[LostMessage]] = {}
     for lost in sorted(losses, key=lambda lost: lost.step):
-        groups.setdefault((lost.why, responsible_fault_id(trace, lost)), []).append(lost)
+        groups.setdefault((lost.cause, responsible_fault_id(trace, lost)), []).append(lost)
     return [(group[0].step, Losses(tuple([lost.number for lost in group]), *key)) for key, group in groups.items()]
 
 
@@ -102,13 +102,13 @@ def describe_input_and_effects(protocols: ProtocolSet, turn: Turn, message_id: i
     """Describe a turn without consulting the trace. `message_id` is that of the message that it received, if known."""
     handled = Handled(turn.step, turn.node, _input_of(protocols, turn, message_id), Effects())
     for explainer in protocols.explainers:
-        handled = explainer.refine(handled, turn)
+        handled = explainer.refine_description(handled, turn)
     return handled
 
 
 def describe_handled(trace: RunTrace, turn: Turn) -> Handled:
     """Describe a turn that handled an input. Mark a duplicate message, and omit effects that a gap makes uncertain."""
-    delivery = trace.message(turn.trigger)
+    delivery = trace.find_message(turn.trigger)
     handled = describe_input_and_effects(trace.protocols, turn, 0 if delivery is None else turn.trigger)
     if delivery is not None and isinstance(handled.input, MessageInput):
         handled = replace(handled, input=replace(handled.input, duplicate_of=_earlier_copy(trace, turn, delivery.sent)))
@@ -117,12 +117,12 @@ def describe_handled(trace: RunTrace, turn: Turn) -> Handled:
 
 def _earlier_copy(trace: RunTrace, turn: Turn, sent: SentMessage) -> int:
     """Return the id of an identical message from the same turn that the node had already received, or 0."""
-    sender = trace.sender_of(sent.number)
+    sender = trace.sending_turn(sent.number)
     assert sender is not None, "a traced message has a sender"
     for copy in sender.sent:
         if copy is not sent and copy.receiver == sent.receiver and copy.message == sent.message:
-            received = trace.handler_of(copy.number)
-            if received is not None and trace.position(received) < trace.position(turn):
+            received = trace.handling_turn(copy.number)
+            if received is not None and trace.turn_index(received) < trace.turn_index(turn):
                 return copy.number
     return 0
 
@@ -137,7 +137,11 @@ def claim_of_turn(trace: RunTrace, turn: Turn) -> Claim:
 def gap_claim(gap: Gap, step: int) -> TraceIncomplete:
     """Return a claim that part of the trace is missing, placed at `step` or at the gap's end if that is earlier."""
     return TraceIncomplete(
-        step if gap.until is None else min(step, gap.until), gap.node, gap.cause, gap.after, gap.until
+        step if gap.until_step is None else min(step, gap.until_step),
+        gap.node,
+        gap.cause,
+        gap.after_step,
+        gap.until_step,
     )
 
 
@@ -158,4 +162,4 @@ def claim_of_external_event(external_event: ExternalEvent) -> Claim:
 
 def node_status_claims(trace: RunTrace, node: NodeId, step: int) -> list[Claim]:
     """Describe a node's state after `step` in each protocol that has a one-line status."""
-    return [claim for explainer in trace.protocols.explainers for claim in explainer.status(trace, node, step)]
+    return [claim for explainer in trace.protocols.explainers for claim in explainer.describe_status(trace, node, step)]

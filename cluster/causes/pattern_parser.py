@@ -32,12 +32,12 @@ class WordReader:
         self.previous = ""  # the normalized word that was consumed last
 
     @property
-    def next(self) -> str:
+    def next_word(self) -> str:
         """The normalized next word, or "" at the end of the line."""
         return self._words[0].key if self._words else ""
 
     @property
-    def after(self) -> str:
+    def word_after_next(self) -> str:
         """The normalized word after the next one, or ""."""
         return self._words[1].key if len(self._words) > 1 else ""
 
@@ -50,17 +50,17 @@ class WordReader:
         """Consume and return the next word. At the end of the line, raise an error that names `expected`."""
         if not self._words:
             raise incomplete_command(self.text, expected)
-        self.previous = self.next
+        self.previous = self.next_word
         return self._words.pop(0)
 
-    def skip(self, *keys: str) -> bool:
-        """Consume the next word if it is one of `keys`. Return whether it was."""
-        if self.next in keys:
+    def accept(self, *keywords: str) -> bool:
+        """Consume the next word if it is one of `keywords`. Return whether it was."""
+        if self.next_word in keywords:
             self.take("")
             return True
         return False
 
-    def rest(self) -> str:
+    def take_rest(self) -> str:
         """Consume and return the rest of the line, as typed."""
         if not self._words:
             return ""
@@ -68,7 +68,7 @@ class WordReader:
         self._words = []
         return found
 
-    def end(self) -> None:
+    def expect_end(self) -> None:
         """Raise `UsageError` if any words remain."""
         if self._words:
             raise UsageError(f"column {self._words[0].column}: unexpected argument {self._words[0].text!r}")
@@ -84,25 +84,30 @@ def read_pattern(line: WordReader, protocols: ProtocolSet) -> Pattern:
     In a trace of user-supplied nodes (an *observed* trace), any other word is text to find in a message's body.
     """
     start = line.column - 1
-    if protocols.is_observed and line.next and not is_node(line.next) and not _is_event(line.next, protocols):
+    if (
+        protocols.is_observed
+        and line.next_word
+        and not is_node(line.next_word)
+        and not _is_event(line.next_word, protocols)
+    ):
         return replace(_read_observed_message(line, protocols), text=_pattern_text(line, start))
-    node = line.take("") if is_node(line.next) else None
+    node = line.take("") if is_node(line.next_word) else None
     pattern = _read_event(line, protocols, () if node is None else (node.key,))
     if pattern is not None:
         return replace(pattern, text=_pattern_text(line, start))
     if node is not None:
-        if line.next:
+        if line.next_word:
             raise invalid_word(line.take(""), "an event", event_names(protocols))
         return Pattern(text=node.text, event=ROLE_OR_LEADER_CHANGE, at_nodes=(node.key,))
     first = line.take("a pattern such as 'role leader' or 'RequestVote from n4'")
     kinds = {name.lower(): kind.name for kind in protocols.message_kinds.values() for name in (kind.name, kind.alias)}
     if first.key not in (MESSAGE, *kinds):
         raise invalid_word(first, "a message type or an event", pattern_names(protocols))
-    sender = read_targets(line) if line.skip("from") else ()
-    receiver = read_targets(line) if line.skip("to") else ()
-    sender = sender or (read_targets(line) if line.skip("from") else ())
-    lost = line.skip("lost", "dropped")
-    conditions = tuple(_read_conditions(line, protocols.message_fields)) if line.skip("with") else ()
+    sender = read_targets(line) if line.accept("from") else ()
+    receiver = read_targets(line) if line.accept("to") else ()
+    sender = sender or (read_targets(line) if line.accept("from") else ())
+    lost = line.accept("lost", "dropped")
+    conditions = tuple(_read_conditions(line, protocols.message_fields)) if line.accept("with") else ()
     return Pattern(
         text=_pattern_text(line, start),
         event=MESSAGE,
@@ -126,7 +131,7 @@ def _read_observed_message(line: WordReader, protocols: ProtocolSet) -> Pattern:
     """
     kinds = {name.lower(): name for name in protocols.message_kinds}
     pattern = Pattern(text="", event=MESSAGE)
-    while line.next:
+    while line.next_word:
         word = line.take("")
         if word.key == "from":
             pattern = replace(pattern, sender=tuple(line.take("a node").key.split(",")))
@@ -140,7 +145,7 @@ def _read_observed_message(line: WordReader, protocols: ProtocolSet) -> Pattern:
             pattern = replace(pattern, kinds=(*pattern.kinds, kinds[word.key]))
         elif word.key != MESSAGE:
             term = line.take("text to find") if word.key == "containing" else word
-            pattern = replace(pattern, terms=(*pattern.terms, term.text))
+            pattern = replace(pattern, body_terms=(*pattern.body_terms, term.text))
     return pattern
 
 
@@ -160,15 +165,15 @@ def _read_event(line: WordReader, protocols: ProtocolSet, nodes: Targets) -> Pat
     for event in event_types(protocols).values():
         pattern = Pattern(text="", event=event.name, at_nodes=nodes)
         shorthands = dict(event.shorthands)
-        if line.next in shorthands:
+        if line.next_word in shorthands:
             value = shorthands[line.take("").key]
-        elif not line.skip(event.name, *event.aliases):
+        elif not line.accept(event.name, *event.aliases):
             continue
-        elif event.read is not None:
-            return event.read(line, pattern)
+        elif event.parse_arguments is not None:
+            return event.parse_arguments(line, pattern)
         else:
             value = _read_event_value(line, event)
-        named = read_targets(line) if line.skip("of") else ()
+        named = read_targets(line) if line.accept("of") else ()
         return replace(pattern, value=value, at_nodes=nodes or named)
     return None
 
@@ -178,7 +183,7 @@ def _pattern_text(line: WordReader, start: int) -> str:
 
 
 def _read_event_value(line: WordReader, event: EventType) -> str:
-    if line.next in ("", "of") or not (event.argument or event.choices):
+    if line.next_word in ("", "of") or not (event.argument or event.choices):
         return ""
     word = line.take("")
     if event.argument is ArgumentType.KEY:
@@ -217,5 +222,5 @@ def _read_conditions(line: WordReader, fields: Sequence[str] | None) -> list[Con
         if more or operator not in OPERATORS or not (value in _BOOLEANS or NUMBER_PATTERN.match(value)):
             raise invalid_word(Word(" ".join(pieces), word.column), "a comparison such as 'term > 1'")
         conditions.append(Condition(field, operator, _BOOLEANS[value] if value in _BOOLEANS else int(value)))
-        if not line.skip("and"):
+        if not line.accept("and"):
             return conditions

@@ -79,7 +79,7 @@ class Pattern(msgspec.Struct, frozen=True, kw_only=True):
     receiver: Targets = ()
     lost: bool = False
     conditions: tuple[Condition, ...] = ()
-    terms: tuple[str, ...] = ()
+    body_terms: tuple[str, ...] = ()
     value: str = ""
     at_nodes: Targets = ()
     subjects: Targets = ()
@@ -131,7 +131,7 @@ def event_types(protocols: ProtocolSet) -> Mapping[str, EventType]:
 
 def find_hits(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hit]:
     """Yield the matches after step `after_step`, oldest first."""
-    if pattern.terms and not pattern.lost:
+    if pattern.body_terms and not pattern.lost:
         received = _hits_of_received(trace, pattern, after_step)
         yield from merge(received, _hits_of_lost(trace, pattern, after_step), key=attrgetter("step"))
     elif pattern.event == MESSAGE:
@@ -154,7 +154,7 @@ def find_hits(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hi
 def matching_turn(trace: RunTrace, pattern: Pattern, hit: Hit) -> Turn | None:
     """Return the turn behind a hit, or None for a fault or a process change. A step can contain several turns."""
     if hit.message:
-        return trace.handler_of(hit.message)
+        return trace.handling_turn(hit.message)
     if pattern.event in ("fault", *_PROCESS_STATE_OF_EVENT):
         return None
     return next(turn for turn in reversed(trace.turns_at(hit.step)) if _matches_turn(trace, turn, pattern))
@@ -171,21 +171,21 @@ def _matches_turn(trace: RunTrace, turn: Turn, pattern: Pattern) -> bool:
 
 def _hits_of_received(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hit]:
     for turn in trace.turns_after(after_step):
-        delivery = trace.message(turn.trigger) if turn.sender else None
+        delivery = trace.find_message(turn.trigger) if turn.sender else None
         if delivery is not None and _matches_message(trace, delivery.sent, pattern):
             yield _hit_of_turn(trace, turn, pattern, stop_before=True)
 
 
 def _hits_of_lost(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hit]:
     for lost in trace.losses:
-        delivery = trace.message(lost.number) if lost.step > after_step else None
+        delivery = trace.find_message(lost.number) if lost.step > after_step else None
         if delivery is not None and _matches_message(trace, delivery.sent, pattern):
             yield _hit_of_loss(trace, lost, delivery.sent)
 
 
 def _hit_of_loss(trace: RunTrace, lost: LostMessage, sent: SentMessage) -> Hit:
     text = render(
-        MessageLost(lost.step, summarize_message(trace.protocols, sent), lost.why, responsible_fault_id(trace, lost))
+        MessageLost(lost.step, summarize_message(trace.protocols, sent), lost.cause, responsible_fault_id(trace, lost))
     )
     return Hit(lost.step, lost.step, text, sent.number)
 
@@ -196,7 +196,9 @@ def _matches_message(trace: RunTrace, sent: SentMessage, pattern: Pattern) -> bo
         and _is_among_targets(trace, sent.sender, pattern.sender, sent.step)
         and _is_among_targets(trace, sent.receiver, pattern.receiver, sent.step)
         and all(meets_condition(sent, condition) for condition in pattern.conditions)
-        and all(isinstance(sent.message, ObservedMessage) and sent.message.contains(term) for term in pattern.terms)
+        and all(
+            isinstance(sent.message, ObservedMessage) and sent.message.contains(term) for term in pattern.body_terms
+        )
     )
 
 
@@ -226,7 +228,7 @@ def matches_event(protocols: ProtocolSet, turn: Turn, pattern: Pattern) -> bool:
 
 
 def _hit_of_turn(trace: RunTrace, turn: Turn, pattern: Pattern, *, stop_before: bool) -> Hit:
-    message_id = turn.trigger if trace.message(turn.trigger) else 0
+    message_id = turn.trigger if trace.find_message(turn.trigger) else 0
     return Hit(turn.step, turn.step - stop_before, describe_turn(trace, turn, pattern.subjects), message_id)
 
 

@@ -50,7 +50,7 @@ def _explain_newest_hit(trace: RunTrace, pattern: Pattern, step: int) -> list[Cl
         newest = hit
     if newest is None:
         return []
-    if newest.message and trace.handler_of(newest.message) is None:  # it was lost
+    if newest.message and trace.handling_turn(newest.message) is None:  # it was lost
         return explain_message(trace, newest.message)
     turn = matching_turn(trace, pattern, newest)
     if turn is None:
@@ -73,7 +73,7 @@ def claims_at_step(trace: RunTrace, step: int) -> list[Claim]:
         *(
             describe_message_outcome(trace, record.number)
             for record in trace.losses
-            if record.step == step and trace.message(record.number)
+            if record.step == step and trace.find_message(record.number)
         ),
     ]
 
@@ -87,12 +87,12 @@ def _write_outcome(trace: RunTrace, turn: Turn) -> Claim:
     token = turn.writes[-1]
     stops = (record for record in trace.events if record.step >= turn.step and isinstance(record.event, ProcessChanged))
     crashed = next((record.step for record in stops if _is_crash_after(trace, record, turn)), None)
-    later = trace.turns_of(turn.node, trace.last_step if crashed is None else crashed)[trace.position(turn) + 1 :]
+    later = trace.turns_of(turn.node, trace.last_step if crashed is None else crashed)[trace.turn_index(turn) + 1 :]
     # Writes complete in order, and one completion covers all earlier tokens of the same process.
     synced = next(
         (record.step for record in later if isinstance(record.input, Persisted) and record.input.token >= token), None
     )
-    gap = trace.gap(turn.node, turn.step, synced or crashed or trace.last_step)
+    gap = trace.find_gap(turn.node, turn.step, synced or crashed or trace.last_step)
     if gap is not None:
         return gap_claim(gap, trace.last_step)
     return claims.WriteSubmitted(turn.step, turn.node, token, synced, crashed if synced is None else None)

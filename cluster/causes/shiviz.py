@@ -29,7 +29,7 @@ VectorClock = dict[NodeId, int]
 def export_shiviz(trace: RunTrace, first_step: int, last_step: int) -> Export:
     """Export steps `first_step` to `last_step` as a ShiViz log."""
     events = [_format_event(text, node, clock) for text, node, clock in _clocked_events(trace, first_step, last_step)]
-    return Export(f"{PARSER_REGEX}\n\n{''.join(events)}", events=len(events))
+    return Export(f"{PARSER_REGEX}\n\n{''.join(events)}", event_count=len(events))
 
 
 def _format_event(text: str, node: NodeId, clock: VectorClock) -> str:
@@ -71,7 +71,7 @@ def _describe_event(trace: RunTrace, turn: Turn) -> str:
     for message in turn.sent:
         if (
             message.kind not in trace.protocols.background_kinds
-            and (end := trace.message(message.number)) is not None
+            and (end := trace.find_message(message.number)) is not None
             and end.lost is not None
         ):
             lost_by_cause.setdefault((message.kind, describe_loss(end.lost)), []).append(message)

@@ -39,14 +39,14 @@ class Undelivered(msgspec.Struct, frozen=True):
     gaps: list[Gap]
 
     @property
-    def faults(self) -> set[int]:
+    def fault_ids(self) -> set[int]:
         """The ids of the faults that caused the losses."""
         return {losses.fault for _, losses in self.lost}
 
 
 def classify_undelivered(trace: RunTrace, deliveries: Iterable[TracedMessage], until_step: int) -> Undelivered:
     """Classify the messages that had not arrived by step `until_step`."""
-    outcomes = [(delivery.sent.number, trace.outcome(delivery, until_step)) for delivery in deliveries]
+    outcomes = [(delivery.sent.number, trace.message_outcome(delivery, until_step)) for delivery in deliveries]
     return Undelivered(
         lost=group_losses(trace, [outcome for _, outcome in outcomes if isinstance(outcome, LostMessage)]),
         pending=tuple([number for number, outcome in outcomes if outcome is None]),
@@ -57,7 +57,9 @@ def classify_undelivered(trace: RunTrace, deliveries: Iterable[TracedMessage], u
 def gap_claims(trace: RunTrace, nodes: Iterable[NodeId], since_step: int, until_step: int) -> list[Claim]:
     """Report each node's newest gap between two steps."""
     return [
-        gap_claim(gap, until_step) for node in nodes if (gap := trace.gap(node, since_step, until_step)) is not None
+        gap_claim(gap, until_step)
+        for node in nodes
+        if (gap := trace.find_gap(node, since_step, until_step)) is not None
     ]
 
 

@@ -56,13 +56,13 @@ class Gap(msgspec.Struct, frozen=True, gc=False):
 
     node: NodeId
     cause: GapCause
-    after: int
-    until: int | None
+    after_step: int
+    until_step: int | None
 
-    def overlaps(self, since: int, until: int) -> bool:
-        """Check whether the gap may hide turns after step `since`, up to step `until`."""
-        has_begun = self.after < until or self.cause is GapCause.BEFORE_TRACE
-        return has_begun and (self.until is None or self.until > since)
+    def overlaps(self, since_step: int, until_step: int) -> bool:
+        """Check whether the gap may hide turns after step `since_step`, up to step `until_step`."""
+        has_begun = self.after_step < until_step or self.cause is GapCause.BEFORE_TRACE
+        return has_begun and (self.until_step is None or self.until_step > since_step)
 
 
 class RunTrace:
@@ -106,7 +106,7 @@ class RunTrace:
         turns = self._turns_of_node.get(node)
         gaps = self._gaps.setdefault(node, [])
         self._writes.pop(node, None)  # the process may have restarted, and tokens start again at 1
-        if not gaps or gaps[-1].until is not None:
+        if not gaps or gaps[-1].until_step is not None:
             gaps.append(
                 Gap(node, interruption.cause, turns[-1].step, None)
                 if turns
@@ -121,8 +121,8 @@ class RunTrace:
             self._open_gap(TraceInterrupted(turn.step, node, GapCause.TRACING_OFF))
         self._began_mid_run |= is_first and turn.input_kind == RECORD
         gaps = self._gaps.get(node)
-        if gaps and gaps[-1].until is None:
-            gaps[-1] = msgspec.structs.replace(gaps[-1], until=turn.step)
+        if gaps and gaps[-1].until_step is None:
+            gaps[-1] = msgspec.structs.replace(gaps[-1], until_step=turn.step)
 
     def _add_turn(self, turn: Turn) -> None:
         if turn.input_kind in (START, RECORD):
@@ -173,7 +173,7 @@ class RunTrace:
             if external_event.step > step or (isinstance(event, FaultBegan) and event.id not in ended):
                 trimmed.add(external_event)
         for lost in self.losses:
-            if lost.step > step and trimmed.message(lost.number) is not None:
+            if lost.step > step and trimmed.find_message(lost.number) is not None:
                 trimmed.add(lost)
         return trimmed
 
@@ -197,23 +197,23 @@ class RunTrace:
         events = self.events
         return events[bisect_left(events, step, key=_step) : bisect_right(events, step, key=_step)]
 
-    def turns_of(self, node: NodeId, until: int) -> Sequence[Turn]:
-        """Return the turns of one node up to and including step `until`."""
+    def turns_of(self, node: NodeId, until_step: int) -> Sequence[Turn]:
+        """Return the turns of one node up to and including step `until_step`."""
         turns = self._turns_of_node.get(node, [])
-        return turns[: bisect_right(turns, until, key=_step)]
+        return turns[: bisect_right(turns, until_step, key=_step)]
 
     @property
     def nodes(self) -> Collection[NodeId]:
         """The nodes that have handled at least one input."""
         return self._turns_of_node.keys()
 
-    def process_state(self, node: NodeId, until: int) -> str:
-        """Return a process's state after step `until`: "up", "paused", "down", or "starting" before any event."""
+    def process_state(self, node: NodeId, step: int) -> str:
+        """Return a process's state after step `step`: "up", "paused", "down", or "starting" before any event."""
         states = self._processes.get(node, [])
-        position = bisect_right(states, until, key=itemgetter(0))
+        position = bisect_right(states, step, key=itemgetter(0))
         return states[position - 1][1] if position else "starting"
 
-    def position(self, turn: Turn) -> int:
+    def turn_index(self, turn: Turn) -> int:
         """Return a turn's index among those of its node. A node that resumes handles several in one step."""
         turns = self._turns_of_node[turn.node]
         position = bisect_left(turns, turn.step, key=_step)
@@ -229,57 +229,63 @@ class RunTrace:
     def turns_before(self, turn: Turn) -> Iterator[Turn]:
         """Yield the earlier turns of the same node, newest first."""
         turns = self._turns_of_node[turn.node]
-        return (turns[position] for position in reversed(range(self.position(turn))))
+        return (turns[position] for position in reversed(range(self.turn_index(turn))))
 
     def turns_between(self, first: Turn, last: Turn) -> Sequence[Turn]:
         """Return the turns of one node between two of its turns, excluding both."""
-        return self._turns_of_node[first.node][self.position(first) + 1 : self.position(last)]
+        return self._turns_of_node[first.node][self.turn_index(first) + 1 : self.turn_index(last)]
 
     # ---- gaps ---------------------------------------------------------------------------------------------------
 
-    def gap(self, node: NodeId, since: int, until: int) -> Gap | None:
-        """Return the newest gap that may hide turns of `node` after step `since`, up to step `until`."""
+    def find_gap(self, node: NodeId, since_step: int, until_step: int) -> Gap | None:
+        """Return the newest gap that may hide turns of `node` after step `since_step`, up to step `until_step`."""
         if self._began_mid_run and node not in self._turns_of_node:
             return Gap(node, GapCause.BEFORE_TRACE, 0, None)
-        return next((gap for gap in reversed(self._gaps.get(node, ())) if gap.overlaps(since, until)), None)
+        return next((gap for gap in reversed(self._gaps.get(node, ())) if gap.overlaps(since_step, until_step)), None)
 
     def gap_at(self, node: NodeId, step: int) -> Gap | None:
         """Return the gap that hides the state of `node` after `step`, or None if that state is known."""
-        return self.gap(node, step, step)
+        return self.find_gap(node, step, step)
 
     def gap_before(self, turn: Turn) -> Gap:
         """Return the gap that a RECORD turn ends."""
-        return next(gap for gap in self._gaps[turn.node] if gap.until == turn.step)
+        return next(gap for gap in self._gaps[turn.node] if gap.until_step == turn.step)
 
     # ---- causes -------------------------------------------------------------------------------------------------
 
-    def message(self, number: int) -> TracedMessage | None:
+    def find_message(self, message_id: int) -> TracedMessage | None:
         """Return a message by id, or None if it has not been sent or the id belongs to something else, like a timer."""
-        found = self._sent.get(number)
-        return None if found is None else TracedMessage(found[0], self._handled.get(number), self._lost.get(number))
+        found = self._sent.get(message_id)
+        return (
+            None
+            if found is None
+            else TracedMessage(found[0], self._handled.get(message_id), self._lost.get(message_id))
+        )
 
-    def outcome(self, message: TracedMessage, until: int) -> Turn | LostMessage | Gap | None:
-        """Return a message's fate by step `until`: its reception, its loss, a gap that hides it, or None."""
+    def message_outcome(self, message: TracedMessage, until_step: int) -> Turn | LostMessage | Gap | None:
+        """Return a message's fate by step `until_step`: its reception, its loss, a gap that hides it, or None."""
         sent = message.sent
         if message.received is not None:
-            return message.received if message.received.step <= until else None
+            return message.received if message.received.step <= until_step else None
         lost = message.lost
         # When a process exits, all messages not known to be received count as lost. It may have received them in a gap.
-        is_inferred = lost is not None and lost.why == "down" and self.process_state(sent.receiver, sent.step) != "down"
+        is_inferred = (
+            lost is not None and lost.cause == "down" and self.process_state(sent.receiver, sent.step) != "down"
+        )
         if lost is None or is_inferred:
-            end = until if lost is None else min(until, lost.step)
-            gap = self.gap(sent.receiver, sent.step, end) or self.gap(sent.sender, sent.step, end)
+            end = until_step if lost is None else min(until_step, lost.step)
+            gap = self.find_gap(sent.receiver, sent.step, end) or self.find_gap(sent.sender, sent.step, end)
             if gap is not None:
                 return gap
-        return lost if lost is not None and lost.step <= until else None
+        return lost if lost is not None and lost.step <= until_step else None
 
-    def handler_of(self, number: int) -> Turn | None:
+    def handling_turn(self, input_id: int) -> Turn | None:
         """Return the turn that handled the input with this id, which need not be a message."""
-        return self._handled.get(number)
+        return self._handled.get(input_id)
 
-    def sender_of(self, number: int) -> Turn | None:
+    def sending_turn(self, message_id: int) -> Turn | None:
         """Return the turn that sent a message."""
-        found = self._sent.get(number)
+        found = self._sent.get(message_id)
         return None if found is None else found[1]
 
     def cause_of(self, turn: Turn) -> Turn | None:
@@ -290,24 +296,24 @@ class RunTrace:
         sent = self._sent.get(turn.trigger)
         return sent[1] if sent is not None else self._write_submitters.get(turn.trigger)
 
-    def last_change(self, node: NodeId, field: str, until: int) -> Turn | None:
-        """Return the last turn up to step `until` that changed a field of `node`, or None if it never changed."""
+    def last_change(self, node: NodeId, field: str, until_step: int) -> Turn | None:
+        """Return the last turn up to step `until_step` that changed a field of `node`, or None if it never changed."""
         turns = self._changes.get((node, field), [])
-        before = bisect_right(turns, until, key=_step)
+        before = bisect_right(turns, until_step, key=_step)
         return turns[before - 1] if before else None
 
-    def changes_of(self, node: NodeId, field: str, until: int) -> Sequence[Turn]:
-        """Return the turns up to step `until` that changed a field of `node`, oldest first."""
+    def changes_of(self, node: NodeId, field: str, until_step: int) -> Sequence[Turn]:
+        """Return the turns up to step `until_step` that changed a field of `node`, oldest first."""
         turns = self._changes.get((node, field), [])
-        return turns[: bisect_right(turns, until, key=_step)]
+        return turns[: bisect_right(turns, until_step, key=_step)]
 
     def _recorded_change_before(self, turn: Turn, field: str) -> Turn | None:
-        position = self.position(turn)
+        position = self.turn_index(turn)
         return next(
             (
                 change
                 for change in reversed(self.changes_of(turn.node, field, turn.step))
-                if self.position(change) < position
+                if self.turn_index(change) < position
             ),
             None,
         )
@@ -316,24 +322,24 @@ class RunTrace:
         """Return the last change of `field` before `turn`, a gap that may hide it, or None if it never changed."""
         found = self._recorded_change_before(turn, field)
         if found is not None and found.input_kind == RECORD:
-            return self.gap(turn.node, found.step, turn.step) or self.gap_before(found)
-        return self.gap(turn.node, 0 if found is None else found.step, turn.step) or found
+            return self.find_gap(turn.node, found.step, turn.step) or self.gap_before(found)
+        return self.find_gap(turn.node, 0 if found is None else found.step, turn.step) or found
 
     def value_before(self, turn: Turn, field: str) -> Value:
         """Return the value that a field had when `turn` began."""
         return self._value_set_by(self._recorded_change_before(turn, field), field)
 
-    def int_value(self, node: NodeId, field: str, until: int) -> int:
-        """Return the value of a numeric field after step `until`."""
-        return int(self.value(node, field, until) or 0)
+    def int_value(self, node: NodeId, field: str, step: int) -> int:
+        """Return the value of a numeric field after step `step`."""
+        return int(self.value(node, field, step) or 0)
 
     def changes_on_all_nodes(self, field: str) -> list[Turn]:
         """Return the turns of all nodes that changed `field`, in no particular order."""
         return [turn for (_, changed), turns in self._changes.items() if changed == field for turn in turns]
 
-    def value(self, node: NodeId, field: str, until: int) -> Value:
-        """Return the value of a node's field after step `until`."""
-        return self._value_set_by(self.last_change(node, field, until), field)
+    def value(self, node: NodeId, field: str, step: int) -> Value:
+        """Return the value of a node's field after step `step`."""
+        return self._value_set_by(self.last_change(node, field, step), field)
 
     def _value_set_by(self, turn: Turn | None, field: str) -> Value:
         """Return the value that a turn gave to a field, or the field's initial value if there is no such turn."""

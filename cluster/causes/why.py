@@ -62,7 +62,7 @@ def follow_causes(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
             current = gap
         elif (causes := trace.protocols.explain_turn(trace, current)) is not None:
             yield from causes.claims
-            current = causes.earlier
+            current = causes.continues_at
         else:
             current = find_causing_turn(trace, current) or _gap_that_hides_cause(trace, current)
     if current is not None:
@@ -74,7 +74,7 @@ def follow_causes(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
 
 def find_causing_turn(trace: RunTrace, turn: Turn) -> Turn | None:
     """Find the turn that decided to send the message, or to submit the write, that `turn` handled."""
-    delivery = trace.message(turn.trigger)
+    delivery = trace.find_message(turn.trigger)
     origin = trace.cause_of(turn)
     return origin if delivery is None or origin is None else find_deciding_turn(trace, delivery.sent, origin)
 
@@ -82,8 +82,8 @@ def find_causing_turn(trace: RunTrace, turn: Turn) -> Turn | None:
 def _gap_that_hides_cause(trace: RunTrace, turn: Turn) -> Gap | None:
     """Find the gap that hides the origin of the handled message or write. Other inputs have no cause in the cluster."""
     if turn.sender:
-        return trace.gap(turn.sender, 0, turn.step) or trace.gap(turn.node, 0, turn.step)
-    return trace.gap(turn.node, 0, turn.step) if turn.input_kind == DISK else None
+        return trace.find_gap(turn.sender, 0, turn.step) or trace.find_gap(turn.node, 0, turn.step)
+    return trace.find_gap(turn.node, 0, turn.step) if turn.input_kind == DISK else None
 
 
 def find_deciding_turn(trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn:
@@ -102,9 +102,9 @@ def find_deciding_turn(trace: RunTrace, sent: SentMessage, sending_turn: Turn) -
 
 def describe_message_outcome(trace: RunTrace, message_id: int) -> Claim:
     """Describe what happened to a traced message by the end of the trace."""
-    delivery = trace.message(message_id)
+    delivery = trace.find_message(message_id)
     assert delivery is not None, "the caller knows the message"
-    outcome = trace.outcome(delivery, trace.last_step)
+    outcome = trace.message_outcome(delivery, trace.last_step)
     if isinstance(outcome, Turn):
         return claim_of_turn(trace, outcome)
     if isinstance(outcome, Gap):
@@ -116,15 +116,15 @@ def describe_message_outcome(trace: RunTrace, message_id: int) -> Claim:
     return claims.MessageLost(
         outcome.step,
         summarize_message(trace.protocols, delivery.sent),
-        outcome.why,
+        outcome.cause,
         responsible_fault_id(trace, outcome),
     )
 
 
 def explain_message(trace: RunTrace, message_id: int) -> list[Claim]:
     """Describe what happened to a message, then why it was sent. Return nothing if `message_id` is not a message id."""
-    delivery = trace.message(message_id)
-    sender = trace.sender_of(message_id)
+    delivery = trace.find_message(message_id)
+    sender = trace.sending_turn(message_id)
     if delivery is None or sender is None:
         return []
     outcome = describe_message_outcome(trace, message_id)

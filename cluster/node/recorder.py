@@ -25,7 +25,7 @@ from cluster.net import wire
 from cluster.node.transport import Transport
 from cluster.telemetry.field_changes import FieldTracker, read_fields
 from cluster.telemetry.gossip_trace import GossipTracer
-from cluster.telemetry.turn_reports import SENT, LossReport, RawTurn, capture_turn, encode_turn_reports
+from cluster.telemetry.turn_reports import SENT_MESSAGES_INDEX, LossReport, RawTurn, capture_turn, encode_turn_reports
 from cluster.telemetry.turns import START, TraceReport, Turn, input_kind
 
 ReportSink = Callable[[bytes], None]
@@ -52,7 +52,7 @@ class StepRecorder:
         self.recent_steps: list[Turn] | None = None  # steps since the last breakpoint check; None without breakpoints
         self._gossip_tracer = GossipTracer(replica, is_new_process=first_step_kind == START)
         reports = self._gossip_tracer.reports(Tick(), (), now)
-        self._add(capture_turn(true_us(), now, first_step_kind, self._fields, reports=reports))
+        self._add(capture_turn(true_us(), now, first_step_kind, self._fields, events=reports))
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.replica, name)
@@ -104,7 +104,7 @@ class StepRecorder:
         """Add a second copy of a message, which a fault duplicated, to the buffered step that sent it."""
         copy = (receiver, wire.decode_sent_message(data))
         for report in reversed(self._pending_reports):
-            if isinstance(report, tuple) and copy in (sent := report[SENT]):
+            if isinstance(report, tuple) and copy in (sent := report[SENT_MESSAGES_INDEX]):
                 sent.append(copy)
                 return
 

@@ -102,7 +102,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
             async for batch in self._session.events():
                 for event in batch:
                     self._on_event(event)
-                self.run.settle(now_us() - _REPORT_LAG_US)
+                self.run.merge_until(now_us() - _REPORT_LAG_US)
                 self._changed.set()
         except LostSupervisor as error:
             self.lost = str(error)
@@ -157,7 +157,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         running = [node.node for node in self.view.nodes.values() if node.process != "down"]
         await self._wait_until(lambda: self._stopped.issuperset(running), _FREEZE_WITHIN_S)
         await self._command("messages on")  # a barrier: its result arrives after the nodes' last reports
-        self.run.settle(END_OF_TIME_US)
+        self.run.merge_until(END_OF_TIME_US)
         self.step = self.run.steps_available
 
     async def _resume(self) -> None:
@@ -223,7 +223,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         if position.kind == "violation":
             if not await self._run(self._for_us, lambda: self.run.violation):
                 raise NotReached(f"no invariant was violated within {format_seconds(self._for_us)}")
-            return self.to_violation()
+            return self.go_to_violation()
         if position.kind == "end":
             raise UsageError("a live run has no final step; use 'continue 5s' to run for a given time")
         raise UsageError(CANNOT_GO_BACK_TEXT)
@@ -252,13 +252,13 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
 
     async def _continue_for(self, request: debug_commands.Continue) -> Answer:
         start_step = self.run.steps_available
-        stopped = await self._run(request.for_us or self._for_us)
+        stopped = await self._run(request.duration_us or self._for_us)
         if stopped:
             return self._describe_stop(start_step, self._breakpoints)
         reason = (
             "on request"
             if self._is_halt_requested
-            else f"after {format_seconds(request.for_us or self._for_us)}; no breakpoint was hit"
+            else f"after {format_seconds(request.duration_us or self._for_us)}; no breakpoint was hit"
         )
         return self._answer_with(
             f"step {self.step}, {format_seconds(self.run.at_us(self.step))}: cluster frozen {reason}"
@@ -297,7 +297,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
                 )
             self._check_nodes(request.pattern.nodes)
             self._breakpoints = (*self._breakpoints, request.pattern)
-        elif request.off:
+        elif request.remove_all:
             self._breakpoints = ()
         self._set_breakpoints(*self._breakpoints)
         return self._answer_with(

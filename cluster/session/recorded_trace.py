@@ -46,7 +46,7 @@ def load_recorded_run(recording: Recording) -> RecordedRun:
         except ProtocolError as error:
             raise UsageError(f"{name}: {error} (it may have been recorded by another faultline version)") from error
     # Move all queued reports into the trace.
-    run.settle(END_OF_TIME_US)
+    run.merge_until(END_OF_TIME_US)
     for turn in run.trace.turns:
         for node in (turn.sender or turn.node, *(sent.receiver for sent in turn.sent)):
             _check_node_name(node, name)
@@ -66,7 +66,7 @@ def load_observed_run(recording: Recording) -> ObservedRun:
     run = ObservedRun(opened, over=True)
     for event in recording.events(1, recording.count):
         run.add_event(event)
-    run.settle(END_OF_TIME_US)
+    run.merge_until(END_OF_TIME_US)
     return run
 
 

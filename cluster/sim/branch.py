@@ -56,7 +56,7 @@ class Branch:
         return self.setup.members
 
     @property
-    def mistakes(self) -> tuple[str, ...]:
+    def injected_bugs(self) -> tuple[str, ...]:
         """The names of the injected bugs."""
         return self.setup.mistakes
 
@@ -120,14 +120,17 @@ class Branch:
         self.finish()
         return build_outcome(self._stepped_run)
 
-    def find_message(self, number: int) -> TracedMessage | None:
-        """Simulate until a message is received or lost, and return it. Return None if `number` is not a message id."""
-        while not self.over and not self._has_outcome(number):
+    def find_message(self, message_id: int) -> TracedMessage | None:
+        """Simulate until a message is received or lost, and return it.
+
+        Return None if `message_id` is not a message id.
+        """
+        while not self.over and not self._has_outcome(message_id):
             self._stepped_run.advance(_STEPS_PER_SEARCH_CHECK)
-        return self.trace.message(number)
+        return self.trace.find_message(message_id)
 
     def _has_outcome(self, number: int) -> bool:
-        message = self.trace.message(number)
+        message = self.trace.find_message(number)
         return self._stepped_run.world.order >= number if message is None else bool(message.received or message.lost)
 
     def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:

@@ -92,11 +92,11 @@ class Debugger(ReadOnlyDebugger[Branch]):
         if not request.message:
             request = msgspec.structs.replace(request, message=self._next_message())
         number = request.message
-        message = self.run.trace.message(number)
+        message = self.run.trace.find_message(number)
         end = None if message is None else message.received or message.lost
         if message is None or message.sent.step > self.step:
             self.run.find_message(number)
-            known = self.run.trace.message(number)
+            known = self.run.trace.find_message(number)
             if known is None:
                 raise UsageError(self._no_message_text(number))
             raise UsageError(f"m{number} is not sent until step {known.sent.step}: use 'to m{number}' first")
@@ -199,7 +199,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
         outcome = self.run.outcome()
         self._write(request.file, repro_written(build_repro(outcome)))
         command = f"faultline sim --repro {quote_path(request.file)}"
-        return self._answer_with(f"{request.file}: saved; '{command}' replays this branch{self._verdict()}")
+        return self._answer_with(f"{request.file}: saved; '{command}' replays this branch{self._violation_suffix()}")
 
     handlers: ClassVar[Mapping[type, Callable[[Any, Any], Answer]]] = {
         **ReadOnlyDebugger.handlers,

@@ -93,7 +93,7 @@ class _FlightRecorder:
             assert not isinstance(sent.message, ObservedMessage), "the simulator runs only built-in nodes"
             self._append(
                 LossReport(
-                    record.at_us, sent.sender, sent.receiver, record.where, record.why, record.fault, sent.message
+                    record.at_us, sent.sender, sent.receiver, record.location, record.cause, record.fault, sent.message
                 )
             )
 

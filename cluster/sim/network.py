@@ -121,7 +121,7 @@ class Link:
                 world.turn_recorder.message_sent(self, message, world.order)
 
     def _lose_before_sending(self, message: Any, reason: str) -> None:
-        """Drop a message at the sender. `reason` is a value of `LostMessage.why`."""
+        """Drop a message at the sender. `reason` is a value of `LostMessage.cause`."""
         world = self._world
         world.checker.dropped += 1
         world.order += 1

@@ -46,7 +46,7 @@ def _step_action_text(action: StepAction) -> str:
     if isinstance(action, LabCommand):
         return action.command.canonical()
     if isinstance(action, DelayMessage):
-        return f"late m{action.message} {write_duration(action.by_us)}"
+        return f"late m{action.message} {write_duration(action.delay_us)}"
     return f"drop m{action.message}"
 
 
@@ -88,5 +88,5 @@ def apply_step_action(world: World, action: StepAction) -> None:
     if isinstance(action, Drop):
         heap[at] = due_us, number, link.lose, message  # at the same time, so that all other steps keep their numbers
     else:
-        heap[at] = due_us + action.by_us, number, deliver, message
+        heap[at] = due_us + action.delay_us, number, deliver, message
         heapify(heap)

@@ -205,7 +205,7 @@ class TurnRecorder:
             self._number, "receiver", why, link.fault.lease if why == "cut" and link.fault is not None else 0
         )
 
-    def message_lost(self, number: int, where: str, reason: str, fault: int) -> None:
+    def message_lost(self, number: int, location: str, cause: str, fault: int) -> None:
         """Record the loss of message `number`. The other arguments are the `LostMessage` fields of the same names."""
         del self._in_flight[number]
-        self._records_after_turn.append(LostMessage(number, self._step, self._now, where, reason, fault))
+        self._records_after_turn.append(LostMessage(number, self._step, self._now, location, cause, fault))

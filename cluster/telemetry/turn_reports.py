@@ -33,23 +33,22 @@ class TurnReport(msgspec.Struct, frozen=True, gc=False):
 
     Attributes:
         at_us: The time on the machine's clock.
-        now: The time on the node's clock.
+        node_time_us: The time on the node's clock.
         input: The input handled. An entry that only gives the node's initial state has `START` (a new process) or
             `RECORD` (tracing began on a running process) instead.
-        fields: The node's Raft state after the turn, in the order of `turns.FIELDS`, or empty if nothing changed.
+        raft_state: The node's state after the turn, in the order of `turns.FIELDS`, or empty if nothing changed.
         sent: The messages sent, each with its receiver.
-        writes: The tokens that identify the disk writes that the turn issued.
-        reports: The turn's events, as opposed to this report of the whole turn: the protocol events that it emitted,
-            and the changes to gossip and failure detector state.
+        write_tokens: The tokens that identify the disk writes that the turn issued.
+        events: The protocol events that the turn emitted, and the changes to gossip and failure detector state.
     """
 
     at_us: Micros
-    now: Micros
+    node_time_us: Micros
     input: ReplicaInput | str
-    fields: tuple[Value, ...]
+    raft_state: tuple[Value, ...]
     sent: tuple[tuple[NodeId, RaftMessage | GossipMessage], ...]
-    writes: tuple[int, ...]
-    reports: tuple[TraceReport, ...]
+    write_tokens: tuple[int, ...]
+    events: tuple[TraceReport, ...]
 
 
 class LossReport(msgspec.Struct, frozen=True, array_like=True, tag="l", gc=False):
@@ -58,39 +57,39 @@ class LossReport(msgspec.Struct, frozen=True, array_like=True, tag="l", gc=False
     at_us: Micros
     sender: NodeId
     receiver: NodeId
-    where: str
-    why: str
+    location: str
+    cause: str
     fault: int
     message: RaftMessage | GossipMessage
 
 
-class _Packed(msgspec.Struct, frozen=True, array_like=True, tag="t", gc=False):
+class _EncodedTurn(msgspec.Struct, frozen=True, array_like=True, tag="t", gc=False):
     """The wire form of a `TurnReport`.
 
-    Inputs and protocol events have no msgspec tag, so each is stored with its class name (`kind`, for the input).
+    Inputs and protocol events have no msgspec tag, so each is stored with its class name (`input_type`, for the input).
     """
 
     at_us: Micros
-    now: Micros
-    kind: str
+    node_time_us: Micros
+    input_type: str
     input: msgspec.Raw
-    fields: tuple[Value, ...]
+    raft_state: tuple[Value, ...]
     sent: tuple[tuple[NodeId, RaftMessage | GossipMessage], ...]
-    writes: tuple[int, ...]
-    reports: tuple[tuple[str, msgspec.Raw], ...]
-    # A separate field, which older releases ignore. They would reject unknown types in `reports`.
-    gossip_reports: tuple[tuple[str, msgspec.Raw], ...] = ()
+    write_tokens: tuple[int, ...]
+    raft_events: tuple[tuple[str, msgspec.Raw], ...]
+    # A separate field, which older releases ignore. They would reject unknown types in `raft_events`.
+    gossip_events: tuple[tuple[str, msgspec.Raw], ...] = ()
 
 
-RawTurn = tuple[Any, ...]  # an unencoded turn: the tag and the fields of `_Packed`
-SENT: Final = 6  # the index of the sent messages in a `RawTurn`
+RawTurn = tuple[Any, ...]  # an unencoded turn: the tag and the fields of `_EncodedTurn`
+SENT_MESSAGES_INDEX: Final = 6  # in a `RawTurn`
 _encoder: Final = msgspec.msgpack.Encoder()
-_decoder: Final = msgspec.msgpack.Decoder(tuple[_Packed | LossReport, ...])
-_INPUTS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
+_decoder: Final = msgspec.msgpack.Decoder(tuple[_EncodedTurn | LossReport, ...])
+_INPUT_DECODERS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
     kind.__name__: msgspec.msgpack.Decoder(kind)
     for kind in (Tick, FromPeer, FromGossip, FromClient, FromClients, Persisted, Order, Met, Froze, Retune)
 }
-_REPORTS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
+_RAFT_EVENT_DECODERS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
     kind.__name__: msgspec.msgpack.Decoder(kind)
     for kind in (
         ready.RoleChanged,
@@ -103,33 +102,33 @@ _REPORTS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
         ready.MembershipChanged,
     )
 }
-_GOSSIP_REPORTS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
+_GOSSIP_EVENT_DECODERS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
     kind.__name__: msgspec.msgpack.Decoder(kind) for kind in get_args(GossipTraceReport)
 }
 
 
 def capture_turn(
     at_us: Micros,
-    now: Micros,
+    node_time_us: Micros,
     input: ReplicaInput | str,
-    fields: tuple[Value, ...],
+    raft_state: tuple[Value, ...],
     sent: Sequence[tuple[NodeId, RaftMessage | GossipMessage]] = (),
-    writes: Sequence[int] = (),
-    reports: Sequence[TraceReport] = (),
+    write_tokens: Sequence[int] = (),
+    events: Sequence[TraceReport] = (),
 ) -> RawTurn:
     """Capture a turn as a plain tuple, for `encode_turn_reports`. The arguments are the fields of `TurnReport`."""
     kind = input if isinstance(input, str) else type(input).__name__
-    if not reports:
-        return ("t", at_us, now, kind, input, fields, sent, writes, ())
-    named = [(type(report).__name__, report) for report in reports]
-    raft_reports = [report for report in named if report[0] not in _GOSSIP_REPORTS]
-    gossip_reports = [report for report in named if report[0] in _GOSSIP_REPORTS]
-    return ("t", at_us, now, kind, input, fields, sent, writes, raft_reports, gossip_reports)
+    if not events:
+        return ("t", at_us, node_time_us, kind, input, raft_state, sent, write_tokens, ())
+    named = [(type(report).__name__, report) for report in events]
+    raft_reports = [report for report in named if report[0] not in _GOSSIP_EVENT_DECODERS]
+    gossip_reports = [report for report in named if report[0] in _GOSSIP_EVENT_DECODERS]
+    return ("t", at_us, node_time_us, kind, input, raft_state, sent, write_tokens, raft_reports, gossip_reports)
 
 
-def encode_turn_reports(notes: Sequence[RawTurn | LossReport]) -> bytes:
+def encode_turn_reports(reports: Sequence[RawTurn | LossReport]) -> bytes:
     """Encode captured turns and lost messages as the body of one `TraceBatch`."""
-    return _encoder.encode(notes)
+    return _encoder.encode(reports)
 
 
 def decode_turn_reports(body: bytes) -> list[TurnReport | LossReport]:
@@ -140,13 +139,13 @@ def decode_turn_reports(body: bytes) -> list[TurnReport | LossReport]:
         raise ProtocolError(f"malformed step report: {error}") from error
 
 
-def _decode_turn(packed: _Packed) -> TurnReport:
-    if len(packed.fields) not in (0, len(FIELDS)):
-        raise ProtocolError(f"malformed step report: {len(packed.fields)} fields")
-    step_input = packed.kind if packed.kind in (START, RECORD) else _INPUTS[packed.kind].decode(packed.input)
-    reports = tuple([upgrade_report(_REPORTS[kind].decode(raw)) for kind, raw in packed.reports])
-    gossip_reports = [_GOSSIP_REPORTS[kind].decode(raw) for kind, raw in packed.gossip_reports]
+def _decode_turn(packed: _EncodedTurn) -> TurnReport:
+    if len(packed.raft_state) not in (0, len(FIELDS)):
+        raise ProtocolError(f"malformed step report: {len(packed.raft_state)} fields")
+    step_input = packed.input_type if packed.input_type in (START, RECORD) else _INPUT_DECODERS[packed.input_type].decode(packed.input)
+    reports = tuple([upgrade_report(_RAFT_EVENT_DECODERS[kind].decode(raw)) for kind, raw in packed.raft_events])
+    gossip_reports = [_GOSSIP_EVENT_DECODERS[kind].decode(raw) for kind, raw in packed.gossip_events]
     if not all(map(is_plausible, gossip_reports)):
         raise ProtocolError("malformed step report: invalid gossip or failure detector state")
     reports += tuple(gossip_reports)
-    return TurnReport(packed.at_us, packed.now, step_input, packed.fields, packed.sent, packed.writes, reports)
+    return TurnReport(packed.at_us, packed.node_time_us, step_input, packed.raft_state, packed.sent, packed.write_tokens, reports)

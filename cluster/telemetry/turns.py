@@ -151,8 +151,8 @@ class LostMessage(msgspec.Struct, frozen=True, gc=False):
     """Message `number` will never be delivered.
 
     Attributes:
-        where: "sender" if it was never sent, or "receiver" if it was lost on arrival.
-        why: "cut" (partition), "loss", "throttle" (link buffer full), "down" (no process), "full" (the paused
+        location: "sender" if it was never sent, or "receiver" if it was lost on arrival.
+        cause: "cut" (partition), "loss", "throttle" (link buffer full), "down" (no process), "full" (the paused
             receiver's buffers are full), "overflow" (the router's queue is full) or "dropped" (by the user).
         fault: The ID of the responsible fault, or 0.
     """
@@ -160,8 +160,8 @@ class LostMessage(msgspec.Struct, frozen=True, gc=False):
     number: int
     step: int
     at_us: Micros
-    where: str
-    why: str
+    location: str
+    cause: str
     fault: int
 
 

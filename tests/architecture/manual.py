@@ -194,7 +194,7 @@ def _debugged(run: str, *lines: str) -> Iterator[str]:
 def _election() -> Iterator[str]:
     """Render the first election of a fault-free run as the debugger's timeline."""
     run = DebugRun(Debugger(Setup(seed=4, calm=True, faults=(), steps=1_000), lambda name, data: None), "")
-    asyncio.run(run.play())
+    asyncio.run(run.advance())
     ui = UiState(screen="time").updated(DebuggerState(row=6))
     yield from (
         "```",

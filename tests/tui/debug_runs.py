@@ -17,5 +17,5 @@ def new_debug_run(setup: Setup = PARTITIONED) -> DebugRun:
 
 def finished_debug_run(setup: Setup = PARTITIONED) -> DebugRun:
     run = new_debug_run(setup)
-    asyncio.run(run.play())
+    asyncio.run(run.advance())
     return run

@@ -50,7 +50,7 @@ def with_late_setting(view: IncidentView) -> tuple[IncidentView, IncidentView]:
     """Return the views before and after fencing is enabled in the broken run, too late for a complete fix."""
     assert view.incident is not None
     toggles = tuple(
-        replace(one, late_limitation="holds taken before never expire") if one.name == "fencing" else one
+        replace(one, mid_run_limitation="holds taken before never expire") if one.name == "fencing" else one
         for one in view.incident.settings
     )
     before, run = replace(view, incident=replace(view.incident, settings=toggles)), view.runs["broken"]

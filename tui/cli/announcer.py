@@ -137,7 +137,7 @@ class Announcer:
         _, hint = sentence_and_hint(view)
         self._new_fault_ids = []
         return [
-            f"{with_full_stop(text)} {hint.command}"
+            f"{with_full_stop(text)} {hint.plain_text}"
             if hint is not None and self._suggest_commands
             else with_full_stop(text)
         ]

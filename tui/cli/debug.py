@@ -307,7 +307,7 @@ def _open_repro(path: str, *, rerun: bool) -> tuple[ReadOnlyDebugger[Any], str]:
         debugger = Debugger(repro.setup, _write)
         has_violation = outcome.violation is not None
     if has_violation:
-        debugger.to_violation()
+        debugger.go_to_violation()
     return debugger, warning
 
 

@@ -123,7 +123,7 @@ def command(
         _require_recorded_pairs(slugs, ensure_runs_dir(runs))
     demo = DemoState(
         slugs,
-        index=start_at - 1,
+        agenda_index=start_at - 1,
         incident_duration_s=incident_duration_s,
         remaining_s=incident_duration_s,
         headlines=_headlines(slugs),

@@ -163,7 +163,7 @@ async def _capture_debugger(out: Path) -> None:
     shot = DEBUG_SHOT
     setup = Setup(seed=shot.seed, calm=True, clients=1, faults=(), steps=3_000, schedule=shot.schedule)
     run = DebugRun(Debugger(setup, lambda name, data: None), f"seed {shot.seed}")
-    await run.play()
+    await run.advance()
     screenshot = await capture_dashboard(
         EMPTY, shot.size, shot.keys, UiState(screen="time", has_lab=False), debugged=run
     )

@@ -55,7 +55,9 @@ def legend_rows(legend: Legend, ui: UiState, query: str, width: int) -> list[Row
 
 def _legend_rows(legend: Legend, ui: UiState, query: str, width: int) -> Iterator[Row]:
     for section, symbols in legend.items():
-        shown = [(symbol.plain if ui.ascii and symbol.plain else symbol.glyph, symbol) for symbol in symbols]
+        shown = [
+            (symbol.ascii_glyph if ui.ascii and symbol.ascii_glyph else symbol.glyph, symbol) for symbol in symbols
+        ]
         found = [
             (glyph, symbol_entry)
             for glyph, symbol_entry in shown

@@ -21,4 +21,4 @@ def handle_click(message: RowPane.Clicked, screen: ModeScreen, context: Context,
     places = {pane.name: place for place, pane in enumerate(screen.shown_panes(), 1)}
     if message.pane in places:
         store.dispatch(r.PaneChosen(len(places), to=places[message.pane]))
-    context.current.click(Click(message.pane, message.text, message.column, message.line, message.times))
+    context.current.click(Click(message.pane, message.text, message.column, message.line, message.click_count))

@@ -92,7 +92,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         if not self.is_mounted:
             return 0
         pane = self.query_one(RowPane)
-        pane.plain = ui.ascii
+        pane.ascii_only = ui.ascii
         rows = self.text(view, replace(ui, scroll=0) if ui.scroll else ui, pane.content_width - 2)
         while rows and not "".join(text for text, _ in rows[-1]).strip():
             rows.pop()

@@ -125,9 +125,9 @@ class ModeScreen(CompleteFrames):
         self.set_class(width >= WIDE_SIZE[0] and height >= WIDE_SIZE[1], "-wide", update=False)
         self.set_class(ui.mode == "REPLAY" and self.VIEW is None, "-replay", update=False)
         self.app.set_class(ui.presenting, "-presents")  # on the app, so that toasts over dialogs clear the narration
-        self._find_widget("narrator").frame(ui.presenting)
+        self._find_widget("narrator").set_framed(ui.presenting)
         for pane in self.query(RowPane):
-            pane.plain = ui.ascii
+            pane.ascii_only = ui.ascii
         alone = ui.zoom or ui.presenting or not single
         shown = {focused} if alone else {focused, *self.secondary_panes(focused, item_count)}
         for pane in self.query(".framed").results(RowPane):

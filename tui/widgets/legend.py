@@ -26,7 +26,7 @@ class Symbol(NamedTuple):
     glyph: str
     style: str
     meaning: str
-    plain: str = ""
+    ascii_glyph: str = ""
 
 
 # Symbols by section heading.

@@ -42,22 +42,22 @@ CACHED_STRIPS_MAX = 500  # the size of the line cache: several screenfuls
 class RowPane(Widget):
     """Displays rows, with a titled border if `framed`. The content area is `content_width` by `content_height`.
 
-    `pane` is the name that the widget's messages carry, and `sheet` resolves the style names in its rows.
+    `pane` is the name that the widget's messages carry, and `theme_styles` resolves the style names in its rows.
     """
 
     ALLOW_SELECT = False
     can_focus = False
 
     class Clicked(Message):
-        """A click, with the text of the row and the position in the pane. `times` is 2 for a double click."""
+        """A click, with the text of the row and the position in the pane. `click_count` is 2 for a double click."""
 
-        def __init__(self, pane: str, text: str, column: int, line: int, times: int) -> None:
+        def __init__(self, pane: str, text: str, column: int, line: int, click_count: int) -> None:
             super().__init__()
             self.pane = pane
             self.text = text
             self.column = column
             self.line = line
-            self.times = times
+            self.click_count = click_count
 
     class Resized(Message):
         """The pane needs new rows, usually because its size changed."""
@@ -77,14 +77,14 @@ class RowPane(Widget):
             super().__init__()
             self.text = text
 
-    def __init__(self, pane: str, sheet: ThemeStyles, *, framed: bool = False, classes: str = "") -> None:
+    def __init__(self, pane: str, theme_styles: ThemeStyles, *, framed: bool = False, classes: str = "") -> None:
         super().__init__(id=pane, classes=f"{'framed ' if framed else ''}{classes}".strip())
         self.pane = pane
         self.framed = framed
-        self._theme_styles = sheet
+        self._theme_styles = theme_styles
         self._rows: list[Row] = []
         # Whether to translate glyphs to ASCII.
-        self.plain = False
+        self.ascii_only = False
         self._framed_rows: dict[Row, Row] = {}  # each row with its side borders added
         self._frame_key: tuple[int, str] = (0, "")
         self._shown_size: Size | None = None  # the pane's size at the last `show`
@@ -103,7 +103,7 @@ class RowPane(Widget):
         """The height of the content area."""
         return max(0, self.outer_size.height - (2 if self.framed else 0))
 
-    def frame(self, framed: bool) -> None:
+    def set_framed(self, framed: bool) -> None:
         """Turn the border on or off."""
         if framed != self.framed:
             self.framed = framed
@@ -120,16 +120,22 @@ class RowPane(Widget):
         self._theme_styles = theme_styles
         self.refresh()
 
-    def show(self, rows: Sequence[Row], head: Row = BLANK_ROW, foot: Row = BLANK_ROW, is_focused: bool = False) -> int:
+    def show(
+        self, rows: Sequence[Row], title: Row = BLANK_ROW, footer: Row = BLANK_ROW, is_focused: bool = False
+    ) -> int:
         """Replace the pane's rows, and return the number of changed lines.
 
-        `head` and `foot` go into the top and bottom border. `is_focused` highlights the border of the focused pane.
+        `title` and `footer` go into the top and bottom border. `is_focused` highlights the border of the focused pane.
         """
         if self._drag_start is not None and self._selection is not None:
             return 0  # keep the content still during a mouse selection
         self._shown_size = self.outer_size
         kept = list(rows[: self.content_height])
-        lines = list(map(make_row_printable, kept)) if not self.framed else self._in_frame(kept, head, foot, is_focused)
+        lines = (
+            list(map(make_row_printable, kept))
+            if not self.framed
+            else self._add_border(kept, title, footer, is_focused)
+        )
         width = self.outer_size.width
         old = self._rows
         self._rows = lines
@@ -140,7 +146,7 @@ class RowPane(Widget):
             self.refresh(*_merge_into_regions(changed, width))
         return len(changed)
 
-    def _in_frame(self, rows: list[Row], head: Row, foot: Row, is_focused: bool) -> list[Row]:
+    def _add_border(self, rows: list[Row], title: Row, footer: Row, is_focused: bool) -> list[Row]:
         """Add the border. Its top and bottom are ordinary rows, so a new title repaints only one line."""
         style = "frame.lit" if is_focused else "frame"
         edge = ("│", style)
@@ -157,7 +163,7 @@ class RowPane(Widget):
         }
         self._frame_key = key
         body = [self._framed_rows[row] for row in rows]
-        return [border_row("╭", "╮", head, (), width, style), *body, border_row("╰", "╯", (), foot, width, style)]
+        return [border_row("╭", "╮", title, (), width, style), *body, border_row("╰", "╯", (), footer, width, style)]
 
     def refresh(self, *regions: Region, repaint: bool = True, layout: bool = False, recompose: bool = False) -> Self:
         if not regions or len(self._strips) + len(self._escaped_rows) > CACHED_STRIPS_MAX:
@@ -167,14 +173,14 @@ class RowPane(Widget):
 
     def render_lines(self, crop: Region) -> list[Strip]:
         """Bypass Textual's border and padding pass, which costs more than rendering the lines."""
-        strips = self.strips(crop.line_range)
+        strips = self.render_strips(crop.line_range)
         return (
             strips
             if crop.column_span == (0, self.outer_size.width)
             else [strip.crop(*crop.column_span) for strip in strips]
         )
 
-    def strips(self, lines: Collection[int]) -> list[Strip]:
+    def render_strips(self, lines: Collection[int]) -> list[Strip]:
         """Render whole lines as strips, using the cache."""
         width = self.outer_size.width
         keys = [(self._rows[y] if y < len(self._rows) else BLANK_ROW, self._selected_columns(y)) for y in lines]
@@ -198,12 +204,12 @@ class RowPane(Widget):
 
     def render_escaped(self, lines: Collection[int], console: Console) -> list[str]:
         """Render whole lines with escape sequences. Rows inside a border usually need no intermediate strip."""
-        if not self.framed or self.plain or self._selection is not None or self._colour_filters():
-            return [strip.render(console) for strip in self.strips(lines)]
+        if not self.framed or self.ascii_only or self._selection is not None or self._colour_filters():
+            return [strip.render(console) for strip in self.render_strips(lines)]
         texts = []
         for y in lines:
             if not 0 < y < len(self._rows) - 1:
-                texts.append(self.strips((y,))[0].render(console))
+                texts.append(self.render_strips((y,))[0].render(console))
                 continue
             row = self._rows[y]
             text = self._escaped_rows.get(row)
@@ -221,8 +227,8 @@ class RowPane(Widget):
         width = self.outer_size.width
         if y >= len(self._rows):
             return Strip.blank(width, sheet.base)
-        row = self._rows[y] if not self.plain else tuple((_to_ascii(text), name) for text, name in self._rows[y])
-        segments = [Segment(text, sheet.style_of(text, name)) for text, name in row]
+        row = self._rows[y] if not self.ascii_only else tuple((_to_ascii(text), name) for text, name in self._rows[y])
+        segments = [Segment(text, sheet.style_for_span(text, name)) for text, name in row]
         is_padded = self.framed and 0 < y < len(self._rows) - 1  # already padded to the full width
         strip = Strip(segments, width) if is_padded else Strip(segments).adjust_cell_length(width, sheet.base)
         start, end = self._selected_columns(y)
@@ -235,7 +241,7 @@ class RowPane(Widget):
     def text_rows(self) -> list[str]:
         """Return the displayed lines without styles."""
         rows = ["".join(text for text, _ in row) for row in self._rows]
-        return [_to_ascii(row) for row in rows] if self.plain else rows
+        return [_to_ascii(row) for row in rows] if self.ascii_only else rows
 
     def cursor_position(self) -> Offset | None:
         """Return the screen position of the caret or of the selected row, if there is one."""
@@ -252,7 +258,7 @@ class RowPane(Widget):
 
     # ---- mouse input ------------------------------------------------------------------------------------------------
 
-    def _cell(self, event: events.MouseEvent) -> CellPosition:
+    def _position_of(self, event: events.MouseEvent) -> CellPosition:
         edge = int(self.framed)
         line = min(max(event.y, edge), max(edge, self.outer_size.height - 1 - edge))
         return CellPosition(line, min(max(event.x, edge), max(edge, self.outer_size.width - 1 - edge)))
@@ -260,13 +266,15 @@ class RowPane(Widget):
     def on_mouse_down(self, event: events.MouseDown) -> None:
         self.deselect()
         if event.button == 1:
-            self._drag_start = self._cell(event)
+            self._drag_start = self._position_of(event)
             self.capture_mouse()
 
     def on_mouse_move(self, event: events.MouseMove) -> None:
-        if self._drag_start is not None and (self._selection is not None or self._cell(event) != self._drag_start):
+        if self._drag_start is not None and (
+            self._selection is not None or self._position_of(event) != self._drag_start
+        ):
             self._selection = Selection(
-                self._drag_start, self._cell(event), int(self.framed), self.outer_size.width - int(self.framed)
+                self._drag_start, self._position_of(event), int(self.framed), self.outer_size.width - int(self.framed)
             )
             self.refresh()
 

@@ -162,14 +162,14 @@ class ThemeStyles:
             result = self._styles[name] = self._build_style(name)
         return result
 
-    def style_of(self, text: str, name: str) -> Style:
+    def style_for_span(self, text: str, name: str) -> Style:
         """Return the style of a span. A blank cursor span gets the base style, or it would stripe every table."""
         return self.base if name == "cursor" and text.isspace() else self.style(name)
 
     def render_escaped(self, row: Row, console: Console) -> str:
         """Render a row with escape sequences."""
         colours = console._color_system or ColorSystem.TRUECOLOR
-        return "".join([Strip.render_style(self.style_of(text, name), text, colours) for text, name in row])
+        return "".join([Strip.render_style(self.style_for_span(text, name), text, colours) for text, name in row])
 
     def is_defined(self, name: str) -> bool:
         """Return whether every part of a style name is defined."""

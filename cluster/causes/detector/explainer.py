@@ -44,16 +44,16 @@ NEGATED: Final = "negated"
 def _read_suspicion(line: WordReader, pattern: Pattern) -> Pattern:
     """Parse the rest of `n3 suspected [by NODES]` or `suspected [of] [n3] [by NODES]`."""
     if line.previous == "not":
-        if not line.skip(SUSPECTED):
+        if not line.accept(SUSPECTED):
             raise invalid_word(line.take("'suspected'"), "'suspected'", (SUSPECTED,))
         pattern = replace(pattern, value=NEGATED)
     subjects = pattern.at_nodes
-    if not subjects and (line.skip("of") or line.next not in ("", "by")):
+    if not subjects and (line.accept("of") or line.next_word not in ("", "by")):
         word = line.take("a node such as n3")
         subjects = tuple(word.key.split(","))
         if not all(map(is_node_id, subjects)):
             raise invalid_word(word, "a node such as n3")
-    observers = read_targets(line) if line.skip("by") else ()
+    observers = read_targets(line) if line.accept("by") else ()
     if len(subjects) == 1 and observers == subjects:
         raise UsageError(f"{subjects[0]} does not monitor itself: name another node after 'by'")
     return replace(pattern, subjects=subjects, at_nodes=observers)
@@ -76,7 +76,7 @@ class DetectorExplainer(Explainer):
             "a node begins to suspect another",
             _starts_or_ends_suspicion,
             aliases=("suspicion", "suspect"),
-            read=_read_suspicion,
+            parse_arguments=_read_suspicion,
             check_trace=check_gossip_is_traced,
         ),
         EventType(
@@ -84,11 +84,11 @@ class DetectorExplainer(Explainer):
             "a node stops suspecting another",
             _starts_or_ends_suspicion,
             aliases=("not",),
-            read=_read_suspicion,
+            parse_arguments=_read_suspicion,
             check_trace=check_gossip_is_traced,
         ),
     )
-    parts = ("phi",)
+    state_parts = ("phi",)
     invariants = DETECTOR_INVARIANTS
 
     def event_claims(self, turn: Turn) -> Sequence[Claim]:
@@ -135,7 +135,7 @@ class DetectorExplainer(Explainer):
         findings: list[Claim] = [summary] if summary.observers or summary.earlier else []
         return [*findings, Suspects(step, node, subjects)] if subjects else findings
 
-    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
+    def list_state(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
         check_gossip_is_traced(trace)
         view = detector_at(trace, node, step)
         if view is None:

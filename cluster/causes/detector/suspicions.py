@@ -68,7 +68,7 @@ def _newest_suspicions(trace: RunTrace, subject: NodeId, step: int) -> dict[Node
                 continue
             if verdict.convicted:
                 found[turn.node] = _Suspicion(turn)
-            elif turn.node in found and trace.gap(turn.node, found[turn.node].started.step, turn.step) is None:
+            elif turn.node in found and trace.find_gap(turn.node, found[turn.node].started.step, turn.step) is None:
                 found[turn.node] = _Suspicion(found[turn.node].started, turn)
     return found
 
@@ -78,7 +78,7 @@ def summarize_suspicions(trace: RunTrace, subject: NodeId, nodes: Sequence[NodeI
     views = {node: detector_at(trace, node, step) for node in nodes if node != subject}
     observers = [node for node, view in views.items() if view is not None and view.suspects(subject)]
     running = [node for node in views if trace.process_state(node, step) != "down"]
-    unknown = [node for node in running if views[node] is None and trace.gap(node, 0, step) is not None]
+    unknown = [node for node in running if views[node] is None and trace.find_gap(node, 0, step) is not None]
     suspicions = _newest_suspicions(trace, subject, step)
     earlier = [node for node in views if node in suspicions and node not in (*observers, *unknown)]
     return SuspectedBy(step, subject, tuple(observers), tuple(earlier), tuple(unknown))

@@ -33,9 +33,9 @@ from cluster.telemetry.turns import GOSSIP, TraceReport, Turn
 def _read_rumour(line: WordReader, pattern: Pattern) -> Pattern:
     """Parse the rest of `rumor [TEXT] [at NODES]`."""
     words = []
-    while line.next not in ("", "at", "of"):
+    while line.next_word not in ("", "at", "of"):
         words.append(line.take("").text)
-    nodes = read_targets(line) if line.skip("at", "of") else pattern.at_nodes
+    nodes = read_targets(line) if line.accept("at", "of") else pattern.at_nodes
     return replace(pattern, value=" ".join(words), at_nodes=nodes)
 
 
@@ -49,11 +49,11 @@ class GossipExplainer(Explainer):
             "a node starts or learns a rumor",
             lambda turn, pattern: bool(matching_rumours(turn, pattern.value)),
             aliases=("rumour",),
-            read=_read_rumour,
+            parse_arguments=_read_rumour,
             check_trace=check_gossip_is_traced,
         ),
     )
-    parts = ("gossip",)
+    state_parts = ("gossip",)
     invariants = GOSSIP_INVARIANTS
 
     def event_claims(self, turn: Turn) -> Sequence[Claim]:
@@ -75,7 +75,7 @@ class GossipExplainer(Explainer):
     ) -> list[Claim] | None:
         return explain_gossip_violation(trace, violation)
 
-    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
+    def list_state(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
         check_gossip_is_traced(trace)
         endpoints = endpoints_at(trace, node, step)
         if not endpoints or trace.process_state(node, step) == "down":

@@ -38,7 +38,7 @@ def trace_relay_path(trace: RunTrace, arrival_turn: Turn, subject: NodeId) -> It
     turn = arrival_turn
     while turn.node != subject:
         yield HeartbeatReceived(turn.step, turn.node, turn.sender, received_message_id(trace, turn), subject, *version)
-        sending = trace.sender_of(turn.trigger)
+        sending = trace.sending_turn(turn.trigger)
         earlier = () if sending is None else turns_of_process_back_from(trace, sending)
         source = next((each for each in earlier if new_heartbeat_in(each, subject) is not None), None)
         if source is None or new_heartbeat_in(source, subject) != version:

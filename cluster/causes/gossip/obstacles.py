@@ -41,7 +41,7 @@ def find_obstacles(
     period = trace.losses[
         bisect_left(trace.losses, since_step, key=_step) : bisect_right(trace.losses, until_step, key=_step)
     ]
-    messages = [message for lost in period if (message := trace.message(lost.number)) is not None]
+    messages = [message for lost in period if (message := trace.find_message(lost.number)) is not None]
     messages = [message for message in messages if _could_inform(message.sent, is_informed, receivers or nodes)]
     found: list[Claim] = []
     faults = {fault.id for _, fault in faults_on(trace, nodes, since_step, until_step)}
@@ -50,7 +50,7 @@ def find_obstacles(
         messages = [message for message in messages if node not in (message.sent.sender, message.sent.receiver)]
         ends = {message.sent.number: (message.sent.sender, message.sent.receiver) for message in own}
         undelivered = classify_undelivered(trace, own, until_step)
-        faults |= undelivered.faults
+        faults |= undelivered.fault_ids
         for step, losses in undelivered.lost:
             peers = {end for number in losses.messages for end in ends[number]} - {node}
             found.append(GossipLost(step, node, tuple(sorted_by_number(peers)), losses))
@@ -83,10 +83,10 @@ def _find_oldest_delayed(
             break
         for sent in turn.sent:
             message = (
-                trace.message(sent.number)
+                trace.find_message(sent.number)
                 if sent.receiver == node and _could_inform(sent, is_informed, (node,))
                 else None
             )
-            if message is not None and trace.outcome(message, until_step) is None:
+            if message is not None and trace.message_outcome(message, until_step) is None:
                 return sent
     return None

@@ -39,14 +39,14 @@ class _Rumour:
         infections: The turns of each infected node, oldest first. A node that restarts is infected again.
     """
 
-    def __init__(self, trace: RunTrace, newest: Turn, report: RumourReceived, until: int) -> None:
+    def __init__(self, trace: RunTrace, infection: Turn, report: RumourReceived, until_step: int) -> None:
         self.origin = report.origin
         self.text = report.text
-        turns = [turn for turn in trace.turns if turn.step <= until and _infects(turn, report)]
+        turns = [turn for turn in trace.turns if turn.step <= until_step and _infects(turn, report)]
         # An origin that restarts can start an identical rumor again.
         starts = [turn.step for turn in turns if not turn.sender]
-        first = max([step for step in starts if step <= newest.step], default=0)
-        last = min([step - 1 for step in starts if step > newest.step], default=until)
+        first = max([step for step in starts if step <= infection.step], default=0)
+        last = min([step - 1 for step in starts if step > infection.step], default=until_step)
         turns = [turn for turn in turns if first <= turn.step <= last]
         self.start = next((turn for turn in turns if not turn.sender), None)
         self.first_step = turns[0].step
@@ -91,7 +91,7 @@ def explain_rumour(
         return [claim for node in targets for claim in _explain_arrival(trace, rumour, node, step)]
     reached = [node for node in nodes if node in rumour.infections]
     lacking = [node for node in nodes if node not in rumour.infections]
-    unknown = [node for node in lacking if trace.gap(node, _earliest_relevant_step(rumour), step) is not None]
+    unknown = [node for node in lacking if trace.find_gap(node, _earliest_relevant_step(rumour), step) is not None]
     missing = [node for node in lacking if node not in unknown]
     answer: list[Claim] = [
         RumourSpread(step, rumour.origin, rumour.text, tuple(reached), tuple(missing), tuple(unknown))
@@ -166,8 +166,8 @@ def _infection_path(trace: RunTrace, rumour: _Rumour, infection: Turn) -> list[C
 
 def _infection_of_sender(trace: RunTrace, rumour: _Rumour, turn: Turn) -> Turn | None:
     """Find the turn in which the sender of the received message had itself been infected, unless a gap may hide it."""
-    sending = trace.sender_of(turn.trigger)
+    sending = trace.sending_turn(turn.trigger)
     if sending is None:
         return None
     earlier = [each for each in rumour.infections.get(turn.sender, ()) if each.step <= sending.step]
-    return earlier[-1] if earlier and trace.gap(turn.sender, earlier[-1].step, sending.step) is None else None
+    return earlier[-1] if earlier and trace.find_gap(turn.sender, earlier[-1].step, sending.step) is None else None

@@ -73,7 +73,7 @@ def updates_since_snapshot(trace: RunTrace, node: NodeId, step: int, kind: type[
         for update in reports_of(turn, kind):
             updates.append((turn, update))
             if update.is_complete:
-                return updates[::-1] if trace.gap(node, turn.step, step) is None else []
+                return updates[::-1] if trace.find_gap(node, turn.step, step) is None else []
     return []
 
 
@@ -101,7 +101,7 @@ def endpoint_claim(step: int, node: NodeId, endpoint: EndpointSnapshot) -> Endpo
 
 def received_message_id(trace: RunTrace, turn: Turn) -> int:
     """Return the id of the message that a turn received, or 0 if its sending was not traced."""
-    return turn.trigger if trace.message(turn.trigger) is not None else 0
+    return turn.trigger if trace.find_message(turn.trigger) is not None else 0
 
 
 def settings_change_claims(turns: Iterable[Turn]) -> list[Claim]:

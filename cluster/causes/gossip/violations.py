@@ -94,7 +94,7 @@ def _key_changes(trace: RunTrace, node: NodeId, subject: NodeId, key: str, until
     known_step = 0
     for turn, endpoint in _endpoint_history(trace, node, subject, until_step):
         new_state = _key_state_and_version(endpoint, key)
-        if new_state != state and trace.gap(node, known_step, turn.step) is None:
+        if new_state != state and trace.find_gap(node, known_step, turn.step) is None:
             changes.append(KeyChanged(turn.step, node, subject, key, *new_state))
         state = new_state
         known_step = turn.step
@@ -116,7 +116,7 @@ def _explain_surviving_key(trace: RunTrace, observer: NodeId, subject: NodeId, k
     history = _endpoint_history(trace, observer, subject, step)
     for (earlier, before), (turn, after) in pairwise(history):
         is_past_deletion = before.max_version < deletion.version <= after.max_version and turn.step > deletion.step
-        is_certain = trace.gap(observer, earlier.step, turn.step) is None
+        is_certain = trace.find_gap(observer, earlier.step, turn.step) is None
         if is_past_deletion and is_certain and turn.sender and _key_state_and_version(after, key)[0] is KeyState.LIVE:
             message = received_message_id(trace, turn)
             answer.append(DeletionSkipped(turn.step, observer, turn.sender, message, subject, key, after.max_version))

@@ -32,7 +32,7 @@ def parse_breakpoints(texts: tuple[str, ...]) -> tuple[Pattern, ...]:
     for text in texts:
         line = WordReader(text, split(text, signs=False))
         patterns.append(read_pattern(line, PROTOCOLS))
-        line.end()
+        line.expect_end()
     return tuple(patterns)
 
 

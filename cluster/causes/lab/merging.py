@@ -74,7 +74,8 @@ _TRACED_EVENT_TYPES: Final = (
 class TraceMerger:
     """Orders reports by time and converts them to trace records.
 
-    Queue input with `add_reports` and `add_event`, in any order. Then call `settle` to merge it up to a given time.
+    Queue input with `add_reports` and `add_event`, in any order. Then call `merge_until` to merge it up to a given
+    time.
 
     Args:
         on_record: Receives each trace record, in order.
@@ -103,14 +104,14 @@ class TraceMerger:
 
     # ---- input --------------------------------------------------------------------------------------------------
 
-    def add_reports(self, node: NodeId, body: bytes, missed: int = 0) -> None:
+    def add_reports(self, node: NodeId, body: bytes, dropped_count: int = 0) -> None:
         """Queue an encoded batch of reports from `node`. Raise `ProtocolError` if `body` is malformed.
 
-        `missed` is the number of reports that were dropped before this batch.
+        `dropped_count` is the number of reports that were dropped before this batch.
 
         The supervisor adds its own drops to the next batch of any node, so a drop interrupts the trace of every node.
         """
-        self._drops += bool(missed)
+        self._drops += bool(dropped_count)
         for report in decode_turn_reports(body):
             if self._drops_marked.get(node, 0) != self._drops:
                 self._drops_marked[node] = self._drops
@@ -130,7 +131,7 @@ class TraceMerger:
 
     # ---- output -------------------------------------------------------------------------------------------------
 
-    def settle(self, until_us: Micros) -> None:
+    def merge_until(self, until_us: Micros) -> None:
         """Convert the queued reports up to machine time `until_us` to records, and pass them to `on_record`.
 
         The caller must not add an earlier report afterwards.
@@ -142,7 +143,7 @@ class TraceMerger:
             elif isinstance(item, LossReport):
                 self._on_loss(item)
             elif isinstance(item, GapCause):
-                self._interrupt(node, item)
+                self._open_gap(node, item)
             elif isinstance(item, MembershipReported):
                 self._configurations[item.node] = item
             elif isinstance(item, TelemetryLost):
@@ -151,13 +152,13 @@ class TraceMerger:
                 self._on_freeze(item, at_us)
             elif isinstance(item, FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged):
                 previous_state = self._processes.get(item.node, "") if isinstance(item, ProcessChanged) else ""
-                if self._is_new(item):
+                if self._accept_event(item):
                     self._add_event(item, previous_state)
                     self._add_pauses_hidden_by_freeze(item)
 
-    def time_of(self, at_us: Micros) -> Micros:
+    def to_trace_time(self, machine_us: Micros) -> Micros:
         """Convert a machine time to trace time, capped at the time of the newest step."""
-        return min(self.times[-1], at_us - self._began_us)
+        return min(self.times[-1], machine_us - self._began_us)
 
     def _begin_step(self, at_us: Micros) -> tuple[int, Micros]:
         """Add a step, and return its number and its trace time, which excludes freezes."""
@@ -165,7 +166,7 @@ class TraceMerger:
         self.times.append(now)
         return len(self.times) - 1, now
 
-    def _next_number(self) -> int:
+    def _allocate_id(self) -> int:
         """Allocate an id. Messages and all other inputs share one sequence."""
         self._number += 1
         return self._number
@@ -179,7 +180,7 @@ class TraceMerger:
 
     # ---- turns --------------------------------------------------------------------------------------------------
 
-    def _interrupt(self, node: NodeId, cause: GapCause) -> None:
+    def _open_gap(self, node: NodeId, cause: GapCause) -> None:
         """Start a gap in the trace of `node`, or of all nodes if `node` is ""."""
         for affected in [node] if node else self._fields:
             self._add_record(TraceInterrupted(len(self.times), affected, cause))
@@ -190,7 +191,7 @@ class TraceMerger:
         """Add a node's turn. After a gap, the first report with `fields` (role, term, etc.) also restores its state."""
         if report.input == RECORD and node in self._fields:
             self._stale.add(node)  # tracing was off
-        if node not in self._stale or not report.fields:
+        if node not in self._stale or not report.raft_state:
             self._add_turn(node, report)
             return
         self._stale.discard(node)
@@ -199,13 +200,13 @@ class TraceMerger:
             self._add_turn(node, report)
             return
         # The fields include the changes made in the gap, so record them as a state and not as this input's effects.
-        self._add_turn(node, replace(report, fields=()))
-        self._add_turn(node, TurnReport(report.at_us, report.now, RECORD, report.fields, (), (), ()))
+        self._add_turn(node, replace(report, raft_state=()))
+        self._add_turn(node, TurnReport(report.at_us, report.node_time_us, RECORD, report.raft_state, (), (), ()))
 
     def _configuration_report(self, node: NodeId, report: TurnReport) -> tuple[MembershipChanged, ...]:
         """Return the Raft membership of a node that already leads when its trace begins, or () if it is unknown."""
         known = self._configurations.get(node)
-        state = dict(zip(FIELDS, report.fields, strict=False))
+        state = dict(zip(FIELDS, report.raft_state, strict=False))
         if known is None or state.get("role") != "leader" or state.get("term") != known.term:
             return ()
         return (MembershipChanged(known.index, known.term, known.membership, known.committed),)
@@ -225,27 +226,27 @@ class TraceMerger:
                 number = delivery.number
         else:
             kind = reported_input if isinstance(reported_input, str) else input_kind(input)
-        trigger = number or self._next_number()
+        trigger = number or self._allocate_id()
         sent = tuple(
             [self._track_sent(step, now, node, to, message, is_heartbeat=is_heartbeat) for to, message in report.sent]
         )
         fields = self._fields.setdefault(node, FieldTracker())
-        changed = fields.changes(report.fields, report.now - now) if report.fields else ()
-        reports = (*self._configuration_report(node, report), *report.reports) if kind == RECORD else report.reports
-        self._add_record(Turn(step, now, node, kind, trigger, input, changed, sent, report.writes, reports))
+        changed = fields.changes(report.raft_state, report.node_time_us - now) if report.raft_state else ()
+        reports = (*self._configuration_report(node, report), *report.events) if kind == RECORD else report.events
+        self._add_record(Turn(step, now, node, kind, trigger, input, changed, sent, report.write_tokens, reports))
         for receiver in sorted({outgoing.receiver for outgoing in sent}):
             if self._processes.get(receiver) == "down":
                 self._lose_in_flight(receiver, step, now)
 
     def _track_sent(
-        self, step: int, now: Micros, node: NodeId, to: NodeId, message: WireMessage, *, is_heartbeat: bool
+        self, step: int, at_us: Micros, node: NodeId, receiver: NodeId, message: WireMessage, *, is_heartbeat: bool
     ) -> SentMessage:
         kind = message_kind(message, beat=is_heartbeat or _is_heartbeat(message))
-        sent = SentMessage(self._next_number(), step, now, node, to, kind, message)
-        self._in_flight.setdefault(to, {}).setdefault((node, message), deque()).append(sent)
+        sent = SentMessage(self._allocate_id(), step, at_us, node, receiver, kind, message)
+        self._in_flight.setdefault(receiver, {}).setdefault((node, message), deque()).append(sent)
         return sent
 
-    def forget(self, step: int) -> None:
+    def forget_messages_up_to(self, step: int) -> None:
         """Stop tracking the messages that were sent up to `step` and are still in flight."""
         for inbound in self._in_flight.values():
             for key, copies in list(inbound.items()):
@@ -276,9 +277,9 @@ class TraceMerger:
         sent = self._pop_in_flight(report.sender, report.receiver, report.message)
         if sent is not None:
             step, now = self._begin_step(report.at_us)
-            self._add_record(LostMessage(sent.number, step, now, report.where, report.why, report.fault))
+            self._add_record(LostMessage(sent.number, step, now, report.location, report.cause, report.fault))
 
-    def _is_new(self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged) -> bool:
+    def _accept_event(self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged) -> bool:
         """Check whether an event belongs in the trace, and remember it.
 
         This filters out extensions of a fault, pauses caused by a freeze, and all check results except the first
@@ -316,11 +317,11 @@ class TraceMerger:
                     self._processes[node] = "paused"
                     self._add_event(ProcessChanged(event.at_us, node, "paused", 0, 0, f"pause #{event.id}"), "up")
 
-    def _lose_in_flight(self, node: NodeId, step: int, now: Micros) -> None:
+    def _lose_in_flight(self, node: NodeId, step: int, at_us: Micros) -> None:
         """Record all messages in flight to a stopped process as lost."""
         for copies in self._in_flight.pop(node, {}).values():
             for sent in copies:
-                self._add_record(LostMessage(sent.number, step, now, "receiver", "down", 0))
+                self._add_record(LostMessage(sent.number, step, at_us, "receiver", "down", 0))
 
 
 def _stops_tracing(event: CommandDone) -> bool:

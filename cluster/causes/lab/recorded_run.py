@@ -28,8 +28,8 @@ STEPS_MAX: Final = 100_000  # a few minutes, or 60 MB
 class RecordedRun(LoggedRun):
     """A recorded or live lab run, as a `DebuggableRun`.
 
-    Queue the nodes' trace reports with `add_reports` and the lab's events with `add_event`. `settle` then orders them
-    by time and appends them to `trace`.
+    Queue the nodes' trace reports with `add_reports` and the lab's events with `add_event`. `merge_until` then orders
+    them by time and appends them to `trace`.
 
     Args:
         opened: The lab's opening event, which gives the start time, the nodes and the injected bugs.
@@ -40,9 +40,9 @@ class RecordedRun(LoggedRun):
     def __init__(self, opened: LabOpened, *, over: bool, steps_max: int = STEPS_MAX) -> None:
         self._trace = RunTrace(PROTOCOLS)
         self._steps_max = steps_max
-        self._missed = 0
+        self._dropped_count = 0
         self.nodes: tuple[NodeId, ...] = opened.nodes
-        self.mistakes = opened.injected_bugs  # the names of the injected bugs
+        self.injected_bugs = opened.injected_bugs  # the names of the injected bugs
         self.over = over  # whether the run has ended
         self._trimmed_to_step = 0  # the trace has been discarded up to this step
         self._merger = TraceMerger(lambda record: self.trace.add(record), opened.at_us)
@@ -56,7 +56,9 @@ class RecordedRun(LoggedRun):
     def gap_warning(self) -> str:
         """A one-line warning if trace records were dropped, or ""."""
         return (
-            f"{self._missed:,} trace records were dropped under load: some causes are missing" if self._missed else ""
+            f"{self._dropped_count:,} trace records were dropped under load: some causes are missing"
+            if self._dropped_count
+            else ""
         )
 
     @property
@@ -64,10 +66,13 @@ class RecordedRun(LoggedRun):
         """Whether the oldest steps have been discarded."""
         return self._trimmed_to_step > 0
 
-    def add_reports(self, node: NodeId, body: bytes, missed: int = 0) -> None:
-        """Add a batch of reports that follows `missed` dropped ones. Raise `ProtocolError` if it is malformed."""
-        self._missed += missed
-        self._merger.add_reports(node, body, missed)
+    def add_reports(self, node: NodeId, body: bytes, dropped_count: int = 0) -> None:
+        """Add a batch of reports that follows `dropped_count` dropped ones.
+
+        Raise `ProtocolError` if it is malformed.
+        """
+        self._dropped_count += dropped_count
+        self._merger.add_reports(node, body, dropped_count)
 
     def add_event(self, event: Event) -> None:
         if isinstance(event, NodeAdded):
@@ -76,13 +81,13 @@ class RecordedRun(LoggedRun):
             self.violation = RecordedViolation(event.check_name, event.evidence, event.at_us)
         self._merger.add_event(event)
 
-    def settle(self, until_us: Micros) -> None:
+    def merge_until(self, until_us: Micros) -> None:
         """Add the queued reports up to machine time `until_us` to the trace, and trim the trace if it is full."""
-        self._merger.settle(until_us)
+        self._merger.merge_until(until_us)
         if not self.over and self.steps_available - self._trimmed_to_step > self._steps_max:
             self._trimmed_to_step = self.steps_available - self._steps_max // 2
             self._trace = self.trace.trimmed_to(self._trimmed_to_step, self.nodes)
-            self._merger.forget(self._trimmed_to_step)
+            self._merger.forget_messages_up_to(self._trimmed_to_step)
 
     def find_in_flight(self, sender: NodeId, receiver: NodeId, message: WireMessage) -> SentMessage | None:
         """Return the oldest in-flight message with this content, or None if its sending was not traced."""
@@ -100,5 +105,5 @@ class RecordedRun(LoggedRun):
         return (
             0
             if self.violation is None
-            else self.step_at(self._merger.time_of(self.violation.at_us)) or self.steps_available
+            else self.step_at(self._merger.to_trace_time(self.violation.at_us)) or self.steps_available
         )

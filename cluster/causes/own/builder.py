@@ -56,7 +56,7 @@ _RESERVED_KINDS: Final = (
     SEND_INPUT_KIND,
     ROLE_INPUT_KIND,
 )
-# Maps the router's `MessageRecord.reason` to the trace's `LostMessage.why`.
+# Maps the router's `MessageRecord.reason` to the trace's `LostMessage.cause`.
 _LOSS_CAUSES: Final = {"partition": "cut", "loss": "loss", "down": "down", "manual": "dropped"}
 
 
@@ -97,14 +97,14 @@ class TraceBuilder:
 
     # ---- messages -----------------------------------------------------------------------------------------------
 
-    def add_output(self, records: Sequence[MessageRecord]) -> None:
+    def add_sent_messages(self, records: Sequence[MessageRecord]) -> None:
         """Add one turn that sends `records`, which have the same sender, type and cause."""
         messages = [ObservedMessage(record, self._is_routine(record)) for record in records]
         self._add_send_turn(records[0].sent_us, messages, is_edit=False)
 
     def _add_send_turn(self, machine_us: Micros, messages: Sequence[ObservedMessage], *, is_edit: bool) -> None:
         step, at_us = self._next_step(machine_us)
-        sender = self._participant(messages[0].record.sender)
+        sender = self._register_participant(messages[0].record.sender)
         kind = self._kind_of(messages[0].record)
         sent = [
             SentMessage(
@@ -112,7 +112,7 @@ class TraceBuilder:
                 step,
                 max(0, message.record.sent_us - self._zero_us),
                 sender,
-                self._participant(message.record.dest),
+                self._register_participant(message.record.dest),
                 kind,
                 message,
             )
@@ -122,11 +122,11 @@ class TraceBuilder:
             Turn(step, at_us, sender, SEND_INPUT_KIND, -step, Emitted(messages[0], is_edit), (), tuple(sent), (), ())
         )
 
-    def add_state(self, record: MessageRecord) -> None:
+    def add_message_update(self, record: MessageRecord) -> None:
         """Add a message's edit, delivery or loss, unless the trace already has it."""
-        traced = self.trace.message(record.id)
+        traced = self.trace.find_message(record.id)
         if traced is None:
-            self.add_output([record])
+            self.add_sent_messages([record])
         elif traced.received is not None or traced.lost is not None:
             return
         elif isinstance(traced.sent.message, ObservedMessage) and traced.sent.message.record.body != record.body:
@@ -137,7 +137,7 @@ class TraceBuilder:
             self._add_loss(record)
 
     def _add_delivery(self, record: MessageRecord) -> None:
-        traced = self.trace.message(record.id)
+        traced = self.trace.find_message(record.id)
         assert traced is not None, "the message was sent first"
         sent = traced.sent
         delivered = Delivered(sent.sender, ObservedMessage(record), is_notable=record.is_manual or self._is_frozen)
@@ -147,11 +147,11 @@ class TraceBuilder:
         why = _LOSS_CAUSES.get(record.reason, "overflow")
         fault = record.fault if why in ("cut", "loss") else 0
         if why == "down":
-            fault = self._find_fault("crash", record.dest)
+            fault = self._find_fault_id("crash", record.dest)
         where = "sender" if record.changed_us == record.sent_us else "receiver"
         self.trace.add(LostMessage(record.id, *self._next_step(record.changed_us), where, why, fault))
 
-    def _participant(self, name: str) -> str:
+    def _register_participant(self, name: str) -> str:
         participant = name if name in self._nodes or name in OTHER_PARTICIPANTS else CLIENTS
         self.participants.add(participant)
         return participant
@@ -211,17 +211,17 @@ class TraceBuilder:
                 self._add_external(event)
 
     def _add_external(
-        self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged, previous: str = ""
+        self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged, previous_state: str = ""
     ) -> None:
         step, at_us = self._next_step(event.at_us)
-        self.trace.add(ExternalEvent(step, replace(event, at_us=at_us), previous))
+        self.trace.add(ExternalEvent(step, replace(event, at_us=at_us), previous_state))
 
     def _add_process_change(self, event: ProcessChanged) -> None:
         """Add a start, crash, pause or resumption. Skip a pause that no pause fault caused, such as a freeze."""
         previous = self._processes.get(event.node, "")
         if event.state in ("starting", previous):
             return
-        if event.state == "paused" and not self._find_fault("pause", event.node):
+        if event.state == "paused" and not self._find_fault_id("pause", event.node):
             return
         self._processes[event.node] = event.state
         if previous == "down":
@@ -234,6 +234,6 @@ class TraceBuilder:
         values: dict[str, turns.Value] = {"role": role, "term": term}
         return tuple(FieldChange(field, self.trace.value(node, field, step), value) for field, value in values.items())
 
-    def _find_fault(self, kind: str, node: str) -> int:
+    def _find_fault_id(self, kind: str, node: str) -> int:
         """Return the id of an active fault of this kind on a node, or 0."""
         return next((each.id for each in self._faults.values() if each.kind == kind and node in each.targets), 0)

@@ -76,7 +76,7 @@ class ObservedExplainer(Explainer):
 
     events = (EventType("leader", "a node starts to act as leader", _becomes_leader),)
     fields = {"role": "follower", "term": 0}  # noqa: RUF012 - declared as a ClassVar in `Explainer`
-    parts = ("stderr",)
+    state_parts = ("stderr",)
     indexes = (MessagesByCause,)
 
     def __init__(self) -> None:
@@ -93,7 +93,7 @@ class ObservedExplainer(Explainer):
         assert isinstance(sent.message, ObservedMessage)
         return sent.message.content
 
-    def refine(self, handled: Handled, turn: Turn) -> Handled:
+    def refine_description(self, handled: Handled, turn: Turn) -> Handled:
         match turn.input:
             case Emitted(message=ObservedMessage(record=record), is_edit=is_edit):
                 kind = "edit" if is_edit else record.cause_kind
@@ -102,12 +102,14 @@ class ObservedExplainer(Explainer):
                 return replace(handled, input=RoleEvidence(mask_controls(evidence)), effects=leadership_of(turn))
         return handled
 
-    def find_decision(self, trace: RunTrace, sent: SentMessage, sender: Turn) -> Turn | None:
-        if not isinstance(sender.input, Emitted) or sender.input.is_edit:
+    def find_decision(self, trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
+        if not isinstance(sending_turn.input, Emitted) or sending_turn.input.is_edit:
             return None
-        record = sender.input.message.record
+        record = sending_turn.input.message.record
         return (
-            _cause_if_earlier(trace.handler_of(record.cause), sender) if record.cause_kind in _CAUSED_BY_INPUT else None
+            _cause_if_earlier(trace.handling_turn(record.cause), sending_turn)
+            if record.cause_kind in _CAUSED_BY_INPUT
+            else None
         )
 
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
@@ -115,7 +117,7 @@ class ObservedExplainer(Explainer):
             record = turn.input.message.record
             if not record.cause:
                 return Causes(())
-            cause = trace.handler_of if record.cause_kind in _CAUSED_BY_INPUT else trace.sender_of
+            cause = trace.handling_turn if record.cause_kind in _CAUSED_BY_INPUT else trace.sending_turn
             return Causes((), _cause_if_earlier(cause(record.cause), turn))
         if isinstance(turn.input, RoleInferred) and turn.change("role") and _is_leader(trace, turn.node, turn.step):
             output = _find_first_leader_output(trace, turn)
@@ -139,7 +141,7 @@ class ObservedExplainer(Explainer):
             for fault, lost in reversed(losses.items())
         ]
 
-    def status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
+    def describe_status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
         if not is_node(node):
             return ()
         process = trace.process_state(node, step)
@@ -147,7 +149,7 @@ class ObservedExplainer(Explainer):
         leadership = Leadership(True, trace.int_value(node, "term", step)) if is_leader else None
         return (NodeObserved(step, node, process, leadership),)
 
-    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
+    def list_state(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
         """List the last stderr lines before the next step."""
         later = trace.turns_after(step)
         lines = self.stderr.between(node, 0, later[0].at_us if later else 1 << 62)[-_STDERR_LINES_SHOWN:]
@@ -182,4 +184,4 @@ class ObservedProtocols(ProtocolSet):
 
     def is_routine(self, sent: SentMessage, lost: LostMessage | None = None) -> bool:
         assert isinstance(sent.message, ObservedMessage)
-        return sent.message.is_routine and (lost is None or lost.why != "dropped")
+        return sent.message.is_routine and (lost is None or lost.cause != "dropped")

@@ -41,28 +41,30 @@ STEPS_MAX: Final = 100_000  # two per message
 BROADCAST_SPAN_US: Final[Micros] = 5 * MS
 # The router reports its message log more often than this.
 _LOG_INTERVAL_US: Final[Micros] = 100 * MS
-_LAST: Final = 1 << 62  # used as the message ID in an `_Order`, to sort an event after all messages with the same time
+_AFTER_ALL_MESSAGES: Final = (
+    1 << 62
+)  # used as the message ID in an `_SortKey`, to sort an event after all messages with the same time
 
 # The sort key of a queued entry: (time, message ID, 0 for sending or 1 for a later state). The ID orders the messages
 # of one router iteration.
-_Order = tuple[Micros, int, int]
+_SortKey = tuple[Micros, int, int]
 # A queued entry: the sending of one or more messages (a list), a later state of one message, or a lab event.
-_Entry = list[MessageRecord] | MessageRecord | LabEvent
+_QueueEntry = list[MessageRecord] | MessageRecord | LabEvent
 
 
 class ObservedRun(LoggedRun):
     """A `DebuggableRun` for user-supplied nodes.
 
-    Queue events with `add_event`. `settle` then orders them by time and appends them to `trace`.
+    Queue events with `add_event`. `merge_until` then orders them by time and appends them to `trace`.
 
     Attributes:
         over: Whether the lab has ended. The trace of an ended lab is never trimmed.
         reported_us: The machine time up to which the router has reported all messages.
         undelivered: The traced messages that are held or in flight, by ID.
-        skipped: The number of messages that were above the router's rate limit, and so are not traced.
+        untraced_count: The number of messages that were above the router's rate limit, and so are not traced.
     """
 
-    mistakes: tuple[str, ...] = ()
+    injected_bugs: tuple[str, ...] = ()
 
     def __init__(self, opened: LabOpened, *, over: bool, steps_max: int = STEPS_MAX) -> None:
         self.opened = opened
@@ -70,11 +72,11 @@ class ObservedRun(LoggedRun):
         self.violation: RecordedViolation | None = None
         self.reported_us: Micros = 0
         self.undelivered: dict[int, MessageRecord] = {}
-        self.skipped = 0
+        self.untraced_count = 0
         self._builder = TraceBuilder(opened.nodes, opened.at_us)
         self._steps_max = steps_max
         self._trimmed_to_step = 0
-        self._queue: list[tuple[_Order, _Entry]] = []
+        self._queue: list[tuple[_SortKey, _QueueEntry]] = []
         self._queued_ids: set[int] = set()  # the messages whose sending is in `_queue`
 
     @property
@@ -89,12 +91,12 @@ class ObservedRun(LoggedRun):
     @property
     def gap_warning(self) -> str:
         """A one-line warning if messages are missing from the trace, or ""."""
-        return f"{self.skipped:,} messages above the rate limit are not traced" if self.skipped else ""
+        return f"{self.untraced_count:,} messages above the rate limit are not traced" if self.untraced_count else ""
 
     def add_event(self, event: Event) -> None:
         match event:
             case traffic.MessagesLogged():
-                self.skipped += event.skipped
+                self.untraced_count += event.skipped
                 self.reported_us = max(self.reported_us, event.at_us)
                 self._queue_messages(event.records)
             case traffic.TrafficCounted():
@@ -106,9 +108,9 @@ class ObservedRun(LoggedRun):
                 self.violation = replace(self.violation, witness=event.witness)
             case CheckStatusChanged(state="violated"):
                 self.violation = self.violation or RecordedViolation(event.check_name, event.evidence, event.at_us)
-                self._queue.append(((event.at_us, _LAST, 0), event))
+                self._queue.append(((event.at_us, _AFTER_ALL_MESSAGES, 0), event))
             case RoleReported():  # follows the messages from which it was inferred
-                self._queue.append(((event.at_us, _LAST, 0), event))
+                self._queue.append(((event.at_us, _AFTER_ALL_MESSAGES, 0), event))
             case FaultBegan() | FaultEnded() | FreezeChanged() | ProcessChanged():
                 self._queue.append(((event.at_us, 0, 0), event))
 
@@ -116,7 +118,7 @@ class ObservedRun(LoggedRun):
         broadcasts: dict[tuple[str, str, int, str], list[MessageRecord]] = {}
         for record in sorted(records, key=lambda record: record.id):
             self._queue.append(((record.changed_us, record.id, 1), record))
-            if record.id in self._queued_ids or self.trace.message(record.id) is not None:
+            if record.id in self._queued_ids or self.trace.find_message(record.id) is not None:
                 continue
             self._queued_ids.add(record.id)
             key = (record.sender, record.type, record.cause, record.cause_kind)
@@ -126,7 +128,7 @@ class ObservedRun(LoggedRun):
                 broadcasts[key] = [record]
                 self._queue.append(((record.sent_us, record.id, 0), broadcasts[key]))
 
-    def settle(self, until_us: Micros) -> None:
+    def merge_until(self, until_us: Micros) -> None:
         """Add the queued events up to machine time `until_us` to the trace, and trim the trace if it is full."""
         self._queue.sort(key=itemgetter(0))
         count = bisect_right(self._queue, until_us, key=lambda entry: entry[0][0])
@@ -136,12 +138,12 @@ class ObservedRun(LoggedRun):
         if not self.over and self.steps_available - self._trimmed_to_step > self._steps_max:
             self._trim()
 
-    def _append(self, entry: _Entry) -> None:
+    def _append(self, entry: _QueueEntry) -> None:
         if isinstance(entry, list):
             self._queued_ids.difference_update([record.id for record in entry])
-            self._builder.add_output(entry)
+            self._builder.add_sent_messages(entry)
         elif isinstance(entry, MessageRecord):
-            self._builder.add_state(entry)
+            self._builder.add_message_update(entry)
             if entry.state in (traffic.HELD, traffic.IN_FLIGHT):
                 self.undelivered[entry.id] = entry
             else:
@@ -153,7 +155,7 @@ class ObservedRun(LoggedRun):
         self._trimmed_to_step = self.steps_available - self._steps_max // 2
         self._builder.trace = self.trace.trimmed_to(self._trimmed_to_step, self.opened.nodes)
         for record in self.undelivered.values():
-            self._builder.add_state(record)  # a held message must stay selectable, however old it is
+            self._builder.add_message_update(record)  # a held message must stay selectable, however old it is
 
     # ---- `DebuggableRun` ----------------------------------------------------------------------------------------
 

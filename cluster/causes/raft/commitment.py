@@ -57,8 +57,8 @@ def explain_commit(trace: RunTrace, node: NodeId, index: int, step: int) -> list
     if commit_turn is None and gap is not None:
         answer.append(gap_claim(gap, step))
     for entry in reversed(entries_held_at(trace, node, index, step)):
-        if entry.removal is not None:
-            answer += _explain_removal(trace, index, entry, entry.removal)
+        if entry.removal_turn is not None:
+            answer += _explain_removal(trace, index, entry, entry.removal_turn)
         elif commit_turn is None and gap is None:
             answer += _explain_uncommitted(trace, index, entry, step)
     return list(dict.fromkeys(answer))
@@ -150,7 +150,7 @@ def _describe_leader_commit(trace: RunTrace, turn: Turn, index: int) -> Iterator
             acknowledgements[earlier.sender] = earlier  # newest first, so each follower's first one remains
         if earlier.change("role") is not None:
             break
-    for acknowledgement in sorted(acknowledgements.values(), key=trace.position, reverse=True):
+    for acknowledgement in sorted(acknowledgements.values(), key=trace.turn_index, reverse=True):
         yield claim_of_turn(trace, acknowledgement)
     yield from _gaps_hiding_quorum(trace, turn.node, quorum, turn.step)
 
@@ -169,7 +169,7 @@ def _gaps_hiding_quorum(trace: RunTrace, node: NodeId, quorum: Quorum | None, st
 
 def _explain_uncommitted(trace: RunTrace, index: int, entry: HeldEntry, step: int) -> Iterator[Claim]:
     """Explain why an entry that a node still holds is not committed there after `step`."""
-    node = entry.got.node
+    node = entry.append_turn.node
     quorum = count_quorum(trace, current_configuration(trace, node, step), index, entry.term, step, at_any_time=False)
     obstacle = _find_commit_obstacle(trace, node, entry.term, step) if quorum is not None and quorum.reached else None
     yield EntryNotCommitted(step, node, index, entry.term, trace.int_value(node, "commit", step), quorum, obstacle)
@@ -194,7 +194,7 @@ def _explain_removal(trace: RunTrace, index: int, entry: HeldEntry, removal_turn
     truncated = removal_turn.truncated is not None and removal_turn.truncated[0] <= index
     if successor is not None and not truncated and not (entry.term and successor):
         return  # only the trace's knowledge of the term changed: it may be the same entry
-    gap = trace.gap(node, entry.got.step, removal_turn.step)
+    gap = trace.find_gap(node, entry.append_turn.step, removal_turn.step)
     if gap is not None:
         yield gap_claim(gap, removal_turn.step)
         return
@@ -212,14 +212,14 @@ def _explain_removal(trace: RunTrace, index: int, entry: HeldEntry, removal_turn
 
 def _describe_replication(trace: RunTrace, index: int, entry: HeldEntry, until_step: int) -> Iterator[Claim]:
     """Describe how a node got an entry and, if it sent the entry as leader, what happened to those messages."""
-    node = entry.got.node
-    gap = trace.gap(node, entry.got.step - 1, entry.got.step)
+    node = entry.append_turn.node
+    gap = trace.find_gap(node, entry.append_turn.step - 1, entry.append_turn.step)
     if gap is not None:
         yield gap_claim(gap, until_step)
     elif entry.source is not None and _is_newly_appended(trace, index, entry):
-        yield EntryAppended(entry.got.step, node, index, entry.term, entry.source)
+        yield EntryAppended(entry.append_turn.step, node, index, entry.term, entry.source)
         if entry.source is not EntrySource.PROPOSAL:
-            yield claim_of_turn(trace, entry.got)
+            yield claim_of_turn(trace, entry.append_turn)
     faults: set[int] = set()
     for follower, deliveries in _messages_with_entry(trace, index, entry, until_step).items():
         outcomes = list(_describe_deliveries(trace, follower, index, entry.term, deliveries, until_step))
@@ -236,7 +236,11 @@ def _is_newly_appended(trace: RunTrace, index: int, entry: HeldEntry) -> bool:
     if entry.source in (EntrySource.PROPOSAL, EntrySource.LEADER):
         return True
     previous = next(
-        (held for held in entries_held_at(trace, entry.got.node, index, entry.got.step) if held.removal is entry.got),
+        (
+            held
+            for held in entries_held_at(trace, entry.append_turn.node, index, entry.append_turn.step)
+            if held.removal_turn is entry.append_turn
+        ),
         None,
     )
     return previous is None or bool(previous.term and entry.term)
@@ -247,14 +251,14 @@ def _messages_with_entry(
 ) -> dict[NodeId, list[TracedMessage]]:
     """Map each follower to the messages in which the holder of an entry sent it."""
     found: dict[NodeId, list[TracedMessage]] = {}
-    for turn in trace.turns_of(entry.got.node, until_step):
-        for sent in turn.sent if turn.step >= entry.got.step else ():
+    for turn in trace.turns_of(entry.append_turn.node, until_step):
+        for sent in turn.sent if turn.step >= entry.append_turn.step else ():
             message = sent.message
             if not isinstance(message, AppendEntries):
                 continue
             if not message.prev_index < index <= message.prev_index + len(message.entries):
                 continue
-            delivery = trace.message(sent.number)
+            delivery = trace.find_message(sent.number)
             if delivery is not None and message.entries[index - message.prev_index - 1].term == entry.term:
                 found.setdefault(sent.receiver, []).append(delivery)
     return {follower: found[follower] for follower in sorted_by_number(found)}
@@ -270,7 +274,7 @@ def _describe_deliveries(
             for traced in deliveries
             if traced.received is not None and traced.received.step <= until_step
         ],
-        key=trace.position,
+        key=trace.turn_index,
     )
     for turn in arrivals:
         if (

@@ -80,7 +80,7 @@ def _find_transfer_command(trace: RunTrace, sent: SentMessage, sending_turn: Tur
 
 def _is_response(sent: SentMessage, trace: RunTrace, turn: Turn) -> bool:
     """Check whether `sent` responds to the message that `turn` received. Responses repeat fields of their request."""
-    delivery = trace.message(turn.trigger)
+    delivery = trace.find_message(turn.trigger)
     request = None if delivery is None else delivery.sent.message
     match sent.message, request:
         case RequestVoteResponse(pre=pre, term=term, granted=granted), RequestVote() as original:

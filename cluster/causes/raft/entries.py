@@ -31,17 +31,17 @@ class HeldEntry(msgspec.Struct, frozen=True):
     """
 
     term: int
-    got: Turn
-    removal: Turn | None
+    append_turn: Turn
+    removal_turn: Turn | None
     source: EntrySource | None = None
 
 
 def log_after(trace: RunTrace, turn: Turn) -> LogState:
     """Return the state of a node's log after one of its turns."""
     states = reversed(trace.index(LogReplay).history(turn.node, turn.step))
-    position = trace.position(turn)
+    position = trace.turn_index(turn)
     return next(
-        (state for state in states if state.turn is not None and trace.position(state.turn) <= position), EMPTY_LOG
+        (state for state in states if state.turn is not None and trace.turn_index(state.turn) <= position), EMPTY_LOG
     )
 
 
@@ -53,7 +53,7 @@ def entries_held_at(trace: RunTrace, node: NodeId, index: int, until_step: int) 
         assert state.turn is not None, "every replayed state has a turn"
         term = state.term_at(index)
         if current is not None and term != current.term:
-            found.append(msgspec.structs.replace(current, removal=state.turn))
+            found.append(msgspec.structs.replace(current, removal_turn=state.turn))
             current = None
         if current is None and term is not None:
             current = HeldEntry(term, state.turn, None, state.source)
@@ -92,7 +92,7 @@ def configuration_of_commit(trace: RunTrace, turn: Turn) -> LeaderConfiguration 
         return next((LeaderConfiguration(turn.node, report.membership) for report in _membership_reports(turn)), None)
     for earlier in trace.turns_before(turn):
         if reports := _membership_reports(earlier):
-            known = trace.gap(turn.node, earlier.step, turn.step) is None
+            known = trace.find_gap(turn.node, earlier.step, turn.step) is None
             return LeaderConfiguration(turn.node, reports[-1].membership) if known else None
     return None
 
@@ -115,7 +115,7 @@ def current_configuration(trace: RunTrace, node: NodeId, until_step: int) -> Lea
     turn, report = max(candidates, key=lambda candidate: (candidate[1].term, candidate[0].node == node))
     # A later configuration could be hidden in a gap of that leader or, if its term is over, of any node.
     suspects = (turn.node,) if report.term == term else trace.nodes
-    if any(trace.gap(suspect, turn.step, until_step) is not None for suspect in suspects):
+    if any(trace.find_gap(suspect, turn.step, until_step) is not None for suspect in suspects):
         return None
     return LeaderConfiguration(turn.node, report.membership)
 
@@ -152,7 +152,7 @@ def _holds_synced(trace: RunTrace, node: NodeId, index: int, term: int, until_st
     """Check whether `node` has the entry on disk after step `until_step`. Return None if the trace does not show it."""
     if trace.gap_at(node, until_step) is not None:
         return None
-    state = trace.index(LogReplay).at(node, until_step)
+    state = trace.index(LogReplay).state_at(node, until_step)
     return None if state.has_synced(index, 0) else state.has_synced(index, term)
 
 
@@ -172,7 +172,7 @@ def _has_ever_synced(trace: RunTrace, node: NodeId, index: int, term: int, until
     if first_synced_step(trace, node, index, term, until_step) is not None:
         return True
     created = creation_step(trace, index, term, until_step)
-    if trace.gap(node, created, until_step) is not None or any(
+    if trace.find_gap(node, created, until_step) is not None or any(
         state.has_synced(index, 0) for state in trace.index(LogReplay).history(node, until_step)
     ):
         return None
@@ -183,7 +183,8 @@ def creation_step(trace: RunTrace, index: int, term: int, until_step: int) -> in
     """Return the step at which a leader created an entry, or 0 if the trace does not show it."""
     entries = (entry for node in trace.nodes for entry in entries_held_at(trace, node, index, until_step))
     return min(
-        (entry.got.step for entry in entries if entry.term == term and entry.source is EntrySource.PROPOSAL), default=0
+        (entry.append_turn.step for entry in entries if entry.term == term and entry.source is EntrySource.PROPOSAL),
+        default=0,
     )
 
 
@@ -191,6 +192,6 @@ def configuration_reports(trace: RunTrace, node: NodeId, step: int) -> tuple[Mem
     """Return the last configuration that `node` reported, if it leads after `step` and no gap hides a newer one."""
     newest_first = reversed(trace.index(LogReplay).reconfigurations)
     turn = next((turn for turn in newest_first if turn.node == node and turn.step <= step), None)
-    if turn is None or trace.value(node, "role", step) != "leader" or trace.gap(node, turn.step, step) is not None:
+    if turn is None or trace.value(node, "role", step) != "leader" or trace.find_gap(node, turn.step, step) is not None:
         return ()
     return tuple(_membership_reports(turn)[-1:])

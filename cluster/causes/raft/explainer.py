@@ -37,7 +37,7 @@ class RaftExplainer(Explainer):
     fields: ClassVar = dict(zip(FIELDS, NEW_NODE, strict=True))
     notable_fields = ("role", "term", "vote", "leader")
     durable_fields = ("term",)
-    parts = ("log", "progress", "store")
+    state_parts = ("log", "progress", "store")
     indexes = (LogReplay,)
 
     def summarize(self, summary: MessageSummary, payload: object) -> MessageSummary:
@@ -46,14 +46,14 @@ class RaftExplainer(Explainer):
     def grouping_key(self, sent: SentMessage) -> Hashable:
         return sent.term, _is_rejection(sent), carried_entry_range(sent)
 
-    def refine(self, handled: Handled, turn: Turn) -> Handled:
+    def refine_description(self, handled: Handled, turn: Turn) -> Handled:
         return refine_handled(handled, turn)
 
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
         return explain_role_change(trace, turn)
 
-    def find_decision(self, trace: RunTrace, sent: SentMessage, sender: Turn) -> Turn | None:
-        return find_raft_decision(trace, sent, sender)
+    def find_decision(self, trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
+        return find_raft_decision(trace, sent, sending_turn)
 
     def explain_pattern(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
@@ -87,7 +87,7 @@ class RaftExplainer(Explainer):
     ) -> list[Claim] | None:
         return explain_raft_violation(trace, violation, nodes)
 
-    def status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
+    def describe_status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
         return [node_status(trace, node, step)]
 
     def diagnose_node(self, trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Sequence[Claim]:
@@ -96,7 +96,7 @@ class RaftExplainer(Explainer):
             return [NonVoter(step, node, str(role))]
         return silent_peers_of_leader(trace, node, step)
 
-    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
+    def list_state(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
         if part != "log":
             raise UsageError(f"'{part}' is available only in a simulated run; use 'show NODE log' instead")
         return StateListing(describe_recorded_log(trace, node, step))

@@ -38,7 +38,7 @@ class LogState(msgspec.Struct, frozen=True, gc=False):
 
     step: int
     turn: Turn | None
-    runs: _TermRuns
+    term_runs: _TermRuns
     last_index: int
     durable_index: int
     source: EntrySource | None
@@ -47,7 +47,7 @@ class LogState(msgspec.Struct, frozen=True, gc=False):
         """Return the term of the entry at `index`: None if there is no entry, 0 if its term is unknown."""
         if not 1 <= index <= self.last_index:
             return None
-        return self.runs[bisect_right(self.runs, index, key=itemgetter(0)) - 1][1]
+        return self.term_runs[bisect_right(self.term_runs, index, key=itemgetter(0)) - 1][1]
 
     def has_synced(self, index: int, term: int) -> bool:
         """Check whether the node holds this entry and knows that it is on disk."""
@@ -82,12 +82,12 @@ class LogReplay:
             state = LogState(turn.step, turn, runs, fields["last_index"], fields["durable_index"], source)
             self._logs.setdefault(turn.node, []).append(state)
 
-    def history(self, node: NodeId, until: int) -> Sequence[LogState]:
-        """Return the states of a node's log up to step `until`, oldest first."""
+    def history(self, node: NodeId, until_step: int) -> Sequence[LogState]:
+        """Return the states of a node's log up to step `until_step`, oldest first."""
         states = self._logs.get(node, [])
-        return states[: bisect_right(states, until, key=_step)]
+        return states[: bisect_right(states, until_step, key=_step)]
 
-    def at(self, node: NodeId, step: int) -> LogState:
+    def state_at(self, node: NodeId, step: int) -> LogState:
         """Return the state of a node's log after `step`."""
         states = self._logs.get(node, [])
         position = bisect_right(states, step, key=_step)
@@ -116,7 +116,7 @@ def _runs_after(
         return _runs_ending_with(logs.get(snapshot.leader, []), snapshot.index, snapshot.term), EntrySource.SNAPSHOT
     before = node_states[-1] if node_states else EMPTY_LOG
     kept = before.last_index if turn.truncated is None else turn.truncated[0] - 1
-    runs = before.runs if turn.truncated is None else _runs_up_to(before.runs, kept)
+    runs = before.term_runs if turn.truncated is None else _runs_up_to(before.term_runs, kept)
     if last_index <= kept:
         return runs, None
     message = turn.input.message if isinstance(turn.input, FromPeer) else None
@@ -138,7 +138,7 @@ def _runs_ending_with(states: Sequence[LogState], index: int, term: int) -> _Ter
         return ()
     source = next((state for state in reversed(states) if state.term_at(index) == term), None)
     if source is not None:
-        return _runs_up_to(source.runs, index)
+        return _runs_up_to(source.term_runs, index)
     return ((1, 0), (index, term)) if index > 1 else ((1, term),)
 
 

@@ -23,7 +23,7 @@ _SILENCE_MIN_US: Final[Micros] = 100 * MS
 
 def explain_silence(trace: RunTrace, node: NodeId, peer: NodeId, since_turn: Turn, until_turn: Turn) -> Iterator[Claim]:
     """Explain why `node` received nothing more from `peer` between two of its turns."""
-    last = trace.message(since_turn.trigger)
+    last = trace.find_message(since_turn.trigger)
     begin = since_turn.step if last is None else last.sent.step
     deliveries = [
         delivery
@@ -42,7 +42,7 @@ def explain_silence(trace: RunTrace, node: NodeId, peer: NodeId, since_turn: Tur
             break
     yield from gap_claims(trace, (node, peer), begin, until_turn.step)
     yield from relevant_fault_claims(
-        trace, (node, peer), since_turn.step, until_turn.step, missing.faults, include_delays=bool(missing.pending)
+        trace, (node, peer), since_turn.step, until_turn.step, missing.fault_ids, include_delays=bool(missing.pending)
     )
 
 
@@ -53,7 +53,7 @@ def explain_silent_peers(trace: RunTrace, leader_turn: Turn, election_turn: Turn
     leader, or the gap in the trace that hides that turn.
     """
     leader = leader_turn.node
-    gap = trace.gap(leader, 0, leader_turn.step)
+    gap = trace.find_gap(leader, 0, leader_turn.step)
     since = election_turn.step if isinstance(election_turn, Turn) else 0
     turns = [
         turn
@@ -77,7 +77,7 @@ def explain_silent_peers(trace: RunTrace, leader_turn: Turn, election_turn: Turn
             *_raft_messages_between(trace, peer, leader, last_received.step, leader_turn.step),
         ]
         missing = classify_undelivered(trace, deliveries, leader_turn.step)
-        message = last_received.trigger if trace.message(last_received.trigger) is not None else 0
+        message = last_received.trigger if trace.find_message(last_received.trigger) is not None else 0
         lost = tuple([losses for _, losses in missing.lost])
         yield PeerSilent(
             last_received.step,
@@ -92,14 +92,14 @@ def explain_silent_peers(trace: RunTrace, leader_turn: Turn, election_turn: Turn
         yield from gap_claims(trace, (peer,), last_received.step, leader_turn.step)
         silent.append(peer)
         first = min(first, last_received.step)
-        faults |= missing.faults
+        faults |= missing.fault_ids
         late |= bool(missing.pending)
     yield from relevant_fault_claims(trace, silent, first, leader_turn.step, faults, include_delays=late)
 
 
 def explain_missing_votes(trace: RunTrace, node: NodeId, since_step: int, until_step: int) -> Iterator[Claim]:
     """List the Raft messages from or to a candidate that were lost between two steps."""
-    lost = (trace.message(record.number) for record in trace.losses if since_step <= record.step <= until_step)
+    lost = (trace.find_message(record.number) for record in trace.losses if since_step <= record.step <= until_step)
     deliveries = [
         record
         for record in lost
@@ -109,7 +109,7 @@ def explain_missing_votes(trace: RunTrace, node: NodeId, since_step: int, until_
     for step, losses in missing.lost:
         yield TrafficLost(step, node, None, losses)
     yield from [gap_claim(gap, until_step) for gap in missing.gaps]
-    yield from relevant_fault_claims(trace, (), until_step, until_step, missing.faults)
+    yield from relevant_fault_claims(trace, (), until_step, until_step, missing.fault_ids)
 
 
 def _raft_messages_between(
@@ -117,4 +117,4 @@ def _raft_messages_between(
 ) -> list[TracedMessage]:
     sent = [sent for turn in trace.turns_of(sender, until_step) if turn.step >= since_step for sent in turn.sent]
     message_ids = [outgoing.number for outgoing in sent if outgoing.receiver == receiver and outgoing.kind != GOSSIP]
-    return [delivery for number in message_ids if (delivery := trace.message(number)) is not None]
+    return [delivery for number in message_ids if (delivery := trace.find_message(number)) is not None]

@@ -36,7 +36,9 @@ def note_of(turn: Turn, trace: RunTrace) -> RawTurn:
 
 
 def _loss(lost: LostMessage, trace: RunTrace) -> LossReport:
-    letter = trace.message(lost.number)
+    letter = trace.find_message(lost.number)
     assert letter is not None
     sent = letter.sent
-    return LossReport(START_US + lost.at_us, sent.sender, sent.receiver, lost.where, lost.why, lost.fault, sent.message)
+    return LossReport(
+        START_US + lost.at_us, sent.sender, sent.receiver, lost.location, lost.cause, lost.fault, sent.message
+    )

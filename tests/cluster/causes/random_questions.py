@@ -86,8 +86,8 @@ def with_dropped_records(branch, truth, rng):
     for event in whole.events:
         trace.add(event)
     for lost in whole.losses:
-        message = trace.message(lost.number)
-        if message is not None and trace.gap_at(getattr(message.sent, lost.where), lost.step) is None:
+        message = trace.find_message(lost.number)
+        if message is not None and trace.gap_at(getattr(message.sent, lost.location), lost.step) is None:
             trace.add(lost)
     return trace, Facts(truth, withheld)
 
@@ -362,7 +362,9 @@ def check_run(setup, count, tally):
         for step in writes_before_restarts(truth):
             check_claims(writes_submitted_at(trace, step), step, facts, tally, examples)
         for step, law in list_violations(trace):  # how a recording, which has no witness, explains the violation
-            check_claims(explain_violation(trace, law, step, run.nodes, run.mistakes), step, facts, tally, examples)
+            check_claims(
+                explain_violation(trace, law, step, run.nodes, run.injected_bugs), step, facts, tally, examples
+            )
     for kind, found in examples.items():
         tally.examples[kind] += rng.sample(found, min(len(found), EXAMPLES_MAX))
 

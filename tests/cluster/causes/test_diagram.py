@@ -40,7 +40,7 @@ RUNS = [PARTITIONED, *(Setup(seed=seed, steps=3_000) for seed in range(8))]
 
 def expand_folds(rows: tuple[DiagramRow, ...]) -> list[DiagramRow]:
     """Return all rows, with folds expanded."""
-    return [one for row in rows for one in (row.inside or (row,))]
+    return [one for row in rows for one in (row.folded_rows or (row,))]
 
 
 @pytest.fixture(scope="module", params=exhaustive_except(RUNS, RUNS[:2]), ids=lambda setup: f"seed {setup.seed}")
@@ -53,7 +53,7 @@ def test_every_received_or_lost_message_is_in_one_row(trace: RunTrace) -> None:
     held = [number for row in expand_folds(rows) for number in row.messages]
     ended = [turn.trigger for turn in trace.turns if turn.sender] + [lost.number for lost in trace.losses]
     assert sorted(held) == sorted(ended)
-    assert sum(row.count for row in rows) == len(ended)
+    assert sum(row.message_count for row in rows) == len(ended)
     counts = [count_messages(row) for row in rows]
     assert sum(kinds.total() for kinds, _ in counts) == len(ended)
     assert sum(lost for _, lost in counts) == len(trace.losses)
@@ -66,14 +66,14 @@ def test_no_message_is_left_out_wherever_the_trace_ends(trace: RunTrace) -> None
         growing.add(record)
         rows = diagram.rows()
         received = sum(1 for turn in growing.turns if turn.sender)
-        assert sum(row.count for row in rows) == received + len(growing.losses), record.step
+        assert sum(row.message_count for row in rows) == received + len(growing.losses), record.step
         assert [row.at_us for row in rows] == sorted(row.at_us for row in rows), record.step
 
 
 def test_cause_is_above_its_effect(trace: RunTrace) -> None:
     """Gossip is excluded, because it is counted in any row that has room."""
     rows = expand_folds(
-        tuple(row for row in build_rows(trace) if row.kind != FOLD or any(one.turns for one in row.inside))
+        tuple(row for row in build_rows(trace) if row.kind != FOLD or any(one.turns for one in row.folded_rows))
     )
     place = {id(turn): at for at, row in enumerate(rows) for turn in row.turns if turn.input_kind != GOSSIP}
     compared = 0
@@ -128,7 +128,11 @@ def test_consecutive_first_starts_share_a_row() -> None:
         trace.add(ExternalEvent(step, ProcessChanged(step * 1_000, node, "up", 7, 1, "started")))
     trace.add(ExternalEvent(4, ProcessChanged(9_000, "n2", "down", 7, 1, "SIGKILL")))
     trace.add(ExternalEvent(5, ProcessChanged(9_500, "n2", "up", 8, 2, "started")))
-    assert [(row.step, row.last, len(row.events)) for row in build_rows(trace)] == [(1, 3, 3), (4, 4, 1), (5, 5, 1)]
+    assert [(row.step, row.last_step, len(row.events)) for row in build_rows(trace)] == [
+        (1, 3, 3),
+        (4, 4, 1),
+        (5, 5, 1),
+    ]
 
 
 def test_incremental_rows_match_those_of_the_complete_trace(trace: RunTrace) -> None:
@@ -146,21 +150,21 @@ def shown(row: DiagramRow) -> tuple[object, ...]:
     return (
         row.kind,
         row.step,
-        row.last,
+        row.last_step,
         row.messages,
         [turn.step for turn in row.turns],
-        [shown(one) for one in row.inside],
+        [shown(one) for one in row.folded_rows],
     )
 
 
 def test_step_range_counts_only_its_own_messages(trace: RunTrace) -> None:
     first, last = 600, 1_100
     rows = rows_between(build_rows(trace), first, last)
-    assert all(first <= one.last and one.step <= last for row in rows for one in (row, *row.inside))
+    assert all(first <= one.last_step and one.step <= last for row in rows for one in (row, *row.folded_rows))
     inside = {
         number
         for row in expand_folds(build_rows(trace))
-        if row.last >= first and row.step <= last
+        if row.last_step >= first and row.step <= last
         for number in row.messages
     }
-    assert sum(row.count for row in rows) == len(inside)
+    assert sum(row.message_count for row in rows) == len(inside)

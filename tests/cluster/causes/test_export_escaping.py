@@ -61,7 +61,7 @@ def test_shiviz_keeps_its_hosts_and_clocks(text):
         export = export_shiviz(story_with("word"), 0, LAST)
     assert escape_line(text) in export.document
     assert clocks(export) == clocks(export_shiviz(story_with("word"), 0, LAST))
-    assert export.events == len(clocks(export)) > 0
+    assert export.event_count == len(clocks(export)) > 0
     assert controls_in(export.document) == {"\n"}
 
 

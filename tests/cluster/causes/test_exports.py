@@ -104,7 +104,7 @@ def test_chrome_slices_nest_and_arrows_link_send_to_receive() -> None:
         sent.number: [f"s {turn.step}", f"f {taken.step}"]
         for turn in TRACE.turns
         for sent in turn.sent
-        if sent.kind != GOSSIP and (taken := TRACE.handler_of(sent.number)) is not None
+        if sent.kind != GOSSIP and (taken := TRACE.handling_turn(sent.number)) is not None
     }
     assert len(expected) > 1_000
     assert ends == expected
@@ -136,7 +136,7 @@ def test_chrome_faults_share_tracks_and_simultaneous_losses_share_a_marker() -> 
     lost = [
         one.number
         for one in rough.losses
-        if (message := rough.message(one.number)) is not None and message.sent.kind != GOSSIP
+        if (message := rough.find_message(one.number)) is not None and message.sent.kind != GOSSIP
     ]
     assert sum(len(event["args"]["messages"]) for event in marks) == len(lost) > 2 * len(marks)
 

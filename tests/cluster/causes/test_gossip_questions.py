@@ -72,7 +72,7 @@ def recorded(trace, *, with_gossip_state=True):
     for node, body in live_reports.reports(trace, SETUP.members):
         reports = msgspec.msgpack.decode(body)
         run.add_reports(node, body if with_gossip_state else msgspec.msgpack.encode([each[:9] for each in reports]))
-    run.settle(1 << 62)
+    run.merge_until(1 << 62)
     return ReadOnlyDebugger(run, lambda name, data: None)
 
 
@@ -224,6 +224,6 @@ def old_recording():
 
 
 def test_report_with_an_unknown_detector_is_rejected():
-    note = capture_turn(1, 1, Tick(), (), reports=[VerdictChanged("n2", True, 8.0, "oracle", 5)])
+    note = capture_turn(1, 1, Tick(), (), events=[VerdictChanged("n2", True, 8.0, "oracle", 5)])
     with pytest.raises(ProtocolError):
         decode_turn_reports(encode_turn_reports([note]))

@@ -35,7 +35,7 @@ def _merged(trace: RunTrace) -> RunTrace:
         merger.add_event(event)
     for node, body in reports(trace, PARTITIONED.members):
         merger.add_reports(node, body)
-    merger.settle(1 << 60)
+    merger.merge_until(1 << 60)
     return merged
 
 
@@ -77,7 +77,7 @@ class Harness:
         self.merger.add_reports(node, encode_turn_reports(notes))
 
     def settle(self) -> RunTrace:
-        self.merger.settle(1 << 60)
+        self.merger.merge_until(1 << 60)
         return self.trace
 
 
@@ -91,7 +91,7 @@ def test_message_to_a_dead_process_is_lost(begins: int) -> None:
     told.report("n1", _send_note(begins, "n2"))
     told.merger.add_event(ProcessChanged(START_US + 2, "n2", "down", 7, 1, "SIGKILL"))
     (lost,) = told.settle().losses
-    assert (lost.why, lost.at_us) == ("down", max(begins, 2))
+    assert (lost.cause, lost.at_us) == ("down", max(begins, 2))
 
 
 def test_freeze_adds_no_time_and_no_pause() -> None:
@@ -145,10 +145,10 @@ def test_live_trace_drops_its_older_half_at_the_limit() -> None:
     for node, body in reports(trace, PARTITIONED.members):
         run.add_reports(node, body)
     for at_us in range(0, 4_000_000, 100_000):  # as in a live lab
-        run.settle(START_US + at_us)
+        run.merge_until(START_US + at_us)
         first = run.trace.turns[0].step if run.trace.turns else 0
         assert run.steps_available - first <= 800
-    run.settle(1 << 60)
+    run.merge_until(1 << 60)
     assert len(run.trace.turns) < len(whole.turns) / 2
     assert run.trace.turns[-1] == whole.turns[-1]
     for node in PARTITIONED.members:
@@ -158,11 +158,11 @@ def test_live_trace_drops_its_older_half_at_the_limit() -> None:
         for field in ("role", "term", "commit", "last_index", "durable_index"):
             assert run.trace.value(node, field, run.steps_available) == whole.value(node, field, run.steps_available)
     rows = build_rows(run.trace)
-    assert rows[-1].last == build_rows(whole)[-1].last
+    assert rows[-1].last_step == build_rows(whole)[-1].last_step
 
 
 def test_missed_reports_are_reported_as_gaps() -> None:
     run = RecordedRun(opened(START_US, nodes=PARTITIONED.members), over=True)
     assert run.gap_warning == ""
-    run.add_reports("n1", encode_turn_reports([_send_note(1, "n2")]), missed=3)
+    run.add_reports("n1", encode_turn_reports([_send_note(1, "n2")]), dropped_count=3)
     assert run.gap_warning.startswith("3 trace records")

@@ -41,14 +41,14 @@ class TokenRing(Explainer):
     message_fields = ("lap",)
     events = (EventType("acquired", "a node gets the token", lambda turn, pattern: turn.change("lap") is not None),)
     fields = {"lap": 0}  # noqa: RUF012
-    parts = ("ring",)
+    state_parts = ("ring",)
 
     def explain_turn(self, trace, turn):
         if turn.sender:
             return Causes([TokenAcquired(turn.step, turn.node, turn.change("lap").after)], trace.cause_of(turn))
         return None
 
-    def show(self, trace, node, part, step):
+    def list_state(self, trace, node, part, step):
         return StateListing([f"lap {trace.value(node, 'lap', step)}"])
 
 
@@ -83,7 +83,7 @@ class RingRun:
         pass
 
     def find_message(self, number):
-        return self.trace.message(number)
+        return self.trace.find_message(number)
 
     def hits(self, pattern, after):
         return find_hits(self.trace, pattern, after)

@@ -39,7 +39,7 @@ def run(request: pytest.FixtureRequest) -> tuple[RunTrace, SteppedRun]:
 def test_every_message_is_received_lost_or_in_flight(run: tuple[RunTrace, SteppedRun]) -> None:
     trace, course = run
     world = course.world
-    messages = [trace.message(sent.number) for turn in trace.turns for sent in turn.sent]
+    messages = [trace.find_message(sent.number) for turn in trace.turns for sent in turn.sent]
     ends = Counter((message.received is not None, message.lost is not None) for message in messages)
     assert ends[True, True] == 0
     under_way = sum(
@@ -98,10 +98,10 @@ def test_election_is_traced_with_its_messages_and_fault() -> None:
         message.lost
         for turn in trace.turns_of(first.node, second.step)
         for sent in turn.sent
-        if (message := trace.message(sent.number)).lost
+        if (message := trace.find_message(sent.number)).lost
     ]
     assert lost
-    assert {(loss.why, loss.fault) for loss in lost} == {("cut", fault.id)}
+    assert {(loss.cause, loss.fault) for loss in lost} == {("cut", fault.id)}
 
 
 def test_trace_has_the_standard_message_and_input_kinds() -> None:
@@ -119,7 +119,7 @@ def test_resumed_node_receives_its_queued_messages_in_one_step() -> None:
     trace, _ = traced_run(PAUSED)
     (woken,) = (h.step for h in trace.events if getattr(h.event, "reason", "") == "SIGCONT")
     turns = trace.turns_at(woken)
-    letters = [trace.message(turn.trigger) for turn in turns if turn.sender]
+    letters = [trace.find_message(turn.trigger) for turn in turns if turn.sender]
     assert len(letters) > 3
     assert all(letter.received in turns and letter.sent.receiver == "n2" for letter in letters)
 

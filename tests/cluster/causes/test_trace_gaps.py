@@ -60,7 +60,7 @@ class Recording:
                 missed = 0
 
     def ask(self, line):
-        self.run.settle(1 << 60)
+        self.run.merge_until(1 << 60)
         reader = ReadOnlyDebugger(self.run, lambda name, data: None)
         reader.answer("to end")
         return [reason.claim for reason in reader.answer(line).reasons]
@@ -141,7 +141,7 @@ def test_message_received_in_a_gap_is_neither_lost_nor_in_flight():
     recording.run.add_event(CommandDone(START_US + last.at_us + 1, "me", 1, "messages off", True, "any text"))
     receiver = last.sent[0].receiver
     recording.run.add_event(ProcessChanged(recording.at_us(1_500), receiver, "down", 7, 1, "SIGKILL"))
-    recording.run.settle(1 << 60)
+    recording.run.merge_until(1 << 60)
     outcome = recording.ask(f"why m{recording.run.trace.turns[-1].sent[0].number}")[0]
     assert (type(outcome), outcome.node, outcome.cause, outcome.until) == (
         claims.TraceIncomplete,
@@ -168,9 +168,9 @@ def test_forgetting_old_steps_keeps_later_gaps():
     recording = Recording()
     recording.report(0, 800)
     recording.report(1_200, 2_000, missed=1)
-    recording.run.settle(1 << 60)
+    recording.run.merge_until(1 << 60)
     trace = recording.run.trace
-    gap = trace.gap(recording.leader, 0, trace.last_step)
+    gap = trace.find_gap(recording.leader, 0, trace.last_step)
     later = trace.trimmed_to(300, CALM.members)
-    assert later.gap(recording.leader, 300, trace.last_step) == gap
-    assert later.gap(recording.leader, 0, 300) == Gap(recording.leader, GapCause.BEFORE_TRACE, 0, 300)
+    assert later.find_gap(recording.leader, 300, trace.last_step) == gap
+    assert later.find_gap(recording.leader, 0, 300) == Gap(recording.leader, GapCause.BEFORE_TRACE, 0, 300)

@@ -54,7 +54,7 @@ def _reader() -> tuple[ReadOnlyDebugger[RecordedRun], str, str]:
         run.add_event(event)
     for node, body in reports(trace, PARTITIONED.members):
         run.add_reports(node, body)
-    run.settle(1 << 60)
+    run.merge_until(1 << 60)
     return ReadOnlyDebugger(run, lambda name, data: None), writes[-1].key, writes[-1].value
 
 

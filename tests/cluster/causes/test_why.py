@@ -291,7 +291,7 @@ def test_entry_has_the_term_of_the_real_log(seed):
         log = host.replica.raft.log
         for index in range(log.first_index, log.last_index + 1, 3):
             present = entries_held_at(trace, node, index, course.world.steps)[-1]
-            assert (present.term, present.removal) == (log.term_at(index), None)
+            assert (present.term, present.removal_turn) == (log.term_at(index), None)
 
 
 # ---- other questions -------------------------------------------------------------------------------------------------
@@ -323,7 +323,7 @@ def test_every_chain_is_short_and_goes_back_in_time(seed):
         reasons = render_reasons(explain_step(trace, step))
         assert len(reasons) <= REASONS_MAX
         assert all(reason.step <= step for reason in reasons)
-        assert all(reason.message == 0 or trace.message(reason.message) is not None for reason in reasons)
+        assert all(reason.message == 0 or trace.find_message(reason.message) is not None for reason in reasons)
 
 
 def test_shortening_keeps_every_claim_and_never_hides_a_gap():

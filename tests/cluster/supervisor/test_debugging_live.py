@@ -98,7 +98,7 @@ async def test_held_message_can_be_dropped(debugger: RecordingDebugger) -> None:
     letter = debugger.run.find_message(number)
     assert letter is not None
     assert letter.lost is not None
-    assert letter.lost.why == "dropped"
+    assert letter.lost.cause == "dropped"
     others = [debugger.run.find_message(other) for other in held if other != number]
     assert all(other is not None and other.received is not None for other in others), (
         "the other held messages were delivered"
@@ -181,7 +181,7 @@ async def test_screen_shows_held_messages_in_the_last_rows(debugger: RecordingDe
     assert held, "several may have been caught at once"
     assert tuple(held) == debugger.held
     assert (went.message, run.view.branch.rows[-1].messages) == (held[0], (held[-1],))
-    assert run.view.answer == (), "the diagram already shows it"
+    assert run.view.output_lines == (), "the diagram already shows it"
     await run.run_command("why leader", debugger.run.steps_available)
     assert run.view.reasons
     going = asyncio.create_task(run.run_command("go", 0))
@@ -189,17 +189,17 @@ async def test_screen_shows_held_messages_in_the_last_rows(debugger: RecordingDe
     assert run.cancel_command(), "Esc and Space freeze the cluster again"
     went = await going
     assert went is not None
-    assert went.newest
+    assert went.is_newest_row
     assert debugger.view.frozen
-    assert went.step == run.view.branch.steps
+    assert went.step == run.view.branch.step_count
 
 
 async def test_screen_reports_a_lost_cluster(debugger: RecordingDebugger) -> None:
     run = LiveDebugRun(debugger)
-    playing = asyncio.create_task(run.play())
-    await poll_until(lambda: run.view.source.startswith(STATUS_FROZEN))
+    playing = asyncio.create_task(run.advance())
+    await poll_until(lambda: run.view.description.startswith(STATUS_FROZEN))
     (supervisor,) = [pid for pid in children_of(os.getpid()) if children_of(pid)]
     os.kill(supervisor, signal.SIGKILL)
     await playing
-    assert (run.view.source, run.view.command) == (STATUS_STOPPED, "the cluster stopped")
-    assert run.view.answer == (debugger.lost,)
+    assert (run.view.description, run.view.command) == (STATUS_STOPPED, "the cluster stopped")
+    assert run.view.output_lines == (debugger.lost,)

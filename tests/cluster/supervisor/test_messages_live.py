@@ -47,7 +47,7 @@ async def test_election_is_traced_back_to_the_leader_crash(labs: Labs) -> None:
         merger.add_reports(turns.node, turns.body)
     for event in lab.heard:
         merger.add_event(event)
-    merger.settle(now_us())
+    merger.merge_until(now_us())
     won = next(turn for turn in reversed(election_wins(trace)) if turn.node == new)
     told = "\n".join(map(render, explain_turn(trace, won)))
     assert f"{new}'s election timer expires" in told
@@ -59,7 +59,7 @@ async def test_election_is_traced_back_to_the_leader_crash(labs: Labs) -> None:
     assert not [
         turn
         for turn in trace.turns
-        if turn.sender and turn.input_kind != "Gossip" and trace.message(turn.trigger) is None
+        if turn.sender and turn.input_kind != "Gossip" and trace.find_message(turn.trigger) is None
     ]
 
     await lab.order("put colour red")

@@ -148,7 +148,7 @@ async def render_scene(scene: Scene, size: tuple[int, int]) -> Screenshot:
         return await capture_dashboard(EMPTY, size, scene.keys, ui, drill=FakeDrill(MOMENTS[scene.drill]))
     if scene.debug:
         run = new_debug_run()
-        await run.play()
+        await run.advance()
         return await capture_dashboard(
             EMPTY, size, scene.keys, UiState(screen="time", has_lab=False, ascii=scene.ascii), debugged=run
         )

@@ -91,7 +91,10 @@ def test_a_small_terminal_shows_what_t_would_set(turn: str, said: str) -> None:
     [
         (UiState(screen="incidents"), "enter Open|b Broken|c Fixed|v Both|m Manual|tab Pane|? Help|q Quit"),
         (UiState(screen="run"), "b Broken|c Fixed|v Both|m Manual|←→ Side|t Setting|z Zoom|? Help|q Quit"),
-        (ui_state(screen="run", busy=True), "s Stop|t Setting|g Pause|x Crash|r Restart|h Resume|: Cmd|? Help|q Quit"),
+        (
+            ui_state(screen="run", is_busy=True),
+            "s Stop|t Setting|g Pause|x Crash|r Restart|h Resume|: Cmd|? Help|q Quit",
+        ),
     ],
     ids=["list", "over", "going"],
 )

@@ -54,7 +54,7 @@ def test_selection_is_valid_before_the_first_frame() -> None:
     assert (
         app.store.ui.of(IncidentState).side,
         app.store.ui.of(IncidentState).process,
-        app.store.ui.of(IncidentState).busy,
+        app.store.ui.of(IncidentState).is_busy,
     ) == ("canonical", "w1", True)
 
 

@@ -107,7 +107,7 @@ async def test_w_waits_for_the_verdict_of_the_run() -> None:
         assert "The broken run of seed-bootstrap will stop without a verdict." in question(app)
         await pilot.press("escape")
         app.context.controller(IncidentsMode).publish(
-            replace(going, expected_s={"broken": going.runs["broken"].workload_elapsed_s + 6})
+            replace(going, expected_duration_s={"broken": going.runs["broken"].workload_elapsed_s + 6})
         )
         await pilot.press("q")
         await painted(pilot)

@@ -157,7 +157,7 @@ async def test_styles_include_the_background() -> None:
 async def test_plain_pane_writes_only_ascii() -> None:
     pane = CountingPane(framed=True)
     async with OnePane(pane).run_test(size=(30, 4)):
-        pane.plain = True
+        pane.ascii_only = True
         pane.show([(("★ ● ‖ ┃ ━ … φ", ""),)], (("TITLE ↑", "title"),), (("← →", "dim"),))
         lines = [pane.render_line(y).text for y in range(4)]
         assert all(set(line) - set("★●‖") <= set(map(chr, range(32, 127))) for line in lines), lines

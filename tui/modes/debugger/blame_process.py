@@ -25,7 +25,7 @@ class _BlameReply(msgspec.Struct):
     """The worker's result: an answer, or an error message."""
 
     answer: Answer | None = None
-    refused: str = ""
+    error: str = ""
 
 
 class BlameWorker:
@@ -64,7 +64,7 @@ class BlameWorker:
             raise EnvironmentFailed(f"blame failed: its worker process exited with status {process.returncode}")
         reply = msgspec.json.decode(stdout, type=_BlameReply)
         if reply.answer is None:
-            raise UsageError(reply.refused)
+            raise UsageError(reply.error)
         return reply.answer
 
     def cancel(self) -> bool:
@@ -86,7 +86,7 @@ def _run_blame_process() -> None:
         # The screen shows only the text. Claims are an open set of types, which the parent could not decode.
         reply = _BlameReply(msgspec.structs.replace(debugger.answer(BLAME_COMMAND), reasons=()))
     except UsageError as error:
-        reply = _BlameReply(refused=str(error))
+        reply = _BlameReply(error=str(error))
     sys.stdout.buffer.write(msgspec.json.encode(reply))
 
 

@@ -54,24 +54,24 @@ COMMAND_TASK_NAME = "run a debugger command"  # identifies the background task
 
 
 class CommandDestination(Protocol):
-    """The position to select after a command: a step and a message ID (0 for none), or the last row if `newest`."""
+    """The position to select after a command: a step and a message ID (0 for none), or else the newest row."""
 
     @property
     def step(self) -> int: ...
     @property
     def message(self) -> int: ...
     @property
-    def newest(self) -> bool: ...
+    def is_newest_row(self) -> bool: ...
 
 
 class DebuggedRun(Protocol):
-    """The run that the controller drives. `play` advances it (see `run.DebugRun`)."""
+    """The run that the controller drives. `advance` advances it (see `run.DebugRun`)."""
 
     view: DebugView
-    changed: Callable[[DebugView], None]  # called after every change of `view`
+    on_change: Callable[[DebugView], None]  # called after every change of `view`
     initial_step: int  # initially selected step
 
-    async def play(self) -> None: ...
+    async def advance(self) -> None: ...
     async def run_command(self, line: str, step: int) -> CommandDestination | None: ...
     def cancel_command(self) -> bool: ...
     def clear_output(self) -> None: ...
@@ -94,25 +94,27 @@ class DebuggerController(Controller):
             label=lambda: ":",
             complete=self._complete_command,
             preview=self._explain_command,
-            run_command=lambda line: self.run_command(line, read=True),
+            run_command=lambda line: self.run_command(line, focus_output=True),
         )
-        self.prompts = {"debug:": self._line.handle_key, "find:": self._search.answer}
+        self.prompts = {"debug:": self._line.handle_key, "find:": self._search.handle_key}
         self._handlers: dict[str, Callable[[], None]] = {
-            "time-back": partial(self._go_by_message, -1),  # previous message
-            "time-on": partial(self._go_by_message, 1),  # next message
-            "time-begin": lambda: self._select(row=0, message=0),
-            "time-end": lambda: self._select(row=len(self._rows) - 1, message=0, step=self._view.branch.steps),
-            "open-row": self._open,
-            "to-cause": self._to_cause,
-            "to-effect": self._to_effect,
+            "time-back": partial(self._move_by_message, -1),  # previous message
+            "time-on": partial(self._move_by_message, 1),  # next message
+            "time-begin": lambda: self._update_selection(row=0, message=0),
+            "time-end": lambda: self._update_selection(
+                row=len(self._rows) - 1, message=0, step=self._view.branch.step_count
+            ),
+            "open-row": self._open_selection,
+            "to-cause": self._go_to_cause,
+            "to-effect": self._go_to_effect,
             "why-this": self._explain_selection,
             "next-hit": partial(self._search.jump_to_match, 1),
             "last-hit": partial(self._search.jump_to_match, -1),  # previous match
             "search-run": self._search.open,
-            "columns-by-side": self._order_by_side,
-            "columns-of-voters": self._show_voters,
-            "drop-message": self._drop,
-            "compare-futures": self._compare,
+            "columns-by-side": self._toggle_sort_by_side,
+            "columns-of-voters": self._toggle_voters_only,
+            "drop-message": self._drop_selected_message,
+            "compare-futures": self._toggle_comparison,
             "leave-future": self._undo,
             "go-on": self._toggle_freeze,  # resume or freeze a live cluster
             "debug-command": self._line.open,
@@ -124,7 +126,7 @@ class DebuggerController(Controller):
 
     def enter(self) -> None:
         """Start the run and select its initial step. If the run violates an invariant, show the causes."""
-        self._dashboard.run_in_background(self._run.play(), "play")
+        self._dashboard.run_in_background(self._run.advance(), "play")
         if self._view.is_live:
             self._handlers["time-end"]()
         elif self._run.initial_step:
@@ -135,7 +137,7 @@ class DebuggerController(Controller):
     def attach(self, run: DebuggedRun) -> None:
         """Show `run`. The timeline tab attaches its run when it is first opened."""
         self._attached = run
-        run.changed = self._on_view_changed
+        run.on_change = self._on_view_changed
         self._store.publish(run.view)
 
     @property
@@ -148,7 +150,7 @@ class DebuggerController(Controller):
         return self._attached
 
     @property
-    def _lab(self) -> LabController:
+    def _lab_controller(self) -> LabController:
         return self._context.controller(LabMode)
 
     def do(self, action: Action, key: str = "") -> None:
@@ -156,7 +158,7 @@ class DebuggerController(Controller):
 
     def _open_tab(self) -> None:
         if not self._store.ui.has_lab or self._store.ui.screen == "time":
-            self._lab.show_screen("time")
+            self._lab_controller.show_screen("time")
             return
         self._timeline_tab().open()
 
@@ -187,7 +189,7 @@ class DebuggerController(Controller):
             self._handlers["time-end"]()
         else:
             self.go_to(step)
-        self.run_command(line, read=True)
+        self.run_command(line, focus_output=True)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         """Clear the filter on entering or leaving the timeline, the only screen that reads it as a search pattern."""
@@ -204,15 +206,15 @@ class DebuggerController(Controller):
         """Select the clicked row of the diagram, and open it after a double click."""
         if click.pane == "diagram":
             for pane in self._dashboard.row_panes("diagram"):
-                self.point(click.line - 1, pane.content_height)
+                self._select_row_at_line(click.line - 1, pane.content_height)
             if click.click_count == 2:
-                self._open()
+                self._open_selection()
 
     def row_text(self) -> str:
         return format_selected_message(self._view, self._store.ui)
 
     def title(self) -> str:
-        return self._lab.title() if self._state.is_timeline_tab else APP_NAME
+        return self._lab_controller.title() if self._state.is_timeline_tab else APP_NAME
 
     def before_key(self) -> None:
         """Clear the notice of the previous key and cancel any pending search."""
@@ -241,19 +243,20 @@ class DebuggerController(Controller):
     def _rows(self) -> tuple[DiagramRow, ...]:
         return selection.visible_rows(self._view, self._store.ui)
 
-    def _select(self, **fields: object) -> None:
+    def _update_selection(self, **fields: object) -> None:
         """Set `fields` of the `DebuggerState`. Reset the search position, the notice and, unless given, `step`."""
         self._search.cancel_queued_jumps()
         self._store.dispatch(
             r.StateChanged(
                 replace(
-                    self._state, **{"reason": self._kept_reason, "match_number": 0, "step": 0, "notice": "", **fields}
+                    self._state,
+                    **{"reason": self._why_index_after_move, "match_number": 0, "step": 0, "notice": "", **fields},
                 )
             )
         )
 
     @property
-    def _kept_reason(self) -> int:
+    def _why_index_after_move(self) -> int:
         """The index of the WHY entry to select after a move: unchanged while command output is shown, else 0."""
         return self._state.reason if self._view.command else 0
 
@@ -264,7 +267,9 @@ class DebuggerController(Controller):
         """
         state = selection.select_step(self._view.branch, self._state, step, message)
         self._store.dispatch(
-            r.StateChanged(replace(state, reason=self._kept_reason, match_number=match_number, match_count=match_count))
+            r.StateChanged(
+                replace(state, reason=self._why_index_after_move, match_number=match_number, match_count=match_count)
+            )
         )
 
     def move(self, by: int) -> None:
@@ -272,19 +277,21 @@ class DebuggerController(Controller):
         view = self._view
         ui = self._store.ui
         if self._dashboard.focused_pane() == "reasons":
-            if count := len(related.why_entries(view, ui)) or len(view.answer):
+            if count := len(related.why_entries(view, ui)) or len(view.output_lines):
                 self._store.dispatch(
                     r.StateChanged(replace(self._state, reason=min(max(0, self._state.reason + by), count - 1)))
                 )
                 return
             self._focus_pane(DIAGRAM_PANE)
-        self._select(row=min(max(0, selection.selected_index(view, ui) + by), max(0, len(self._rows) - 1)), message=0)
+        self._update_selection(
+            row=min(max(0, selection.selected_index(view, ui) + by), max(0, len(self._rows) - 1)), message=0
+        )
 
-    def point(self, line: int, height: int) -> None:
+    def _select_row_at_line(self, line: int, height: int) -> None:
         """Select the row at screen line `line` of a diagram that is `height` lines high."""
         row = row_index_at_line(self._view, self._store.ui, height, line)
         if row is not None:
-            self._select(row=row, message=0)
+            self._update_selection(row=row, message=0)
 
     def _focus_pane(self, pane: int) -> None:
         self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=pane))
@@ -302,7 +309,7 @@ class DebuggerController(Controller):
         elif self._store.ui.pane != DIAGRAM_PANE:
             self._focus_pane(DIAGRAM_PANE)
         elif compared_branches(self._view, self._store.ui) is not None:
-            self._compare()
+            self._toggle_comparison()
         elif (fold := self._enclosing_fold()) is not None:
             opened = tuple(step for step in self._state.expanded_folds if step != fold)
             self._store.dispatch(
@@ -313,7 +320,7 @@ class DebuggerController(Controller):
         elif self._store.ui.filter:
             self._store.dispatch(r.FilterChanged(""))
         else:
-            return self._state.is_timeline_tab and self._lab.back()
+            return self._state.is_timeline_tab and self._lab_controller.back()
         return True
 
     def _enclosing_fold(self) -> int | None:
@@ -322,25 +329,25 @@ class DebuggerController(Controller):
         folds = (
             fold for fold in self._view.branch.rows if fold.kind == FOLD and fold.step in self._state.expanded_folds
         )
-        return next((fold.step for fold in folds if any(inner is row for inner in fold.inside)), None)
+        return next((fold.step for fold in folds if any(inner is row for inner in fold.folded_rows)), None)
 
-    def _go_by_message(self, by: int) -> None:
-        """Select the next (`by` = 1) or previous (-1) message. At the end of a row, move to the adjacent row."""
+    def _move_by_message(self, direction: int) -> None:
+        """Select the next (`direction` = 1) or previous (-1) message. At the end of a row, move to the adjacent row."""
         view = self._view
         ui = self._store.ui
         row = selection.selected_row(view, ui)
         if row is None:
             return
-        position = row.messages.index(selection.selected_message(view, ui)) + by if row.messages else -1
+        position = row.messages.index(selection.selected_message(view, ui)) + direction if row.messages else -1
         if 0 <= position < len(row.messages):
-            self._select(message=row.messages[position])
+            self._update_selection(message=row.messages[position])
             return
-        index = selection.selected_index(view, ui) + by
+        index = selection.selected_index(view, ui) + direction
         if 0 <= index < len(self._rows):
             other = self._rows[index].messages
-            self._select(row=index, message=(other[0] if by > 0 else other[-1]) if other else 0)
+            self._update_selection(row=index, message=(other[0] if direction > 0 else other[-1]) if other else 0)
 
-    def _open(self) -> None:
+    def _open_selection(self) -> None:
         """Handle enter: jump to the selected WHY entry, expand the selected fold, or zoom the MESSAGE pane."""
         view = self._view
         ui = self._store.ui
@@ -352,32 +359,32 @@ class DebuggerController(Controller):
                 self._focus_pane(DIAGRAM_PANE)
                 self.go_to(reason.step, reason.message)
         elif row is not None and row.kind == FOLD:
-            self._select(expanded_folds=(*self._state.expanded_folds, row.step), message=0)
+            self._update_selection(expanded_folds=(*self._state.expanded_folds, row.step), message=0)
         elif not ui.zoom:
             self._focus_pane(MESSAGE_PANE)
             self._store.dispatch(r.FlagToggled("zoom"))
 
-    def _order_by_side(self) -> None:
+    def _toggle_sort_by_side(self) -> None:
         """Toggle grouping the node columns by side of a network partition."""
         if shown_nodes.find_partitions(self._view.branch):
             self._store.dispatch(r.StateChanged(replace(self._state, sort_by_side=not self._state.sort_by_side)))
         else:
             self.show_notice("cannot sort by partition side: this run has no partition")
 
-    def _show_voters(self) -> None:
+    def _toggle_voters_only(self) -> None:
         """Toggle between columns for all nodes and columns for Raft voters only."""
         view = self._view
         ui = self._store.ui
         if len(shown_nodes.find_voters(view.branch)) < len(view.branch.nodes):
             self._store.dispatch(
-                r.StateChanged(replace(self._state, voters=not shown_nodes.shows_only_voters(view, ui)))
+                r.StateChanged(replace(self._state, voters_only=not shown_nodes.shows_only_voters(view, ui)))
             )
         else:
             self.show_notice("all nodes are voters: there are none to hide")
 
     # ---- causes -------------------------------------------------------------------------------------------------
 
-    def _to_cause(self) -> None:
+    def _go_to_cause(self) -> None:
         """Select the direct cause of the selected row, or explain why there is none.
 
         A fold has no single cause, so select the message inside it that caused a later row.
@@ -396,14 +403,14 @@ class DebuggerController(Controller):
         else:
             self.go_to(older.step, older.message)
 
-    def _to_effect(self) -> None:
+    def _go_to_effect(self) -> None:
         """Select the first direct effect of the selected row, or explain why there is none."""
         view = self._view
         ui = self._store.ui
         row = selection.selected_row(self._view, self._store.ui)
         effect_rows = related.effect_row_indexes(view, ui) - {selection.selected_index(view, ui)}
         if effect_rows:
-            self._select(row=min(effect_rows), message=0)
+            self._update_selection(row=min(effect_rows), message=0)
         elif row is not None and row.kind == FOLD:
             self.show_notice("this row is collapsed: press enter to expand it, select a message, then press e")
         elif row is not None and row.kind == FAULT:
@@ -423,9 +430,9 @@ class DebuggerController(Controller):
         if self._view.command and self._dashboard.focused_pane() != "reasons":
             pass
         elif row is not None and is_violation_row(row):
-            self.run_command("why violation", read=True)
+            self.run_command("why violation", focus_output=True)
             return
-        elif branch.violation and selection.selected_step(self._view, self._store.ui) >= branch.steps:
+        elif branch.violation and selection.selected_step(self._view, self._store.ui) >= branch.step_count:
             self.run_command("why violation")
         else:
             self._run.clear_output()
@@ -442,49 +449,50 @@ class DebuggerController(Controller):
     def _explain_command(self, text: str) -> tuple[PreviewLine, ...]:
         return commands.usage_hints(text, is_live=self._view.is_live)
 
-    def run_command(self, line: str, *, read: bool = False) -> None:
-        """Run the debugger command `line` at the selected step, in the background. With `read`, focus its output.
+    def run_command(self, line: str, *, focus_output: bool = False) -> None:
+        """Run the debugger command `line` at the selected step, in the background. With `focus_output`, focus its
+        output.
 
         `drop` and `delay` default to the selected message.
         """
         verb, _, rest = line.partition(" ")
-        if rest and self._timeline is not None and self._timeline.is_selection_held:
+        if rest and self._timeline is not None and self._timeline.is_following_suspended:
             self._handlers["time-end"]()  # a repeated question is about the present, not about the previous answer
         number = selection.selected_message(self._view, self._store.ui)
         if command_name(line) in ("drop", "delay") and number and not rest.lstrip().startswith("m"):
             line = f"{verb} m{number} {rest}".strip()
-        self._dashboard.run_in_background(self._run_command(line, read=read), COMMAND_TASK_NAME)
+        self._dashboard.run_in_background(self._run_command(line, focus_output=focus_output), COMMAND_TASK_NAME)
 
-    async def _run_command(self, line: str, *, read: bool) -> None:
+    async def _run_command(self, line: str, *, focus_output: bool) -> None:
         """Run a command, select its destination, and run the new branch if the command switched branches."""
         previous_branch = self._view.current_name
-        answer = self._view.answer
+        answer = self._view.output_lines
         try:
             destination = await self._run.run_command(line, selection.selected_step(self._view, self._store.ui))
         except FaultlineError as error:
             self.show_notice(str(error))
             return
-        if destination is not None and destination.newest:
+        if destination is not None and destination.is_newest_row:
             self._handlers["time-end"]()
         elif destination is not None:
             self.go_to(destination.step, destination.message)
-        if self._view.answer is not answer:
+        if self._view.output_lines is not answer:
             self._store.dispatch(r.StateChanged(replace(self._state, reason=0)))
-            if read and self._view.command:
+            if focus_output and self._view.command:
                 self._focus_pane(WHY_PANE)
         if destination is not None and not self._view.command and self._dashboard.focused_pane() == "reasons":
             self._focus_pane(DIAGRAM_PANE)  # the command only moved the selection
         if self._timeline is not None and (notice := self._timeline.describe_missing_history(self._view.reasons)):
             self.show_notice(notice)
         if self._view.current_name != previous_branch:
-            await self._run.play()
+            await self._run.advance()
 
     def _toggle_freeze(self) -> None:
         """Resume the live cluster, or freeze it if it is running."""
         if not self._run.cancel_command():
             self.run_command("continue")
 
-    def _drop(self) -> None:
+    def _drop_selected_message(self) -> None:
         """Drop the selected message, or explain why that is not possible."""
         number = selection.selected_message(self._view, self._store.ui)
         row = selection.selected_row(self._view, self._store.ui)
@@ -495,9 +503,9 @@ class DebuggerController(Controller):
         else:
             self.show_notice("no message in this row: select one with ↑ ↓, or expand a collapsed row with enter")
 
-    def _compare(self) -> None:
+    def _toggle_comparison(self) -> None:
         """Open or close the side-by-side comparison of two branches."""
-        other = self._view.other
+        other = self._view.comparison_branch
         if other is None:
             live_notice = "a live cluster has no branches to compare"
             self.show_notice(

@@ -68,7 +68,7 @@ class LiveTimeline(DebugRun):
 
     _is_shown: Callable[[], bool]
 
-    async def play(self) -> None:
+    async def advance(self) -> None:
         """Call `refresh` periodically until canceled."""
         while True:
             began_s = time.monotonic()
@@ -98,14 +98,17 @@ class LabTimeline(LiveTimeline):
     """
 
     def __init__(
-        self, lab: Callable[[], ClusterView], is_shown: Callable[[], bool], send: Callable[[str], None]
+        self,
+        get_cluster_view: Callable[[], ClusterView],
+        is_shown: Callable[[], bool],
+        send_command: Callable[[str], None],
     ) -> None:
-        self._lab = lab
+        self._lab = get_cluster_view
         self._is_shown = is_shown
-        self._send = send
-        self._merged_us = lab().latest_event_us
+        self._send = send_command
+        self._merged_us = get_cluster_view().latest_event_us
         self._last_report_us: Micros | None = None
-        self._reader = _TraceReader(_create_run(lab(), self._merged_us), _reject_export)
+        self._reader = _TraceReader(_create_run(get_cluster_view(), self._merged_us), _reject_export)
         self._diagram = Diagram(self._reader.run.trace)
         super().__init__(self._reader, "")
         self.view = replace(self.view, is_live=True)
@@ -164,20 +167,20 @@ class LabTimeline(LiveTimeline):
             view = self._lab()
             while self.has_messages and self._merged_us < view.latest_event_us - _REPORT_DELAY_MAX_US:
                 self._merged_us = min(self._merged_us + _MERGE_SLICE_US, view.latest_event_us - _REPORT_DELAY_MAX_US)
-                self._reader.run.settle(self._merged_us)
+                self._reader.run.merge_until(self._merged_us)
                 await asyncio.sleep(0)
             run = self._reader.run
             branch = self.view.branch
             if view.closed:
-                run.settle(END_OF_TIME_US)
-            if not self._is_shown() and run.steps_available - branch.steps < HIDDEN_LAG_STEPS:
+                run.merge_until(END_OF_TIME_US)
+            if not self._is_shown() and run.steps_available - branch.step_count < HIDDEN_LAG_STEPS:
                 return
-            if run.steps_available != branch.steps or run.trace is not branch.trace:
+            if run.steps_available != branch.step_count or run.trace is not branch.trace:
                 self._update_view(**await asyncio.to_thread(self._rebuild_branches))
-            if (state := self._describe_state()) != self.view.source:
-                self._update_view(source=state)
+            if (state := self._describe_lab_status()) != self.view.description:
+                self._update_view(description=state)
 
-    def _describe_state(self) -> str:
+    def _describe_lab_status(self) -> str:
         """Return the lab's status for the title bar."""
         view = self._lab()
         if view.closed:

@@ -33,32 +33,32 @@ _RESUMING_COMMANDS: Final = (debug_commands.GoTo, debug_commands.Continue, debug
 
 
 class LiveDebugRun:
-    """Executes debugger commands on a live cluster. Calls `changed(view)` after every change, as `DebugRun` does."""
+    """Executes debugger commands on a live cluster. Calls `on_change(view)` after every change, as `DebugRun` does."""
 
     def __init__(self, debugger: LiveDebugger) -> None:
         self._debugger = debugger
         self._busy = asyncio.Lock()
-        self._drawing = Lock()  # `run_command` and `play` may redraw at the same time
+        self._drawing = Lock()  # `run_command` and `advance` may redraw at the same time
         self._diagram = Diagram(debugger.run.trace)
-        self.changed: Callable[[DebugView], None] = lambda view: None
-        self.view = DebugView(source=STATUS_FROZEN, branches=(self._build_branch(),), is_live=True)
+        self.on_change: Callable[[DebugView], None] = lambda view: None
+        self.view = DebugView(description=STATUS_FROZEN, branches=(self._build_branch(),), is_live=True)
         self.initial_step = debugger.step  # initially selected step
 
-    async def play(self) -> None:
+    async def advance(self) -> None:
         """Keep the diagram and the status up to date until canceled or until the cluster stops."""
         while not self._debugger.lost:
             wait_s = _REDRAW_INTERVAL_S
-            if self._debugger.run.steps_available != self.view.branch.steps:
+            if self._debugger.run.steps_available != self.view.branch.step_count:
                 began_s = time.monotonic()
                 self._update_view(branches=(await asyncio.to_thread(self._build_branch),))
                 wait_s = max(wait_s, _REDRAW_TIME_DIVISOR * (time.monotonic() - began_s))
             frozen_s = self._debugger.view.freeze_duration_us // SECOND
             source = f"{STATUS_FROZEN} {frozen_s} s" if self._debugger.view.frozen else STATUS_RUNNING
-            if source != self.view.source:
-                self._update_view(source=source)
+            if source != self.view.description:
+                self._update_view(description=source)
             await asyncio.sleep(wait_s)
         self._update_view(
-            source=STATUS_STOPPED, command="the cluster stopped", answer=(self._debugger.lost,), reasons=()
+            description=STATUS_STOPPED, command="the cluster stopped", output_lines=(self._debugger.lost,), reasons=()
         )
 
     def _build_branch(self) -> Branch:
@@ -71,7 +71,7 @@ class LiveDebugRun:
 
     def _update_view(self, **fields: object) -> None:
         self.view = replace(self.view, **fields)
-        self.changed(self.view)
+        self.on_change(self.view)
 
     def clear_output(self) -> None:
         """Clear the output of the last command."""
@@ -93,7 +93,7 @@ class LiveDebugRun:
         command = debug_commands.parse_command(line, PROTOCOLS)
         debugger = self._debugger
         self._update_view(
-            busy=line,
+            running_command=line,
             **(
                 {"is_cancelable": True, **CLEARED_OUTPUT_FIELDS}
                 if isinstance(command, _RESUMING_COMMANDS)
@@ -111,7 +111,7 @@ class LiveDebugRun:
         except OSError as error:
             raise EnvironmentFailed(f"{error.filename}: {error.strerror}") from error
         finally:
-            self._update_view(busy="")
+            self._update_view(running_command="")
         newest = not debugger.held and answer.step >= debugger.run.steps_available
         if isinstance(command, _RESUMING_COMMANDS) and not newest:  # the diagram shows where the cluster stopped
             self._update_view(**CLEARED_OUTPUT_FIELDS)
@@ -119,7 +119,7 @@ class LiveDebugRun:
             hits = tuple([Reason(hit.step, hit.text, hit.message) for hit in answer.hits])
             self._update_view(
                 command=line,
-                answer=answer.text,
+                output_lines=answer.text,
                 reasons=answer.reasons if isinstance(command, debug_commands.Why) else hits,
             )
         return (

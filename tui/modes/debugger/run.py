@@ -29,21 +29,21 @@ from tui.modes.debugger.view import Branch, DebugView
 
 STEPS_PER_SLICE = 400  # about 20 ms
 # The `DebugView` field values that clear the command output.
-CLEARED_OUTPUT_FIELDS: Final[dict[str, object]] = {"command": "", "answer": (), "reasons": ()}
+CLEARED_OUTPUT_FIELDS: Final[dict[str, object]] = {"command": "", "output_lines": (), "reasons": ()}
 # Enough to include an election. After that, the diagram is rebuilt whenever the number of steps has doubled.
 STEPS_BEFORE_FIRST_DRAWING = 1_600
 
 
 class Destination(msgspec.Struct, frozen=True):
-    """The step and message (0 for none) to select after a command. `newest` selects the last row instead."""
+    """The step and message (0 for none) to select after a command. `is_newest_row` selects the last row instead."""
 
     step: int
     message: int = 0
-    newest: bool = False
+    is_newest_row: bool = False
 
 
 class DebugRun:
-    """Advances a run and executes commands on it. Calls `changed(view)` after every change.
+    """Advances a run and executes commands on it. Calls `on_change(view)` after every change.
 
     Args:
         source: Description of the run, for the title bar.
@@ -55,14 +55,16 @@ class DebugRun:
         self._branches: dict[str, Branch] = {}
         self._debugger_lock = asyncio.Lock()
         self._blame = BlameWorker()
-        self.changed: Callable[[DebugView], None] = lambda view: None
-        self.view = DebugView(source=source, command=source if notice else "", answer=(notice,) if notice else ())
+        self.on_change: Callable[[DebugView], None] = lambda view: None
+        self.view = DebugView(
+            description=source, command=source if notice else "", output_lines=(notice,) if notice else ()
+        )
         self.initial_step = debugger.step  # initially selected step
         self._update_view(**self._rebuild_branches())
 
     # ---- the run ------------------------------------------------------------------------------------------------
 
-    async def play(self) -> None:
+    async def advance(self) -> None:
         """Run the current branch to its end. Call this again after switching branches."""
         run = self._debugger.run
         next_redraw_step = STEPS_BEFORE_FIRST_DRAWING
@@ -78,13 +80,13 @@ class DebugRun:
         """Rebuild the changed branches and return the view fields to update. Slow for a long run."""
         for name, run in self._debugger.branches.items():
             cached = self._branches.get(name)
-            if cached is None or cached.steps != run.steps_available or cached.over != run.over:
+            if cached is None or cached.step_count != run.steps_available or cached.is_finished != run.over:
                 self._branches[name] = build_branch(run)
         return {"branches": tuple(self._branches.values()), "current_name": self._debugger.run.name}
 
     def _update_view(self, **fields: object) -> None:
         self.view = replace(self.view, **fields)
-        self.changed(self.view)
+        self.on_change(self.view)
 
     def clear_output(self) -> None:
         """Clear the output of the last command."""
@@ -99,7 +101,7 @@ class DebugRun:
         Raise `UsageError` for an invalid command, and `EnvironmentFailed` for a file that cannot be written.
         """
         command = debug_commands.parse_command(line, self._debugger.run.trace.protocols)
-        self._update_view(busy=line, is_cancelable=isinstance(command, debug_commands.Blame))
+        self._update_view(running_command=line, is_cancelable=isinstance(command, debug_commands.Blame))
         try:
             async with self._debugger_lock:
                 blame_answer = None
@@ -107,21 +109,19 @@ class DebugRun:
                     blame_answer = await self._blame.run(self._debugger.run.setup)
                     if blame_answer is None:
                         return None
-                destination, answer = await asyncio.to_thread(
-                    self._destination_and_answer, line, command, step, blame_answer
-                )
+                destination, answer = await asyncio.to_thread(self._execute, line, command, step, blame_answer)
                 self._update_view(**answer, **await asyncio.to_thread(self._rebuild_branches))
         except OSError as error:
             raise EnvironmentFailed(f"{error.filename}: {error.strerror}") from error
         finally:
-            self._update_view(busy="")
+            self._update_view(running_command="")
         return destination
 
     def cancel_command(self) -> bool:
         """Cancel a running `blame`. Return whether there was one."""
         return self._blame.cancel()
 
-    def _destination_and_answer(
+    def _execute(
         self, line: str, command: debug_commands.DebuggerCommand, step: int, blame_answer: Answer | None
     ) -> tuple[Destination | None, dict[str, object]]:
         """Execute a command and return its destination and view fields. `blame_answer` is a precomputed result."""
@@ -149,7 +149,7 @@ class DebugRun:
         hits = tuple([Reason(hit.step, hit.text, hit.message) for hit in answer.hits])
         output: dict[str, object] = {
             "command": line,
-            "answer": text,
+            "output_lines": text,
             "reasons": answer.reasons if isinstance(command, debug_commands.Why) else hits,
         }
         return Destination(answer.step) if answer.step != step else None, output
@@ -174,11 +174,11 @@ def build_branch(run: DebuggableRun, held_messages: tuple[int, ...] = (), diagra
         trace=run.trace,
         nodes=run.nodes,
         rows=rows,
-        messages=sum([row.count for row in rows]),
-        steps=run.steps_available,
-        over=run.over,
+        message_count=sum([row.message_count for row in rows]),
+        step_count=run.steps_available,
+        is_finished=run.over,
         length_us=run.at_us(run.steps_available),
-        at_us=run.at_us,
+        time_of_step=run.at_us,
         parent=run.parent,
         fork_step=run.fork_step,
         fork_command=run.branch_command,

@@ -27,13 +27,13 @@ class TimeScreen(ModeScreen):
         Pane("message", "MESSAGE"),
         Pane("reasons", "WHY"),
     )
-    ANSWER = Pane("reasons", "ANSWER")  # replaces WHY while command output is shown
-    OTHER = Pane("other", "TIMELINE")  # the second diagram in a comparison
+    OUTPUT_PANE = Pane("reasons", "ANSWER")  # replaces WHY while command output is shown
+    OTHER_BRANCH_PANE = Pane("other", "TIMELINE")  # the second diagram in a comparison
     VIEW = DebugView
     TITLE = "time_title"
     SUMMARY = "time_state"
     NARRATOR = "time_sentence"
-    _compared: tuple[Branch, Branch] | None = None
+    _compared_branches: tuple[Branch, Branch] | None = None
     _shows_output = _why_focused = _why_has_entries = False
 
     def body(self) -> ComposeResult:
@@ -45,16 +45,16 @@ class TimeScreen(ModeScreen):
             yield self.framed("reasons")
 
     def shown_panes(self) -> tuple[Pane, ...]:
-        panes = self.PANES if not self._shows_output else (*self.PANES[:-1], self.ANSWER)
-        return (*panes, self.OTHER) if self._compared is not None else panes
+        panes = self.PANES if not self._shows_output else (*self.PANES[:-1], self.OUTPUT_PANE)
+        return (*panes, self.OTHER_BRANCH_PANE) if self._compared_branches is not None else panes
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
         assert isinstance(view, DebugView)
         branches = compared_branches(view, ui)
         has_output = bool(view.command)
-        if (branches is None) != (self._compared is None) or has_output != self.has_class("-answers"):
+        if (branches is None) != (self._compared_branches is None) or has_output != self.has_class("-answers"):
             self._layout_key = ()
-        self._compared = branches
+        self._compared_branches = branches
         self._shows_output = has_output and not view.reasons
         self._why_focused = ui.pane == WHY
         self._why_has_entries = has_output or bool(why_entries(view, ui))
@@ -68,21 +68,21 @@ class TimeScreen(ModeScreen):
         In a comparison, each branch's diagram is shown with the other one. Otherwise, the focused pane is shown alone.
         """
         pairs = {"diagram": ("other",), "other": ("diagram",)}
-        return pairs.get(focused, ()) if self._compared is not None else ()
+        return pairs.get(focused, ()) if self._compared_branches is not None else ()
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
-        roomy = self.has_class("-wide") or (self.has_class("-answers") and self._compared is None)
+        roomy = self.has_class("-wide") or (self.has_class("-answers") and self._compared_branches is None)
         below_lines = BOTTOM_PANES_HEIGHT_LARGE if roomy else BOTTOM_PANES_HEIGHT
         self.query_one("#below").styles.height = "1fr" if self.single else below_lines
 
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
         assert isinstance(view, DebugView)
-        if pane in ("diagram", "other") and self._compared is not None:
-            shown = self._compared[pane == "other"]
+        if pane in ("diagram", "other") and self._compared_branches is not None:
+            shown = self._compared_branches[pane == "other"]
             return ((f"  {shown.name}  ", "accent"), (shown.fork_command or "original run", "text"))
         if pane == "diagram":
             rows = len(view.branch.rows)
-            messages = view.branch.messages
+            messages = view.branch.message_count
             return ((f"  {rows:,} row{'s' * (rows != 1)} for {messages:,} message{'s' * (messages != 1)}", "dim"),)
         return self._why_key_hints() if pane == "reasons" and self._why_has_entries else ()
 

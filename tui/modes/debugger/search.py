@@ -33,9 +33,9 @@ class Navigator(Protocol):
 class SearchController:
     """Handles the search prompt and jumps between matches."""
 
-    def __init__(self, store: Store, moves: Navigator) -> None:
+    def __init__(self, store: Store, navigator: Navigator) -> None:
         self._store = store
-        self._navigator = moves
+        self._navigator = navigator
         self._queued: tuple[bool, ...] = ()  # the `inclusive` flag of each queued jump
         self._canceled: tuple[bool, ...] = ()  # jumps canceled by the current key; `jump_to_match` queues them again
 
@@ -49,7 +49,7 @@ class SearchController:
         preview = hints(hint, *((f"Press enter to search for '{last}' again.",) if last else ()))
         self._store.dispatch(r.PromptOpened(Prompt("find:", "/", "", preview)))
 
-    def answer(self, prompt: Prompt, key: str, character: str) -> None:
+    def handle_key(self, prompt: Prompt, key: str, character: str) -> None:
         """Handle a key in the search prompt."""
         if key != "enter":
             self._store.dispatch(
@@ -68,10 +68,13 @@ class SearchController:
         self._canceled = self._queued
         self._queued = ()
 
-    def jump_to_match(self, by: int, *, inclusive: bool = False) -> None:
-        """Jump to the next (`by` > 0) or previous match. With `inclusive`, a match at the selected step counts too."""
-        if by < 0:
-            self._go_to(by)
+    def jump_to_match(self, direction: int, *, inclusive: bool = False) -> None:
+        """Jump to the next (`direction` > 0) or previous match.
+
+        With `inclusive`, a match at the selected step counts too.
+        """
+        if direction < 0:
+            self._try_jump(direction)
         else:
             self._queued = (*([] if inclusive else self._canceled), inclusive)
             self.run_queued_jumps()
@@ -81,12 +84,12 @@ class SearchController:
         queued = self._queued
         self._queued = ()
         for index, inclusive in enumerate(queued):
-            if not self._go_to(1, inclusive=inclusive):
+            if not self._try_jump(1, inclusive=inclusive):
                 view = self._store.get(DebugView)
-                self._queued = queued[index:] if not view.branch.over and not view.is_live else ()
+                self._queued = queued[index:] if not view.branch.is_finished and not view.is_live else ()
                 return
 
-    def _go_to(self, by: int, *, inclusive: bool = False) -> bool:
+    def _try_jump(self, direction: int, *, inclusive: bool = False) -> bool:
         """Jump to the adjacent match and return True, or show a notice and return False."""
         view = self._store.get(DebugView)
         text = self._store.ui.filter
@@ -96,7 +99,7 @@ class SearchController:
             targets = (
                 [(hit.step, hit.message) for hit in matches.find_matches(view.branch, text)]
                 if text
-                else self._elections_and_faults()
+                else self._find_elections_and_faults()
             )
         except UsageError as error:
             self._store.dispatch(r.FilterChanged(""))
@@ -105,18 +108,18 @@ class SearchController:
         targets = list(dict.fromkeys(targets))
         hit_number = state.match_number  # a step can have several matches
         if hit_number and not inclusive:
-            beyond = targets[hit_number:] if by > 0 else targets[: hit_number - 1]
+            beyond = targets[hit_number:] if direction > 0 else targets[: hit_number - 1]
         else:
             beyond = [
                 target
                 for target in targets
-                if (target[0] >= selected_step + (not inclusive) if by > 0 else target[0] < selected_step)
+                if (target[0] >= selected_step + (not inclusive) if direction > 0 else target[0] < selected_step)
             ]
         searches_everything = inclusive and self._protocols.is_observed  # a value is followed from its first message
         if searches_everything:
             beyond = targets
         if beyond:
-            target = beyond[0 if by > 0 else -1]
+            target = beyond[0 if direction > 0 else -1]
             self._navigator.show_notice("")
             self._navigator.go_to(
                 *target, match_number=targets.index(target) + 1 if text else 0, match_count=len(targets)
@@ -127,12 +130,12 @@ class SearchController:
             self._navigator.show_notice(f"no {subject}")
             return False
         yet = ""
-        if by > 0 and not view.branch.over:
+        if direction > 0 and not view.branch.is_finished:
             yet = " yet" if view.is_live else " yet: the simulation is still running"
-        self._navigator.show_notice(f"no {subject} {'after' if by > 0 else 'before'} this step{yet}")
+        self._navigator.show_notice(f"no {subject} {'after' if direction > 0 else 'before'} this step{yet}")
         return False
 
-    def _elections_and_faults(self) -> list[tuple[int, int]]:
+    def _find_elections_and_faults(self) -> list[tuple[int, int]]:
         """Return the step and message number of every leader election and fault."""
         targets = []
         for row in self._store.get(DebugView).branch.rows:

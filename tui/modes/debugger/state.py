@@ -42,7 +42,7 @@ class DebuggerState(ModeState, frozen=True):
     step: int = 0
     notice: str = ""
     sort_by_side: bool = False
-    voters: bool | None = None
+    voters_only: bool | None = None
     source: str = ""
 
     @property

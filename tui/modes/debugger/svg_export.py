@@ -37,7 +37,8 @@ def export_svg(trace: RunTrace, first_step: int, last_step: int) -> Export:
     diagram_rows = rows_between(build_rows(trace), first_step, last_step)
     nodes = tuple(sort_participants(trace.nodes))
     lines = render_all_rows(
-        Branch(name="a", trace=trace, nodes=nodes, rows=tuple(diagram_rows[:ROWS_MAX]), steps=last_step), DIAGRAM_WIDTH
+        Branch(name="a", trace=trace, nodes=nodes, rows=tuple(diagram_rows[:ROWS_MAX]), step_count=last_step),
+        DIAGRAM_WIDTH,
     )
     omitted = max(0, len(diagram_rows) - ROWS_MAX)
     if omitted:

@@ -107,7 +107,9 @@ class TimelineTab:
         if self._trace.is_trimmed:
             return TOO_OLD_NOTICE
         branch = self._trace.view.branch
-        return NEW_TRACE_NOTICE if branch.at_us(branch.steps) < NEW_TRACE_AGE_MAX_US else BEFORE_TRACE_NOTICE
+        return (
+            NEW_TRACE_NOTICE if branch.time_of_step(branch.step_count) < NEW_TRACE_AGE_MAX_US else BEFORE_TRACE_NOTICE
+        )
 
     def open_and_run_command(self, question: str) -> None:
         """Show the timeline, and ask a question about the lab's newest step or about the replay's position."""
@@ -134,7 +136,7 @@ class TimelineTab:
         """Check whether the timeline's newest step shows the failure detector of every running node."""
         branch = self._store.get(DebugView).branch
         running = (node.node for node in self._store.view.nodes.values() if node.process == "up")
-        return all(detector_at(branch.trace, node, branch.steps) is not None for node in running)
+        return all(detector_at(branch.trace, node, branch.step_count) is not None for node in running)
 
     def _replay_step(self, view: ClusterView) -> int | None:
         """Return the step that a replay has reached in `view`, or None for a running lab."""
@@ -146,10 +148,10 @@ class TimelineTab:
             end_us - speed.since_us for speed, end_us in zip(view.speeds, changes[1:], strict=True) if not speed.pace
         )
         elapsed_us = view.now_us - view.lab.at_us - frozen_us  # trace time stops during a freeze
-        return max(1, bisect_right(range(branch.steps + 1), elapsed_us, key=branch.at_us) - 1)
+        return max(1, bisect_right(range(branch.step_count + 1), elapsed_us, key=branch.time_of_step) - 1)
 
     @property
-    def is_selection_held(self) -> bool:
+    def is_following_suspended(self) -> bool:
         """Whether the selection stopped following the newest row only because of command output or a zoomed pane."""
         state = selection.debugger_state(self._store.ui)
         return self._held_selection == (state.row, state.step)
@@ -219,10 +221,10 @@ class TimelineTab:
             self._store.dispatch(r.StateChanged(DebuggerState(source="lab", notice=TRACING_STARTED_NOTICE)))
         self._dashboard.run_in_background(trace.refresh(), "timeline")
 
-    async def _wait_for_messages(self, trace: LabTimeline) -> bool:
+    async def _wait_for_messages(self, timeline: LabTimeline) -> bool:
         """Wait up to `OBSERVER_WAIT_S` for a first report, and return whether one arrived."""
         for _ in range(round(OBSERVER_WAIT_S / FIRST_DRAW_INTERVAL_S)):
-            if trace.has_messages:
+            if timeline.has_messages:
                 return True
             await asyncio.sleep(FIRST_DRAW_INTERVAL_S)
         self._dashboard.show_toast("no timeline: tracing is off; an operator can start it by pressing 4", bad=True)
@@ -236,15 +238,15 @@ class TimelineTab:
         )
         store.listen_to_events(trace.add_events)
         session.subscribe_to_trace(trace.add_reports)
-        self._follow(trace)
+        self._follow_timeline(trace)
         return trace
 
-    def _follow(self, trace: LiveTimeline) -> None:
+    def _follow_timeline(self, timeline: LiveTimeline) -> None:
         """Attach a running lab's timeline to the debugger, and keep it and the selection up to date."""
         store = self._store
         store.dispatch(r.StateChanged(DebuggerState(source="lab")))
-        self._debugger.attach(trace)
-        update_screen = trace.changed
+        self._debugger.attach(timeline)
+        update_screen = timeline.on_change
 
         def changed(view: DebugView) -> None:
             state = self._selection_after(view)
@@ -252,11 +254,11 @@ class TimelineTab:
             if state != store.ui.of(DebuggerState):
                 store.dispatch(r.StateChanged(state))
 
-        trace.changed = changed
-        self._dashboard.run_in_background(trace.play(), "timeline")
+        timeline.on_change = changed
+        self._dashboard.run_in_background(timeline.advance(), "timeline")
 
-    def _selection_after(self, new: DebugView) -> DebuggerState:
-        """Return the selection for the redrawn view `new`.
+    def _selection_after(self, new_view: DebugView) -> DebuggerState:
+        """Return the selection for the redrawn view `new_view`.
 
         If the newest row was selected, select the new newest row. Otherwise keep the selected step. A zoomed pane, a
         command or a selected search match also keeps the selected step.
@@ -264,17 +266,20 @@ class TimelineTab:
         old = self._store.get(DebugView)
         ui = self._store.ui
         state = selection.debugger_state(ui)
-        if new.branch is old.branch:
+        if new_view.branch is old.branch:
             return state
         at_end = selection.selected_index(old, ui) >= len(selection.visible_rows(old, ui)) - 1
-        is_following = at_end or self.is_selection_held
-        is_held = bool(ui.zoom or new.command or new.busy or state.match_number)
+        is_following = at_end or self.is_following_suspended
+        is_held = bool(ui.zoom or new_view.command or new_view.running_command or state.match_number)
         self._held_selection = (state.row, state.step) if is_following and is_held and not state.match_number else None
         if is_following and not is_held:
             return replace(
-                state, row=max(0, len(selection.visible_rows(new, ui)) - 1), message=0, step=new.branch.steps
+                state,
+                row=max(0, len(selection.visible_rows(new_view, ui)) - 1),
+                message=0,
+                step=new_view.branch.step_count,
             )
-        if new.branch.trace is not old.branch.trace:
-            step = min(selection.selected_step(old, ui), new.branch.steps)
-            return selection.select_step(new.branch, replace(state, expanded_folds=(), match_number=0), step)
+        if new_view.branch.trace is not old.branch.trace:
+            step = min(selection.selected_step(old, ui), new_view.branch.step_count)
+            return selection.select_step(new_view.branch, replace(state, expanded_folds=(), match_number=0), step)
         return state

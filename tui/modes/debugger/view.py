@@ -38,11 +38,11 @@ class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
     trace: RunTrace
     nodes: tuple[NodeId, ...] = ()
     rows: tuple[DiagramRow, ...] = ()
-    messages: int = 0  # total over all rows
-    steps: int = 0
+    message_count: int = 0  # total over all rows
+    step_count: int = 0
     length_us: Micros = 0
-    at_us: Callable[[int], Micros] = lambda step: 0
-    over: bool = False
+    time_of_step: Callable[[int], Micros] = lambda step: 0
+    is_finished: bool = False
     parent: str = ""
     fork_step: int = 0
     fork_command: str = ""
@@ -62,30 +62,30 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
         running_command: The text of the command that is running, or "".
     """
 
-    source: str = ""
+    description: str = ""
     branches: tuple[Branch, ...] = (Branch(name="a", trace=RunTrace(PROTOCOLS)),)
     current_name: str = "a"
     command: str = ""
-    answer: tuple[str, ...] = ()
+    output_lines: tuple[str, ...] = ()
     reasons: tuple[Reason, ...] = ()
-    busy: str = ""
+    running_command: str = ""
     is_cancelable: bool = False  # whether esc cancels the running command
     is_live: bool = False  # a live cluster, which has only one branch
 
     @property
     def branch(self) -> Branch:
         """The current branch."""
-        return self.named(self.current_name) or self.branches[0]
+        return self.find_branch(self.current_name) or self.branches[0]
 
-    def named(self, name: str) -> Branch | None:
+    def find_branch(self, name: str) -> Branch | None:
         """Return the branch called `name`, or None."""
         return next((branch for branch in self.branches if branch.name == name), None)
 
     @property
-    def other(self) -> Branch | None:
+    def comparison_branch(self) -> Branch | None:
         """The branch to compare with: the parent, else the newest other branch."""
         current = self.branch
-        return self.named(current.parent) or next(
+        return self.find_branch(current.parent) or next(
             (branch for branch in reversed(self.branches) if branch is not current), None
         )
 

@@ -61,16 +61,16 @@ class DemoController(Controller):
         self._runs = runs
         self._pair_lock = asyncio.Lock()  # held by the pair of runs on screen
         self._playback = PairPlayback(runs)
-        self._latest_request = 0  # counts the requests for a pair of runs, so that outdated ones can be dropped
+        self._latest_switch_id = 0  # counts the requests for a pair of runs, so that outdated ones can be dropped
         self._recorded_request = 0  # the latest request that shows a recording
         self._start_delay_s = 0  # how long the current step has waited for its run to start
         self._handlers: dict[str, Callable[[], None]] = {
-            "next-step": self._next,
-            "agenda-select": self._next,
+            "next-step": self._advance,
+            "agenda-select": self._advance,
             "agenda": partial(self._move_agenda_cursor, 0),
             "agenda-up": lambda: None,
             "agenda-down": lambda: None,
-            "previous-step": partial(self._step, -1),
+            "previous-step": partial(self._move_steps, -1),
             "freeze-runs": partial(self._set_frozen, frozen=True),
             "next-incident": partial(self._go_to_incident, 1),
             "previous-incident": partial(self._go_to_incident, -1),
@@ -80,7 +80,7 @@ class DemoController(Controller):
         }
 
     @property
-    def _demo(self) -> DemoState:
+    def _state(self) -> DemoState:
         return self._store.ui.of(DemoState)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
@@ -94,12 +94,12 @@ class DemoController(Controller):
 
     def do(self, action: Action, key: str = "") -> None:
         """Handle an action. Any unrelated key cancels a pending quit confirmation or closes the agenda."""
-        if self._demo.agenda_cursor >= 0:
+        if self._state.agenda_cursor >= 0:
             self._handle_agenda_action(action.name)
             return
-        if action.name != "quit-demo" and self._demo.quit_pending:
-            self._set_state(replace(self._demo, quit_pending=False))
-        if self._demo.frozen:
+        if action.name != "quit-demo" and self._state.quit_pending:
+            self._set_state(replace(self._state, quit_pending=False))
+        if self._state.is_frozen:
             self._set_frozen(frozen=False)
             if action.name == "freeze-runs":
                 return
@@ -113,25 +113,25 @@ class DemoController(Controller):
         while True:
             await asyncio.sleep(CLOCK_INTERVAL_S)
             self._set_state(
-                replace(self._demo, remaining_s=self._demo.remaining_s - 1, elapsed_s=self._demo.elapsed_s + 1)
+                replace(self._state, remaining_s=self._state.remaining_s - 1, elapsed_s=self._state.elapsed_s + 1)
             )
             self.replace_failing_run()
 
     def replace_failing_run(self) -> None:
         """Fall back to a recording if the current run is slow, late or has an unexpected verdict."""
-        reason = self._diagnose_run()
-        if reason and self._recorded_request != self._latest_request:
-            self._recorded_request = self._latest_request
+        reason = self._find_fallback_reason()
+        if reason and self._recorded_request != self._latest_switch_id:
+            self._recorded_request = self._latest_switch_id
             self._dashboard.run_in_background(self._replace_by_recording(reason), "recorded")
 
-    def _diagnose_run(self) -> str:
+    def _find_fallback_reason(self) -> str:
         """Return why the live runs should be replaced by a recording, or "" if they should not."""
         view = self._store.get(IncidentView)
-        if view.incident is None or view.incident.slug != self._demo.slug:
+        if view.incident is None or view.incident.slug != self._state.slug:
             return ""
-        if (expected_s := view.expected_s.get("broken", 0.0)) > LIVE_RUN_MAX_S and self._demo.step == DemoState.STEPS[
-            0
-        ]:
+        if (
+            expected_s := view.expected_duration_s.get("broken", 0.0)
+        ) > LIVE_RUN_MAX_S and self._state.step == DemoState.STEPS[0]:
             return f"this machine is busy, so a live run would take {expected_s:.0f} s"
         is_delayed = False
         for side in self._reached_sides():
@@ -146,33 +146,33 @@ class DemoController(Controller):
 
     def _reached_sides(self) -> list[str]:
         """Return the sides whose step has been reached."""
-        return [side for side in DemoState.STEPS[: DemoState.STEPS.index(self._demo.step) + 1] if side in SIDES]
+        return [side for side in DemoState.STEPS[: DemoState.STEPS.index(self._state.step) + 1] if side in SIDES]
 
     async def _replace_by_recording(self, reason: str) -> None:
         """Replace the live runs with the latest good recording, if there is one, and show `reason`."""
         try:
-            pair = await self._runs.find_recorded_pair(self._demo.slug)
+            pair = await self._runs.find_recorded_pair(self._state.slug)
         except UsageError:
             return  # no recording; the narrator already reports the result and how to retry
         self._dashboard.show_toast(f"{reason}; showing a recording instead")
-        self._latest_request += 1
-        self._recorded_request = self._latest_request
-        await self._play_if_latest(pair, self._latest_request)
+        self._latest_switch_id += 1
+        self._recorded_request = self._latest_switch_id
+        await self._replay_if_latest(pair, self._latest_switch_id)
 
     # ---- steps ------------------------------------------------------------------------------------------------------
 
-    def _next(self) -> None:
-        if self._demo.step == DemoState.STEPS[-1]:
+    def _advance(self) -> None:
+        if self._state.step == DemoState.STEPS[-1]:
             self._go_to_incident(1)
         else:
-            self._step(1)
+            self._move_steps(1)
 
-    def _step(self, by: int) -> None:
-        index = DemoState.STEPS.index(self._demo.step) + by
+    def _move_steps(self, offset: int) -> None:
+        index = DemoState.STEPS.index(self._state.step) + offset
         if index >= 0:
-            self._set_state(replace(self._demo, step=DemoState.STEPS[index]))
-            if by > 0 and self._demo.step in SIDES:
-                self._start_side(self._demo.step)
+            self._set_state(replace(self._state, step=DemoState.STEPS[index]))
+            if offset > 0 and self._state.step in SIDES:
+                self._start_side(self._state.step)
 
     def _start_side(self, side: str) -> None:
         self._runs.start_workload(side)
@@ -181,16 +181,16 @@ class DemoController(Controller):
     def _set_frozen(self, *, frozen: bool) -> None:
         if frozen and not any(run.phase == "running" for run in self._store.get(IncidentView).runs.values()):
             return  # nothing to freeze
-        self._set_state(replace(self._demo, frozen=frozen))
+        self._set_state(replace(self._state, is_frozen=frozen))
         self._playback.set_frozen(frozen=frozen)
         self._runs.set_frozen(frozen=frozen)
 
     # ---- agenda -----------------------------------------------------------------------------------------------------
 
-    def _move_agenda_cursor(self, by: int) -> None:
-        """Open the agenda if it is closed, or else move its cursor by `by` entries."""
-        demo = self._demo
-        selected = demo.index if demo.agenda_cursor < 0 else demo.agenda_cursor + by
+    def _move_agenda_cursor(self, offset: int) -> None:
+        """Open the agenda if it is closed, or else move its cursor by `offset` entries."""
+        demo = self._state
+        selected = demo.agenda_index if demo.agenda_cursor < 0 else demo.agenda_cursor + offset
         self._set_state(replace(demo, agenda_cursor=max(0, min(selected, len(demo.slugs) - 1))))
 
     def _handle_agenda_action(self, name: str) -> None:
@@ -198,96 +198,96 @@ class DemoController(Controller):
         if name in ("agenda-up", "agenda-down"):
             self._move_agenda_cursor(-1 if name == "agenda-up" else 1)
             return
-        selected = self._demo.agenda_cursor
-        self._set_state(replace(self._demo, agenda_cursor=-1))
-        if name == "agenda-select" and selected != self._demo.index:
-            self._go_to_incident(selected - self._demo.index)
+        selected = self._state.agenda_cursor
+        self._set_state(replace(self._state, agenda_cursor=-1))
+        if name == "agenda-select" and selected != self._state.agenda_index:
+            self._go_to_incident(selected - self._state.agenda_index)
 
     # ---- incidents --------------------------------------------------------------------------------------------------
 
-    def _go_to_incident(self, by: int) -> None:
-        """Start the incident `by` positions from the current one. 0 restarts the current incident."""
-        demo = self._demo
-        if not 0 <= demo.index + by < len(demo.slugs):
+    def _go_to_incident(self, offset: int) -> None:
+        """Start the incident `offset` positions from the current one. 0 restarts the current incident."""
+        demo = self._state
+        if not 0 <= demo.agenda_index + offset < len(demo.slugs):
             self._dashboard.show_toast(
-                "this is the last incident: press q to quit" if by > 0 else "this is the first incident"
+                "this is the last incident: press q to quit" if offset > 0 else "this is the first incident"
             )
             return
         self._set_state(
             replace(
                 demo,
-                index=demo.index + by,
+                agenda_index=demo.agenda_index + offset,
                 step=DemoState.STEPS[0],
                 remaining_s=demo.incident_duration_s,
                 quit_pending=False,
             )
         )
-        self._latest_request += 1
-        self._dashboard.run_in_background(self._set_up(self._latest_request), "pair")
+        self._latest_switch_id += 1
+        self._dashboard.run_in_background(self._set_up_runs(self._latest_switch_id), "pair")
 
-    async def _set_up(self, request: int) -> None:
+    async def _set_up_runs(self, switch_id: int) -> None:
         """Set up both runs once the previous pair has stopped. Do nothing if a later switch has happened."""
         await self._stop_runs()
         async with self._pair_lock:
-            if request != self._latest_request:
+            if switch_id != self._latest_switch_id:
                 return
-            slug = self._demo.slug
+            slug = self._state.slug
             self._runs.select(slug)
-            if self._demo.recorded_only:
+            if self._state.recorded_only:
                 self._clear_stopped_runs()
-                await self._play(await self._runs.find_recorded_pair(slug))
+                await self._replay(await self._runs.find_recorded_pair(slug))
                 return
             for side in self._reached_sides():
                 self._runs.start_workload(side)  # its step was reached before the run existed
-            self._set_state(replace(self._demo, discarding_runs=False))
+            self._set_state(replace(self._state, is_discarding_runs=False))
             await self._runs.run(slug, SIDES, hold_workload=True)  # discards the previous runs
 
     async def _stop_runs(self) -> None:
         """Stop the live runs and the playback, and hide their results."""
-        self._set_state(replace(self._demo, discarding_runs=True))
+        self._set_state(replace(self._state, is_discarding_runs=True))
         self._playback.stop()
         await self._runs.stop()
 
     def _clear_stopped_runs(self) -> None:
         self._runs.publish(replace(self._runs.view, runs={}))
-        self._set_state(replace(self._demo, discarding_runs=False))
+        self._set_state(replace(self._state, is_discarding_runs=False))
 
     def _show_recorded_pair(self) -> None:
         """Replace the live runs with the latest good recording."""
-        self._latest_request += 1
-        self._recorded_request = self._latest_request  # a recording has no fallback
-        self._dashboard.run_in_background(self._show_recorded(self._latest_request), "recorded")
+        self._latest_switch_id += 1
+        self._recorded_request = self._latest_switch_id  # a recording has no fallback
+        self._dashboard.run_in_background(self._show_recorded(self._latest_switch_id), "recorded")
 
-    async def _show_recorded(self, request: int) -> None:
+    async def _show_recorded(self, switch_id: int) -> None:
         # Without a recording this raises, and the live runs continue.
-        pair = await self._runs.find_recorded_pair(self._demo.slug)
-        await self._play_if_latest(pair, request)
+        pair = await self._runs.find_recorded_pair(self._state.slug)
+        await self._replay_if_latest(pair, switch_id)
 
-    async def _play_if_latest(self, pair: tuple[Path, Path], request: int) -> None:
-        """Stop the current runs and replay `pair`, unless a later switch has happened."""
+    async def _replay_if_latest(self, run_dirs: tuple[Path, Path], switch_id: int) -> None:
+        """Stop the current runs and replay `run_dirs`, unless a later switch has happened."""
         await self._stop_runs()
         async with self._pair_lock:
-            if request == self._latest_request:
+            if switch_id == self._latest_switch_id:
                 self._clear_stopped_runs()
-                await self._play(pair)
+                await self._replay(run_dirs)
 
-    async def _play(self, pair: tuple[Path, Path]) -> None:
+    async def _replay(self, run_dirs: tuple[Path, Path]) -> None:
         """Replay a pair from the current step. Runs of earlier steps appear complete immediately."""
         incident = self._store.get(IncidentView).incident
         scale = incident.demo.scale if incident is not None and incident.demo is not None else 1.0
         for side in self._reached_sides():
             self._playback.start_side(side)
         await self._playback.play(
-            self._demo.slug, pair, [side for side in self._reached_sides() if side != self._demo.step], scale
+            self._state.slug, run_dirs, [side for side in self._reached_sides() if side != self._state.step], scale
         )
 
     def _quit(self) -> None:
         """Quit after confirmation: the shell's quit dialog if a run is active, or else a second key press."""
         if (
-            self._demo.quit_pending
+            self._state.quit_pending
             or self._store.get(IncidentView).running_sides
             or self._store.get(IncidentView).queued_sides
         ):
             self._dashboard.request_quit()
         else:
-            self._set_state(replace(self._demo, quit_pending=True))
+            self._set_state(replace(self._state, quit_pending=True))

@@ -61,7 +61,7 @@ class PairPlayback:
             self._cancel_scope.reschedule(asyncio.get_running_loop().time())
 
     async def play(
-        self, slug: str, pair: tuple[Path, Path], presented: Collection[str] = (), time_scale: float = 1.0
+        self, slug: str, run_dirs: tuple[Path, Path], completed_sides: Collection[str] = (), time_scale: float = 1.0
     ) -> None:
         """Replay the runs in `run_dirs`, and return when they finish or `stop` is called.
 
@@ -72,11 +72,13 @@ class PairPlayback:
         try:
             with suppress(TimeoutError):
                 async with asyncio.timeout(None) as self._cancel_scope:
-                    await self._play(slug, pair, presented, time_scale)
+                    await self._play(slug, run_dirs, completed_sides, time_scale)
         finally:
             self._cancel_scope = None
 
-    async def _play(self, slug: str, pair: tuple[Path, Path], presented: Collection[str], time_scale: float) -> None:
+    async def _play(
+        self, slug: str, run_dirs: tuple[Path, Path], completed_sides: Collection[str], time_scale: float
+    ) -> None:
         # Imported lazily: few demos need playback, and it would delay the first frame.
         from scenarios.catalog import load_incident
         from scenarios.watch.description import load_updates
@@ -86,13 +88,13 @@ class PairPlayback:
         spec = load_incident(slug).spec
         playbacks = {
             side: Playback(await asyncio.to_thread(load_updates, spec, run_dir))
-            for side, run_dir in zip(SIDES, pair, strict=True)
+            for side, run_dir in zip(SIDES, run_dirs, strict=True)
         }
         runs = {
             side: apply_updates(RunView(), playback.advance_to(playback.workload_start_ns - 1))
             for side, playback in playbacks.items()
         }
-        session_dirs = self._view_owner.view.session_run_dirs - {str(run_dir) for run_dir in pair}
+        session_dirs = self._view_owner.view.session_run_dirs - {str(run_dir) for run_dir in run_dirs}
         waiting = {side: replace(run, phase="waiting") for side, run in runs.items()}
         self._view_owner.publish(
             with_differences(
@@ -104,7 +106,7 @@ class PairPlayback:
         async with asyncio.TaskGroup() as tasks:
             for side in SIDES:
                 tasks.create_task(
-                    self._play_side(side, playbacks[side], runs[side], 0.0 if side in presented else time_scale)
+                    self._play_side(side, playbacks[side], runs[side], 0.0 if side in completed_sides else time_scale)
                 )
 
     async def _play_side(self, side: str, playback: Playback, run: RunView, time_scale: float) -> None:

@@ -28,7 +28,7 @@ class DemoState(ModeState, frozen=True):
     STEPS: ClassVar = ("question", "broken", "remedies", "canonical", "lesson")
 
     slugs: tuple[str, ...] = ()
-    index: int = 0
+    agenda_index: int = 0
     step: str = "question"
     incident_duration_s: int = 240
     remaining_s: int = 240
@@ -37,10 +37,10 @@ class DemoState(ModeState, frozen=True):
     elapsed_s: int = 0
     agenda_cursor: int = -1
     recorded_only: bool = False
-    frozen: bool = False
-    discarding_runs: bool = False
+    is_frozen: bool = False
+    is_discarding_runs: bool = False
 
     @property
     def slug(self) -> str:
         """The name of the current incident."""
-        return self.slugs[self.index]
+        return self.slugs[self.agenda_index]

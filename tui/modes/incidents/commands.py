@@ -28,8 +28,10 @@ def command_dialect(view: IncidentView, side: str) -> Dialect:
     A failpoint is a named place in a process's code at which the `arm` command can trigger a fault. Editors are the
     processes of a collaborative editing incident that accept the `type` command.
     """
-    live_settings = {setting.name: setting.values for setting in view.settings if setting.live}
-    return incident_dialect(view.processes(side), live_settings, _failpoint_names(view, side), view.editors(side))
+    live_settings = {setting.name: setting.values for setting in view.settings if setting.is_live}
+    return incident_dialect(
+        view.process_names(side), live_settings, _failpoint_names(view, side), view.editor_names(side)
+    )
 
 
 def preview_command(view: IncidentView, side: str, text: str) -> tuple[PreviewLine, ...]:
@@ -65,11 +67,11 @@ def complete_command(view: IncidentView, side: str, text: str) -> list[str]:
     elif words[0] == "arm":
         candidates = (_failpoint_names(view, side), ACTIONS, ("2s",))[min(len(words), 3) - 1]
     elif words[0] == "type":
-        candidates = view.editors(side) if len(words) == 1 else ()
+        candidates = view.editor_names(side) if len(words) == 1 else ()
     elif words[0] in RUN_BY_NAME:
         candidates = _complete_response_fault(view, side, words)
     else:
-        candidates = view.processes(side)
+        candidates = view.process_names(side)
     prefix = f"{stem} " if stem else ""
     return [prefix + word for word in candidates if word.startswith(partial) and word != partial]
 

@@ -61,9 +61,9 @@ class IncidentController(Controller):
             preview=lambda text: commands.preview_command(self._view, self._state.side, text),
             run_command=self.send_command,
         )
-        self._search = IncidentSearch(store, self._go_to)
+        self._search = IncidentSearch(store, self._select_incident)
         self.prompts = {
-            SEARCH_PROMPT_KIND: self._search.answer,
+            SEARCH_PROMPT_KIND: self._search.handle_key,
             "run-pause": self._pause_prompt.handle_key,
             "run:": self._command_line.handle_key,
             EDITOR_PROMPT_KIND: self._handle_editor_key,
@@ -104,7 +104,7 @@ class IncidentController(Controller):
 
     def row_text(self) -> str:
         pane = self._dashboard.focused_pane()
-        if pane == "incident_verdict" and (records := self._records()):
+        if pane == "incident_verdict" and (records := self._selected_violation_records()):
             outcome = self._view.runs[self._state.side].outcome
             assert outcome is not None, "only a finished run has records"
             evidence = outcome.violations.evidence
@@ -153,7 +153,7 @@ class IncidentController(Controller):
                 return
         self._select_initial_incident()
         self._show_screen("incidents")
-        self._dashboard.run_in_background(self._load(), "list")
+        self._dashboard.run_in_background(self._load_catalog(), "list")
 
     def watch(self, side: str, settings: tuple[str, ...], *, without: tuple[str, ...] = ()) -> None:
         """Start one run immediately, for `run --watch`.
@@ -164,7 +164,7 @@ class IncidentController(Controller):
         slug = self._state.slug
 
         async def begin() -> None:
-            await self._load()
+            await self._load_catalog()
             for assignment in settings:
                 name, _, value = assignment.partition("=")
                 self.runs.override_setting(slug, side, name, value)
@@ -177,7 +177,7 @@ class IncidentController(Controller):
 
         async def open_run() -> None:
             await self.runs.load_catalog()
-            await self.runs.open(run_dir)
+            await self.runs.open_finished_run(run_dir)
             self._store.dispatch(SelectionChanged("slug", self._view.slug))
             first = next(iter(self._view.runs))
             self._store.dispatch(SelectionChanged("side", first if self._view.differences is None else SIDES[0]))
@@ -192,7 +192,7 @@ class IncidentController(Controller):
             self._store.dispatch(SelectionChanged("slug", catalog[0].slug))
         self.runs.select(self._state.slug)
 
-    async def _load(self) -> None:
+    async def _load_catalog(self) -> None:
         await self.runs.load_catalog()
         await self.runs.load_stored_runs(self._state.slug)
 
@@ -235,7 +235,7 @@ class IncidentController(Controller):
                 SelectionChanged("violation_index", min(max(0, self._state.violation_index + by), max(0, count - 1)))
             )
         else:
-            self._move_selection("process", view.processes(self._state.side), by)
+            self._move_selection("process", view.process_names(self._state.side), by)
 
     def scroll(self, lines: int) -> None:
         """Scroll the details pane or a zoomed table by `lines`. The scroll offset of both counts from the top."""
@@ -276,7 +276,7 @@ class IncidentController(Controller):
                 break
         self._store.dispatch(r.PaneChosen(count, to=index))
 
-    def _go_to(self, slug: str) -> None:
+    def _select_incident(self, slug: str) -> None:
         self._store.dispatch(SelectionChanged("slug", slug))
         self._load_selected_incident()
 
@@ -290,21 +290,21 @@ class IncidentController(Controller):
             self._store.set_ui_fields(status=StatusText())
         self._dashboard.run_in_background(self.runs.load_stored_runs(self._state.slug), "look")
 
-    def _move_selection(self, field: str, choices: tuple[str, ...], by: int) -> None:
+    def _move_selection(self, field: str, choices: tuple[str, ...], offset: int) -> None:
         current = getattr(self._state, field)
         if choices:
-            index = choices.index(current) + by if current in choices else 0
+            index = choices.index(current) + offset if current in choices else 0
             self._store.dispatch(SelectionChanged(field, choices[min(max(0, index), len(choices) - 1)]))
 
     # ---- actions ----------------------------------------------------------------------------------------------------
 
     def do(self, action: Action, key: str = "") -> None:
-        self._handlers()[action.name]()
+        self._action_handlers()[action.name]()
 
-    def _handlers(self) -> dict[str, Callable[[], None]]:
+    def _action_handlers(self) -> dict[str, Callable[[], None]]:
         return {
             "incidents": self.enter,
-            "open": self._open,
+            "open": self._open_selection,
             "find-incident": self._search.open,
             "run-broken": partial(self.run, ("broken",)),
             "run-fixed": partial(self.run, ("canonical",)),
@@ -326,7 +326,7 @@ class IncidentController(Controller):
             "act-command": self._command_line.open,
         }
 
-    def _open(self) -> None:
+    def _open_selection(self) -> None:
         self._show_screen("run")
         if self._view.differences is not None:
             self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=COMPARISON_PANE))
@@ -336,12 +336,12 @@ class IncidentController(Controller):
         """Drill down from the comparison to all rows, or from a violation to its raw records."""
         if self._dashboard.focused_pane() == "differences":
             self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=SIDES.index(self._state.side) + 1))
-        elif records := self._records():
+        elif records := self._selected_violation_records():
             self._dashboard.open("records", records)
         else:
             self._dashboard.show_toast("no records to show: this run has no violations", bad=True)
 
-    def _records(self) -> list[tuple[str, str]]:
+    def _selected_violation_records(self) -> list[tuple[str, str]]:
         """Return the raw records behind the selected violation."""
         return self.runs.violation_records(self._state.side, self._state.violation_index)
 
@@ -370,7 +370,7 @@ class IncidentController(Controller):
         if setting is None:
             self._dashboard.show_toast("this incident has no settings", bad=True)
             return
-        if view.accepts_commands(self._state.side) and not setting.live:
+        if view.accepts_commands(self._state.side) and not setting.is_live:
             self._dashboard.show_toast(
                 f"{setting.name} cannot change during a run: change it after the run ends", bad=True
             )
@@ -379,14 +379,14 @@ class IncidentController(Controller):
         if view.accepts_commands(self._state.side):
             self.send_command(f"set {setting.name} {values[0]}")
         else:
-            self._set_first_valid(setting.name, values)
+            self._set_first_valid_value(setting.name, values)
 
-    def _set_first_valid(self, name: str, values: tuple[str, ...]) -> None:
+    def _set_first_valid_value(self, setting_name: str, values: tuple[str, ...]) -> None:
         """Set the first value that is compatible with the other settings, so that cycling never gets stuck."""
         first_error = ""
         for value in values:
             try:
-                self._set_for_next_run(name, value)
+                self._set_for_next_run(setting_name, value)
             except UsageError as error:
                 first_error = first_error or str(error)
             else:
@@ -401,10 +401,10 @@ class IncidentController(Controller):
             status=StatusText(f"the next {variant_name(side)} run will use {name}={value}", f"{name}={value}")
         )
 
-    def _answer_fault_prompt(self, answer: str, text: str) -> None:
-        """Answer a manual run's fault prompt, and show `text` as the last action."""
+    def _answer_fault_prompt(self, answer: str, status_text: str) -> None:
+        """Answer a manual run's fault prompt, and show `status_text` as the last action."""
         self.runs.send_command(self._state.slug, self._state.side, answer)
-        self._store.set_ui_fields(status=StatusText(f"{text} ({variant_name(self._state.side)})", text))
+        self._store.set_ui_fields(status=StatusText(f"{status_text} ({variant_name(self._state.side)})", status_text))
 
     def _send_process_command(self, verb: str) -> None:
         self.send_command(f"{verb} {self._state.process}")

@@ -30,7 +30,7 @@ def format_focused_pane(pane: str, view: IncidentView, ui: UiState) -> str:
     if pane == "toggles" or run is None or run.description is None:
         return f"{state.setting}={view.shown_values(state.side).get(state.setting, '')}" if state.setting else ""
     description = run.description
-    variant = {setting.name: setting.default(description.variant) for setting in view.settings}
+    variant = {setting.name: setting.default_value(description.variant) for setting in view.settings}
     changed = [
         f"--set={name}={value}" for name, value in description.settings.items() if value != variant.get(name, value)
     ]

@@ -277,8 +277,8 @@ def footer(ui: UiState) -> Footer:
     state = ui.of(IncidentState)
     hidden: set[str] = set()
     if ui.screen == "run":
-        hidden |= IDLE_ACTIONS if state.busy else RUNNING_ACTIONS
-    elif not state.busy:
+        hidden |= IDLE_ACTIONS if state.is_busy else RUNNING_ACTIONS
+    elif not state.is_busy:
         hidden.add("stop-run")
     if state.has_no_runs:
         hidden.add("records")

@@ -58,14 +58,14 @@ def reconcile_selection(ui: UiState, view: IncidentView) -> UiState:
     side = SIDES[ui.pane - 1] if ui.screen == "run" and ui.pane <= len(SIDES) else state.side
     is_running = side in view.running_sides
     offers = view.runs[side].pending_faults if is_running and side in view.runs else ()
-    processes = view.processes(side)
+    processes = view.process_names(side)
     # Keep the selection between runs, when there are no processes. Pick a default only once the workload has started.
     has_started = not is_running or side not in view.runs or view.runs[side].workload_start_ns > 0
     process = state.process if state.process in processes or not processes else processes[0] if has_started else ""
     offer_target = offers[0].target if offers else ""
     if offer_target != state.prompt_target and offer_target in processes:
         process = offer_target
-    editors = view.editors(side) if is_running else ()
+    editors = view.editor_names(side) if is_running else ()
     setting = _selected_setting(state, view, side, is_running=is_running)
     return ui.changed(
         IncidentState,
@@ -74,9 +74,9 @@ def reconcile_selection(ui: UiState, view: IncidentView) -> UiState:
         setting=setting.name if setting is not None else "",
         setting_key_labels=_setting_key_labels(setting, view, side, is_running=is_running),
         editor=process if process in editors else next(iter(editors), ""),
-        settings_locked=not any(setting.live or not is_running for setting in view.settings),
+        settings_locked=not any(setting.is_live or not is_running for setting in view.settings),
         prompt_target=offer_target,
-        busy=bool(view.running_sides or view.queued_sides),
+        is_busy=bool(view.running_sides or view.queued_sides),
         has_no_runs=view.has_no_runs,
         has_no_faults=view.incident is not None and view.incident.implemented and not view.incident.fault_kinds,
     )
@@ -94,8 +94,8 @@ def _selected_setting(state: IncidentState, view: IncidentView, side: str, *, is
     The new selection prefers, in this order: a live setting during a run, a setting of the minimal fix that the run
     lacked, any other setting of that fix, and a setting that differs between the variants.
     """
-    run_starts = view.busy and not state.busy
-    run_ends = state.busy and not view.busy
+    run_starts = view.is_busy and not state.is_busy
+    run_ends = state.is_busy and not view.is_busy
     fix = (
         dict(assignment.split("=", 1) for assignment in view.incident.minimal_fix) if view.incident is not None else {}
     )
@@ -103,18 +103,18 @@ def _selected_setting(state: IncidentState, view: IncidentView, side: str, *, is
     missing = [name for name, value in fix.items() if values.get(name) != value]
     selected = next((setting for setting in view.settings if setting.name == state.setting), None)
     if selected is not None:
-        not_live = run_starts and not selected.live and any(setting.live for setting in view.settings)
-        modified = values.get(selected.name) != selected.default(side)
+        not_live = run_starts and not selected.is_live and any(setting.is_live for setting in view.settings)
+        modified = values.get(selected.name) != selected.default_value(side)
         if not (not_live or (run_ends and (not modified or (missing and selected.name in fix)))):
             return selected
     is_running = is_running or run_starts
     return min(
         view.settings,
         key=lambda setting: (
-            is_running and not setting.live,
+            is_running and not setting.is_live,
             setting.name not in missing,
             setting.name not in fix,
-            setting.broken == setting.fixed,
+            setting.broken_value == setting.fixed_value,
         ),
         default=None,
     )
@@ -124,7 +124,7 @@ def _setting_key_labels(
     setting: SettingInfo | None, view: IncidentView, side: str, *, is_running: bool
 ) -> tuple[str, ...]:
     """Return footer labels for the `t` key's next change, longest first, or none if the setting cannot change now."""
-    if setting is None or (is_running and not setting.live):
+    if setting is None or (is_running and not setting.is_live):
         return ()
     value = view.next_values(setting, side)[0]
     return f"{setting.name} → {value}", f"→ {value}", setting.name

@@ -98,7 +98,7 @@ class IncidentRuns:
         """Build the initial view of an incident."""
         return IncidentView(
             incident=build_incident_details(incident),
-            expected_s=typical_durations_s(incident.spec, self._defaults.scale or 1.0)
+            expected_duration_s=typical_durations_s(incident.spec, self._defaults.scale or 1.0)
             if incident.spec is not None
             else {},
         )
@@ -112,7 +112,7 @@ class IncidentRuns:
             self.publish(view)
         else:
             self._other_views[slug] = view
-            self.publish(replace(self.view, background_view=view if view.busy else None))
+            self.publish(replace(self.view, background_view=view if view.is_busy else None))
 
     # ---- catalog and stored runs ------------------------------------------------------------------------------------
 
@@ -154,7 +154,7 @@ class IncidentRuns:
         if previous.slug:
             self._other_views[previous.slug] = replace(previous, catalog=(), background_view=None)
         view = self._view_of(slug)
-        background_view = previous if previous.busy else previous.background_view if not view.busy else None
+        background_view = previous if previous.is_busy else previous.background_view if not view.is_busy else None
         self._loaded_slug = ""
         self.publish(replace(view, catalog=previous.catalog, background_view=background_view))
 
@@ -194,7 +194,7 @@ class IncidentRuns:
                     self._notify(f"{last.run_dir}: {error}", True)
         return runs
 
-    async def show(self, *run_dirs: Path) -> None:
+    async def show_finished_runs(self, *run_dirs: Path) -> None:
         """Show finished runs of one incident. Raise `UsageError` if a path is not a run directory."""
         finished = [await asyncio.to_thread(_load_finished_run, run_dir) for run_dir in run_dirs]
         slug = finished[0][0].slug
@@ -209,10 +209,10 @@ class IncidentRuns:
             session_run_dirs=session_run_dirs,
         )
 
-    async def open(self, run_dir: Path) -> None:
+    async def open_finished_run(self, run_dir: Path) -> None:
         """Show a finished run beside the other run of its pair, if any. Raise `UsageError` for an invalid directory."""
         other = await asyncio.to_thread(find_counterpart, run_dir)
-        await self.show(run_dir, *([] if other is None else [other]))
+        await self.show_finished_runs(run_dir, *([] if other is None else [other]))
 
     async def find_recorded_pair(self, slug: str) -> tuple[Path, Path]:
         """Return the directories of the latest pair with the expected verdicts. Raise `UsageError` if there is none."""
@@ -228,7 +228,7 @@ class IncidentRuns:
         spec = _require_spec(slug)
         view = self._view_of(slug)
         name, value = parse_setting(spec, f"{name}={value}")
-        overrides = {**view.manual_partial_fix(side, name), **view.overrides.get(side, {}), name: value}
+        overrides = {**view.settings_to_carry_over(side, name), **view.overrides.get(side, {}), name: value}
         resolve_settings(spec, side, (f"{name}={value}" for name, value in overrides.items()))
         self._update_view(slug, overrides={**view.overrides, side: overrides})
 
@@ -259,7 +259,7 @@ class IncidentRuns:
         spec = _require_spec(slug)
         overrides = self._view_of(slug).overrides
         if manual or len(requested) == len(SIDES):
-            self._reset_tried_settings(slug)
+            self._clear_used_overrides(slug)
         answers = None if manual or len(requested) < len(SIDES) else self._view_of(slug).answers_to_repeat
         if manual and not self._has_faults(slug, requested[0], spec):
             self._update_view(slug, overrides=overrides)  # nothing runs, so restore the settings
@@ -296,7 +296,7 @@ class IncidentRuns:
             }
             self._update_view(
                 slug,
-                expected_s=typical_durations_s(spec, scale)
+                expected_duration_s=typical_durations_s(spec, scale)
                 | {side: duration_s for side, duration_s in measured.items() if duration_s},
             )
             options = RunOptions(
@@ -321,7 +321,7 @@ class IncidentRuns:
             self._update_view(slug, running_sides=(), queued_sides=())
             self._idle.set()
 
-    def _reset_tried_settings(self, slug: str) -> None:
+    def _clear_used_overrides(self, slug: str) -> None:
         """Discard the user's setting changes once they have been run, so that the next run uses the defaults."""
         view = self._view_of(slug)
         self._update_view(
@@ -347,7 +347,7 @@ class IncidentRuns:
 
     async def _warn_if_overloaded(self, slug: str, spec: IncidentSpec, scale: float) -> None:
         """Warn if a pair had unexpected verdicts and the machine's load may be the cause."""
-        pair = self._view_of(slug).pair
+        pair = self._view_of(slug).comparable_outcomes
         if pair is None or [outcome.verdict for outcome in pair] == ["FAIL", "PASS"]:
             return
         if message := await asyncio.to_thread(overload_warning, scale, spec.scenario.core_share):
@@ -543,7 +543,7 @@ def build_incident_details(incident: ListedIncident) -> IncidentDetails:
         settings,
         lesson=" ".join(spec.drill.lesson.split()),
         root_cause=spec.drill.right,
-        window=spec.window.what if spec.window is not None else "",
+        vulnerable_window=spec.window.what if spec.window is not None else "",
         runs_sequentially=spec.scenario.must_run_alone,
         symptoms=tuple(observable.description for observable in spec.observables),
         fault_kinds=tuple(

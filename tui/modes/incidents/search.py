@@ -28,7 +28,7 @@ class IncidentSearch:
     def open(self) -> None:
         self._store.dispatch(r.PromptOpened(Prompt(SEARCH_PROMPT_KIND, "/", "", hints(SEARCH_HINT))))
 
-    def answer(self, prompt: Prompt, key: str, character: str) -> None:
+    def handle_key(self, prompt: Prompt, key: str, character: str) -> None:
         """Handle a key press in the prompt."""
         if key == "enter":
             self._store.dispatch(r.PromptClosed())

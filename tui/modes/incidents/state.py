@@ -33,6 +33,6 @@ class IncidentState(ModeState, frozen=True):
     editor: str = ""
     settings_locked: bool = False
     prompt_target: str = ""
-    busy: bool = False
+    is_busy: bool = False
     has_no_runs: bool = False
     has_no_faults: bool = False

@@ -74,26 +74,26 @@ class SettingInfo(msgspec.Struct, frozen=True):
 
     name: str
     values: tuple[str, ...]
-    broken: str
-    fixed: str
-    live: bool
+    broken_value: str
+    fixed_value: str
+    is_live: bool
     help: str
     former_values: dict[str, str] = {}
-    late_limitation: str = ""
+    mid_run_limitation: str = ""
 
-    def default(self, side: str) -> str:
+    def default_value(self, side: str) -> str:
         """Return the value that the spec gives this setting on a side."""
-        return self.broken if side == "broken" else self.fixed
+        return self.broken_value if side == "broken" else self.fixed_value
 
-    def values_after(self, current: str, tried: str = "") -> tuple[str, ...]:
+    def values_after(self, current: str, previous: str = "") -> tuple[str, ...]:
         """Return all values in the order in which the `t` key cycles through them, starting after `current`.
 
-        The cycle is arranged so that one key press selects the fix: the fixed value comes directly after `tried`, the
-        value that the previous run used. If `tried` is empty or is the fixed value, the fixed value comes after the
-        broken value.
+        The cycle is arranged so that one key press selects the fix: the fixed value comes directly after `previous`,
+        the value that the previous run used. If `previous` is empty or is the fixed value, the fixed value comes after
+        the broken value.
         """
-        first = (tried,) if tried in self.values and tried != self.fixed else (self.broken,)
-        values = tuple(dict.fromkeys((*first, self.fixed, *self.values)))
+        first = (previous,) if previous in self.values and previous != self.fixed_value else (self.broken_value,)
+        values = tuple(dict.fromkeys((*first, self.fixed_value, *self.values)))
         start = values.index(current) + 1 if current in values else 0
         return (*values[start:], *values[:start])
 
@@ -109,7 +109,7 @@ class IncidentDetails(msgspec.Struct, frozen=True):
     settings: tuple[SettingInfo, ...] = ()
     lesson: str = ""
     root_cause: str = ""
-    window: str = ""  # describes the interval in which a fault triggers the bug
+    vulnerable_window: str = ""  # describes the interval in which a fault triggers the bug
     runs_sequentially: bool = False  # too timing-sensitive to run both variants in parallel
     spec_error: str = ""  # the spec's validation error
     symptoms: tuple[str, ...] = ()  # what to watch for in the broken run
@@ -120,7 +120,7 @@ class IncidentDetails(msgspec.Struct, frozen=True):
     violation_rule: str = ""  # the oracle's rule that the broken run is expected to violate
     minimal_fix: tuple[str, ...] = ()  # as NAME=VALUE
 
-    def missing_fix(self, outcome: Outcome) -> list[str]:
+    def missing_fix_settings(self, outcome: Outcome) -> list[str]:
         """Return the settings of the minimal fix that a run lacked, as NAME=VALUE."""
         actual = {f"{name}={value}" for name, value in outcome.settings.items()}
         return [assignment for assignment in self.minimal_fix if assignment not in actual]
@@ -136,7 +136,7 @@ class IncidentDetails(msgspec.Struct, frozen=True):
         for side, outcome in zip(SIDES, (broken, fixed), strict=True):
             for setting in self.settings:
                 actual = outcome.settings.get(setting.name, "")
-                if setting.former_values.get(actual, actual) != setting.default(side):
+                if setting.former_values.get(actual, actual) != setting.default_value(side):
                     return f"the {variant_name(side)} run used {setting.name}={actual}"
         return ""
 
@@ -188,7 +188,7 @@ class IncidentView(ModeView, frozen=True):
     session_run_dirs: frozenset[str] = frozenset()
     differences: Differences | None = None
     background_view: IncidentView | None = None
-    expected_s: dict[str, float] = {}
+    expected_duration_s: dict[str, float] = {}
     stored_runs_loaded: bool = False
     baseline_violations: int = 0
 
@@ -197,7 +197,7 @@ class IncidentView(ModeView, frozen=True):
         return self.incident.slug if self.incident is not None else ""
 
     @property
-    def busy(self) -> bool:
+    def is_busy(self) -> bool:
         """Whether a run of this incident is in progress or queued."""
         return bool(self.running_sides or self.queued_sides)
 
@@ -227,13 +227,13 @@ class IncidentView(ModeView, frozen=True):
             self.stored_runs_loaded
             and self.incident is not None
             and self.incident.implemented
-            and not (self.runs or self.busy)
+            and not (self.runs or self.is_busy)
         )
 
     @property
-    def expected_both_s(self) -> float:
+    def expected_total_s(self) -> float:
         """The expected time to run both sides to their verdicts, or 0 if unknown."""
-        durations_s = [self.expected_s.get(side, 0.0) for side in SIDES]
+        durations_s = [self.expected_duration_s.get(side, 0.0) for side in SIDES]
         if self.incident is None or not all(durations_s):
             return 0.0
         return (
@@ -247,7 +247,7 @@ class IncidentView(ModeView, frozen=True):
         run = self.runs.get(side)
         return max(
             0.0,
-            self.expected_s.get(side, 0.0)
+            self.expected_duration_s.get(side, 0.0)
             - (run.workload_elapsed_s if run is not None and side in self.running_sides else 0.0),
         )
 
@@ -266,7 +266,7 @@ class IncidentView(ModeView, frozen=True):
     @property
     def running_view(self) -> IncidentView | None:
         """The view of the incident that is running or queued, whether or not it is selected. None if there is none."""
-        return self if self.busy else self.background_view
+        return self if self.is_busy else self.background_view
 
     def is_from_earlier_session(self, side: str) -> bool:
         """Return whether a side's displayed run is from an earlier session."""
@@ -274,7 +274,7 @@ class IncidentView(ModeView, frozen=True):
         return run is not None and run.description is not None and run.description.run_dir not in self.session_run_dirs
 
     @property
-    def pair(self) -> tuple[Outcome, Outcome] | None:
+    def comparable_outcomes(self) -> tuple[Outcome, Outcome] | None:
         """The broken and fixed outcomes, or None unless they are comparable.
 
         A run from this session is never paired with one from an earlier session.
@@ -310,14 +310,14 @@ class IncidentView(ModeView, frozen=True):
         if self.accepts_commands(side) and side in self.runs and self.runs[side].settings:
             return self.runs[side].settings
         return {
-            setting.name: self.overrides.get(side, {}).get(setting.name, setting.default(side))
+            setting.name: self.overrides.get(side, {}).get(setting.name, setting.default_value(side))
             for setting in self.settings
         }
 
     def next_values(self, setting: SettingInfo, side: str) -> tuple[str, ...]:
         """Return the values that the `t` key cycles through on a side, starting with the next one."""
         tried = "" if self.accepts_commands(side) else self.shown_values(side).get(setting.name, "")
-        return setting.values_after(self.current_values(side).get(setting.name, setting.broken), tried)
+        return setting.values_after(self.current_values(side).get(setting.name, setting.broken_value), tried)
 
     def shown_values(self, side: str) -> dict[str, str]:
         """Return the setting values of the displayed run, or of a run that is starting, or else the defaults."""
@@ -326,7 +326,7 @@ class IncidentView(ModeView, frozen=True):
             return run.settings
         if side in (*self.running_sides, *self.queued_sides):
             return self.current_values(side)
-        return {setting.name: setting.default(side) for setting in self.settings}
+        return {setting.name: setting.default_value(side) for setting in self.settings}
 
     def changed_settings(self) -> dict[str, tuple[str, str]]:
         """Map each setting that differs between the two displayed runs to its broken and fixed values."""
@@ -353,7 +353,7 @@ class IncidentView(ModeView, frozen=True):
         )
         return next(seeds, 0)
 
-    def manual_partial_fix(self, side: str, setting_name: str) -> dict[str, str]:
+    def settings_to_carry_over(self, side: str, setting_name: str) -> dict[str, str]:
         """Return the settings that carry over to a side's next run when the user changes `setting_name`.
 
         The result has the settings of the minimal fix that the side's finished manual run used, so that the user can
@@ -375,24 +375,24 @@ class IncidentView(ModeView, frozen=True):
             return {}
         return {name: value for name, value in minimal_fix.items() if run.settings.get(name) == value}
 
-    def late_fix(self, run: RunView) -> MidRunFix:
+    def find_mid_run_fix(self, run: RunView) -> MidRunFix:
         """Return the first fix that was applied in the middle of `run` and so could not repair everything."""
         set_mid_run = {fault.target for fault in run.faults if fault.fault_type == "set"}
         for setting in self.settings:
-            assignment = f"{setting.name}={setting.fixed}"
+            assignment = f"{setting.name}={setting.fixed_value}"
             if (
-                setting.late_limitation
+                setting.mid_run_limitation
                 and assignment in set_mid_run
-                and run.settings.get(setting.name) == setting.fixed
+                and run.settings.get(setting.name) == setting.fixed_value
             ):
-                return MidRunFix(assignment, setting.late_limitation)
+                return MidRunFix(assignment, setting.mid_run_limitation)
         return MidRunFix()
 
-    def processes(self, side: str) -> tuple[str, ...]:
+    def process_names(self, side: str) -> tuple[str, ...]:
         """Return the process names of the displayed run, in the timeline's order."""
         return tuple(process.name for process in ordered_processes(self.runs[side])) if side in self.runs else ()
 
-    def editors(self, side: str) -> tuple[str, ...]:
+    def editor_names(self, side: str) -> tuple[str, ...]:
         """Return the displayed run's collaborative text editors, the processes that the user can type into."""
         description = self.runs[side].description if side in self.runs else None
         return (
@@ -422,10 +422,10 @@ def with_differences(view: IncidentView) -> IncidentView:
     if (
         outcome is not None
         and not outcome.manual_action_log
-        and all(outcome.settings.get(setting.name) == setting.broken for setting in view.settings)
+        and all(outcome.settings.get(setting.name) == setting.broken_value for setting in view.settings)
     ):
         view = msgspec.structs.replace(view, baseline_violations=outcome.violations.count)
-    if view.pair is None:
+    if view.comparable_outcomes is None:
         return msgspec.structs.replace(view, differences=None)
     broken, fixed = (view.runs[side] for side in SIDES)
     fault_effects = bad_in_both_runs(broken, fixed)

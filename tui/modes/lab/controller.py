@@ -88,19 +88,19 @@ class LabController(Controller):
             ":": self._command_line.handle_key,
             "cut": self._handle_partition_key,
             "pause": self._pause_prompt.handle_key,
-            tuning_prompt.TUNE_COMMAND: self._tuning_prompt.answer,
+            tuning_prompt.TUNE_COMMAND: self._tuning_prompt.handle_key,
             **dict.fromkeys(MENUS, self._handle_menu_key),
         }
         self._display_actions: dict[str, Callable[[], None]] = {
             "mark": lambda: store.dispatch(NodeMarkToggled()),
             "filter": FilterLine(store).open,
-            "inspect": self._inspect,
+            "inspect": self._open_inspector,
             "order": lambda: store.dispatch(OptionCycled("order")),
             "layout": lambda: store.dispatch(OptionCycled("layout")),
             "older-rumour": lambda: store.dispatch(RumourSelected(1, len(store.view.rumours))),
             "newer-rumour": lambda: store.dispatch(RumourSelected(-1, len(store.view.rumours))),
-            "next-observer": lambda: self._move_chart_pair(observer_by=1),
-            "previous-observer": lambda: self._move_chart_pair(observer_by=-1),
+            "next-observer": lambda: self._move_chart_pair(observer_offset=1),
+            "previous-observer": lambda: self._move_chart_pair(observer_offset=-1),
             "auto-pair": lambda: store.dispatch(r.StateChanged(replace(self._state, observer_node=""))),
             "chart-span": self._cycle_chart_span,
             "look-command": self._command_line.open,
@@ -141,7 +141,7 @@ class LabController(Controller):
         else:
             self._dashboard.show_toast("no lab is running: run faultline without arguments to start one", bad=True)
 
-    def _inspect(self) -> None:
+    def _open_inspector(self) -> None:
         ui = self._store.ui
         if self.playback is not None and not ui.follow and self._dashboard.focused_pane() in LOG_PANES:
             self.playback.seek_to_line(ui.of(LabState).line[0])
@@ -169,8 +169,8 @@ class LabController(Controller):
                     self.validate_and_send(self._last_command)
                 else:
                     self._dashboard.show_toast("no previous command to repeat", bad=True)
-            case "heal" if ui.screen == "faults" and self._faults_in_order():
-                self.validate_and_send(f"heal {self._selected_fault()}")
+            case "heal" if ui.screen == "faults" and self._fault_ids_in_order():
+                self.validate_and_send(f"heal {self._selected_fault_id()}")
             case "command":
                 self._command_line.open()
             case "tune" if view.tuning is not None:
@@ -194,20 +194,20 @@ class LabController(Controller):
 
     def move(self, by: int) -> None:
         """Move the selection in the focused list: nodes, faults, log lines or the peers of the φ chart."""
-        fault_ids = self._faults_in_order()
+        fault_ids = self._fault_ids_in_order()
         if self._store.ui.screen == "detector":
-            self._move_chart_pair(peer_by=by)
+            self._move_chart_pair(peer_offset=by)
         elif self._dashboard.focused_pane() in LOG_PANES:
-            self._move_line_selection(by)
+            self._move_log_selection(by)
         elif fault_ids:
-            index = fault_ids.index(self._selected_fault()) + by
+            index = fault_ids.index(self._selected_fault_id()) + by
             self._store.dispatch(
                 r.StateChanged(replace(self._state, fault=fault_ids[min(max(0, index), len(fault_ids) - 1)]))
             )
         else:
             self._store.dispatch(CursorMoved(by, self._nodes_in_order()))
 
-    def _move_chart_pair(self, *, observer_by: int = 0, peer_by: int = 0) -> None:
+    def _move_chart_pair(self, *, observer_offset: int = 0, peer_offset: int = 0) -> None:
         """Select a neighbour of the φ chart's observer or peer. The chart then stops selecting the pair itself."""
         from tui.modes.lab.panes.detector.pair import selected_pair  # not needed for the first frame
 
@@ -215,12 +215,12 @@ class LabController(Controller):
         if pair is None:
             return
         nodes = sorted_by_number(self._store.view.nodes)
-        peer = nodes[min(max(0, nodes.index(pair.peer) + peer_by), len(nodes) - 1)]
+        peer = nodes[min(max(0, nodes.index(pair.peer) + peer_offset), len(nodes) - 1)]
         # Keep the selected observer while the peer passes over it. `selected_pair` substitutes another one meanwhile.
         observer = self._state.observer_node or pair.observer
-        if observer_by:
+        if observer_offset:
             others = [node for node in nodes if node != peer]
-            observer = others[(others.index(pair.observer) + observer_by) % len(others)]
+            observer = others[(others.index(pair.observer) + observer_offset) % len(others)]
         self._store.dispatch(r.StateChanged(replace(self._state, cursor=peer, observer_node=observer)))
 
     def _cycle_chart_span(self) -> None:
@@ -230,22 +230,22 @@ class LabController(Controller):
     def scroll(self, lines: int) -> None:
         """Scroll back by `lines` (forward if negative). Screens with no other scrollable pane scroll the log."""
         if self._dashboard.focused_pane() in LOG_PANES or self._store.ui.screen in LOG_SCREENS:
-            self._move_line_selection(-lines)
+            self._move_log_selection(-lines)
         else:
             self._store.dispatch(r.Scrolled(lines))
 
-    def _move_line_selection(self, by: int) -> None:
+    def _move_log_selection(self, offset: int) -> None:
         ui = self._store.ui
-        self._store.dispatch(LogLineSelected(key_after_move(filtered_groups(self._store.view, ui), ui, by)))
+        self._store.dispatch(LogLineSelected(key_after_move(filtered_groups(self._store.view, ui), ui, offset)))
 
-    def _selected_fault(self) -> int:
-        fault_ids = self._faults_in_order()
+    def _selected_fault_id(self) -> int:
+        fault_ids = self._fault_ids_in_order()
         return self._state.fault if self._state.fault in fault_ids else fault_ids[0]
 
     def _nodes_in_order(self) -> tuple[NodeId, ...]:
         return tuple(nodes_in_display_order(self._store.view, self._store.ui))
 
-    def _faults_in_order(self) -> tuple[int, ...]:
+    def _fault_ids_in_order(self) -> tuple[int, ...]:
         """Return the ids of the active faults as listed, if their list has the focus."""
         is_focused = self._store.ui.screen == "faults" and self._store.ui.pane == 1
         return tuple(sorted(self._store.view.faults, reverse=True)) if is_focused else ()
@@ -268,7 +268,7 @@ class LabController(Controller):
                 self._move_chart_pair()  # keep the observer, and let the cursor select the peer
             self._store.dispatch(r.StateChanged(replace(self._state, cursor=node)))
             if click.click_count == 2:
-                self._inspect()
+                self._open_inspector()
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         view = self._store.view
@@ -324,7 +324,7 @@ class LabController(Controller):
 
     def _follow_playback(self) -> None:
         """Repaint between events, because the playback position and the search advance without them."""
-        if self.playback is not None and self.playback.follow():
+        if self.playback is not None and self.playback.poll():
             self._dashboard.request_frame()
 
     def _watch_recording(self, batch: tuple[Event, ...]) -> None:

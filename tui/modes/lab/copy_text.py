@@ -41,4 +41,4 @@ def _format_event(group: LineGroup, view: ClusterView) -> str:
     zero_us = view.lab.at_us if view.lab is not None else 0
     hundredths = max(0, group.first_us - zero_us) // 10_000 % 10
     timestamp = f"{format_clock(group.first_us, zero_us)}{hundredths}"
-    return f"{timestamp} {','.join(group.nodes) or '-'} {group.kind} {group.text}{group.tail}"
+    return f"{timestamp} {','.join(group.nodes) or '-'} {group.kind} {group.text}{group.repeat_suffix}"

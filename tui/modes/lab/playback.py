@@ -28,7 +28,7 @@ class RecordingSearch(Protocol):
 
     hits: SearchMatches
 
-    def advance(self, for_s: float, /) -> SearchMatches: ...
+    def advance(self, budget_s: float, /) -> SearchMatches: ...
 
 
 class Playback(Protocol):
@@ -78,24 +78,24 @@ class PlaybackController:
         """The playback position, with the filter's matches in the whole recording."""
         return replace(self._playback.position, hits=self._search.hits if self._search is not None else None)
 
-    def do(self, name: str) -> None:
-        """Run the replay action `name`, from `replay_keys.REPLAY_ACTIONS`. "-on" in a name means forward."""
+    def do(self, action_name: str) -> None:
+        """Run the replay action `action_name`, from `replay_keys.REPLAY_ACTIONS`. "-on" in a name means forward."""
         playback = self._playback
         event_text = ""
-        match name:
+        match action_name:
             case "play":
                 self._toggle_playback()
             case "line-on" | "line-back":
                 matches = build_line_filter(self._store.view, self._store.ui)
-                self._store.jump(playback.step_line(1 if name == "line-on" else -1, matches))
+                self._store.jump(playback.step_line(1 if action_name == "line-on" else -1, matches))
                 event_text = playback.current_event_text
             case "chapter-on" | "chapter-back":
-                self._store.jump(playback.step_chapter(1 if name == "chapter-on" else -1))
+                self._store.jump(playback.step_chapter(1 if action_name == "chapter-on" else -1))
             case "step-on" | "step-back":
-                self._store.jump(playback.step(1 if name == "step-on" else -1))
+                self._store.jump(playback.step(1 if action_name == "step-on" else -1))
                 event_text = playback.current_event_text
             case "second-on" | "second-back":
-                by_us = SECOND_US if name == "second-on" else -SECOND_US
+                by_us = SECOND_US if action_name == "second-on" else -SECOND_US
                 self._store.jump(playback.seek(playback.position_us + by_us))
             case "begin":
                 self._store.jump(playback.seek(0))
@@ -103,7 +103,7 @@ class PlaybackController:
                 self._store.jump(playback.seek(playback.length_us))
             case "slower" | "faster":
                 index = min(range(len(SPEEDS)), key=lambda i: abs(SPEEDS[i] - playback.speed))
-                index += 1 if name == "faster" else -1
+                index += 1 if action_name == "faster" else -1
                 playback.set_speed(SPEEDS[min(max(0, index), len(SPEEDS) - 1)])
         self._store.set_ui_fields(paused=not playback.playing, speed=playback.speed, status=StatusText(event_text))
 
@@ -125,7 +125,7 @@ class PlaybackController:
             self._store.jump(playback.seek(0))
         playback.resume()
 
-    def follow(self) -> bool:
+    def poll(self) -> bool:
         """Advance the search and pause at the end. Call this periodically; it returns whether to repaint."""
         was_playing = self._playback.playing
         self.pause_at_end()

@@ -21,16 +21,16 @@ TOPOLOGY_LAYOUTS = ("ring", "grid")  # arrangements of the nodes in the TOPOLOGY
 
 
 class CursorMoved(ModeChange, frozen=True):
-    """Moves the cursor `by` places along `nodes`, the nodes in display order."""
+    """Moves the cursor `offset` places along `nodes`, the nodes in display order."""
 
-    by: int
+    offset: int
     nodes: tuple[str, ...]
 
     def apply(self, ui: UiState) -> UiState:
         if not self.nodes:
             return ui
         cursor = ui.of(LabState).cursor
-        index = self.nodes.index(cursor) + self.by if cursor in self.nodes else 0
+        index = self.nodes.index(cursor) + self.offset if cursor in self.nodes else 0
         return ui.changed(LabState, cursor=self.nodes[min(max(index, 0), len(self.nodes) - 1)])
 
 
@@ -57,24 +57,24 @@ class OptionCycled(ModeChange, frozen=True):
 
 
 class LogLineSelected(ModeChange, frozen=True):
-    """Selects a log line, or follows the newest line again if `line` is None."""
+    """Selects a log line, or follows the newest line again if `line_key` is None."""
 
-    line: tuple[int, int] | None
+    line_key: tuple[int, int] | None
 
     def apply(self, ui: UiState) -> UiState:
-        if self.line is None:
+        if self.line_key is None:
             return replace(ui, follow=True)
-        return replace(ui, follow=False).changed(LabState, line=self.line)
+        return replace(ui, follow=False).changed(LabState, line=self.line_key)
 
 
 class RumourSelected(ModeChange, frozen=True):
-    """Selects the rumour that is `by` places older, out of `rumour_count` rumours."""
+    """Selects the rumour that is `offset` places older, out of `rumour_count` rumours."""
 
-    by: int
+    offset: int
     rumour_count: int
 
     def apply(self, ui: UiState) -> UiState:
-        rumour = ui.of(LabState).rumour + self.by
+        rumour = ui.of(LabState).rumour + self.offset
         return ui.changed(LabState, rumour=min(max(0, rumour), max(0, self.rumour_count - 1)))
 
 

@@ -37,16 +37,16 @@ def build_prompt(field_name: str, tuning: Tuning) -> Prompt:
 class TuningPrompt:
     """Handles the prompt's keys. `edit_command` puts a command on the command line instead of sending it."""
 
-    def __init__(self, store: Store, send: Callable[[str], None], edit: Callable[[str], None]) -> None:
+    def __init__(self, store: Store, send_command: Callable[[str], None], edit_command: Callable[[str], None]) -> None:
         self._store = store
-        self._send = send
-        self._edit = edit
+        self._send = send_command
+        self._edit = edit_command
         self._field_name = "threshold"  # the prompt reopens on the field that it showed last
 
     def open(self, tuning: Tuning) -> None:
         self._store.dispatch(r.PromptOpened(build_prompt(self._field_name, tuning)))
 
-    def answer(self, prompt: Prompt, key: str, character: str) -> None:
+    def handle_key(self, prompt: Prompt, key: str, character: str) -> None:
         """Handle a key in the open prompt."""
         tuning = self._store.view.tuning
         if tuning is None or key in ("enter", "s"):

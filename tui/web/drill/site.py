@@ -213,7 +213,7 @@ class DrillSite:
     def _render(self, console: BrowserConsole) -> Frame:
         watched = self._named.get(console.watched)
         rows = console.draw() if watched is None else console.draw_watching(watched.console)
-        style_of = self._styles.style_of
+        style_of = self._styles.style_for_span
         base = self._styles.base
         lines = [[(text, style_of(text, name)) for text, name in row] for row in rows]
         return Frame(console.size[0], lines, _to_rgb(base.color), _to_rgb(base.bgcolor))

@@ -8,7 +8,7 @@ Point = tuple[int, int]  # x, y
 
 
 class Canvas:
-    """A grid of styled characters. `put` overwrites cells, and `line` draws only on empty ones."""
+    """A grid of styled characters. `put` overwrites cells, and `draw_line` draws only on empty ones."""
 
     def __init__(self, width: int, height: int) -> None:
         self.width = width
@@ -30,14 +30,14 @@ class Canvas:
         """Return the style of a cell, or None if nothing has been drawn in it."""
         return self._cells[y][x][1] if x in self._cells[y] else None
 
-    def shade(self, x: int, y: int, length: int, style: str) -> None:
+    def overlay_style(self, x: int, y: int, length: int, style: str) -> None:
         """Layer `style` over `length` cells from (x, y), including empty ones."""
         cells = self._cells[y]
         for column in range(max(0, x), min(self.width, x + length)):
             character, old_style = cells.get(column, (" ", ""))
             cells[column] = (character, f"{old_style}+{style}" if old_style else style)
 
-    def line(self, start: Point, end: Point, character: str, style: str) -> None:
+    def draw_line(self, start: Point, end: Point, character: str, style: str) -> None:
         """Draw a dotted line between two points, leaving a gap at both ends."""
         steps = max(abs(end[0] - start[0]), abs(end[1] - start[1]))
         for step in range(2, steps - 1, 2):
@@ -46,11 +46,11 @@ class Canvas:
             if 0 <= y < self.height and x not in self._cells[y]:
                 self.put(x, y, character, style)
 
-    def rows(self) -> list[Row]:
+    def to_rows(self) -> list[Row]:
         """Convert the grid to rows, merging adjacent cells of the same style."""
-        return [self._row(cells) for cells in self._cells]
+        return [self._to_row(cells) for cells in self._cells]
 
-    def _row(self, cells: dict[int, Span]) -> Row:
+    def _to_row(self, cells: dict[int, Span]) -> Row:
         spans: list[Span] = []
         text = ""
         style = ""

@@ -46,7 +46,7 @@ class SampleLab:
         run = ObservedRun(self.events[0], over=True)
         for event in self.events[1:]:
             run.add_event(event)
-        run.settle(self.now_us)
+        run.merge_until(self.now_us)
         return run
 
     def send(self, sender, dest, body, state=DELIVERED, cause=0, **fields):

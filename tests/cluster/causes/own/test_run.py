@@ -84,7 +84,7 @@ def test_frequent_type_is_folded_except_where_an_operator_intervened():
     lab.add(e.FreezeChanged(lab.tick(), frozen=True))
     stepped = [lab.send("n0", "n1", {"type": "heartbeat"}) for _ in range(3)]
     fold, *rest = build_rows(lab.run().trace)[-6:]
-    assert (fold.kind, fold.count) == (FOLD, 21)
+    assert (fold.kind, fold.message_count) == (FOLD, 21)
     assert [row.messages[0] for row in rest] == [released, dropped, *stepped]
 
 
@@ -138,8 +138,8 @@ def test_message_types_are_bounded_and_cannot_pose_as_trace_inputs():
         lab.send("n0", "n1", {"type": kind})
     trace = lab.run().trace
     assert len(trace.protocols.message_kinds) <= TYPES_MAX + 1
-    assert trace.gap("n1", 0, trace.last_step) is None
-    assert sum(row.count for row in build_rows(trace)) == 203
+    assert trace.find_gap("n1", 0, trace.last_step) is None
+    assert sum(row.message_count for row in build_rows(trace)) == 203
 
 
 def test_trimmed_trace_keeps_an_old_held_message():
@@ -150,10 +150,10 @@ def test_trimmed_trace_keeps_an_old_held_message():
     run = ObservedRun(lab.events[0], over=False, steps_max=40)
     for event in lab.events[1:]:
         run.add_event(event)
-        run.settle(run.reported_us)
+        run.merge_until(run.reported_us)
     assert len(run.trace.turns) < 50
-    assert run.trace.message(held + 1) is None
-    assert (list(run.undelivered), run.trace.message(held).sent.kind) == ([held], "vote")
+    assert run.trace.find_message(held + 1) is None
+    assert (list(run.undelivered), run.trace.find_message(held).sent.kind) == ([held], "vote")
 
 
 @pytest.mark.parametrize("command", ["export mermaid -", "export shiviz -", "export chrome -", "why m6", "show stderr"])

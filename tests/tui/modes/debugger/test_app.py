@@ -21,7 +21,7 @@ from tui.modes.debugger.view import DebugView
 
 async def test_click_selects_row_and_double_click_opens_it() -> None:
     run = new_debug_run()
-    await run.play()
+    await run.advance()
     app = FaultlineApp(
         IdleSession(),
         EMPTY,
@@ -45,7 +45,7 @@ async def test_click_selects_row_and_double_click_opens_it() -> None:
 @pytest.mark.parametrize("size", [(80, 24), (120, 36)])
 async def test_command_output_is_fully_visible(size: tuple[int, int]) -> None:
     run = new_debug_run()
-    await run.play()
+    await run.advance()
     app = FaultlineApp(
         IdleSession(),
         EMPTY,
@@ -69,7 +69,7 @@ async def test_command_output_is_fully_visible(size: tuple[int, int]) -> None:
 
 async def test_escape_cancels_slow_command() -> None:
     run = new_debug_run(Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000))
-    await run.play()
+    await run.advance()
     app = FaultlineApp(
         IdleSession(),
         EMPTY,
@@ -82,7 +82,7 @@ async def test_escape_cancels_slow_command() -> None:
         while not re.search(r"blame .*\besc\b", text_of(app, "narrator")):
             await pilot.pause()
         await pilot.press("escape")
-        while app.store.get(DebugView).busy:
+        while app.store.get(DebugView).running_command:
             await pilot.pause()
         await painted(pilot)
         assert "canceled" in text_of(app, "narrator")
@@ -91,9 +91,9 @@ async def test_escape_cancels_slow_command() -> None:
 
 async def test_comparison_shows_and_hides_second_diagram() -> None:
     run = new_debug_run()
-    await run.play()
+    await run.advance()
     await run.run_command("drop m260", 0)
-    await run.play()
+    await run.advance()
     app = FaultlineApp(
         IdleSession(),
         EMPTY,
@@ -117,7 +117,7 @@ async def test_comparison_shows_and_hides_second_diagram() -> None:
 
 async def test_why_pane_offers_jump_only_when_it_lists_causes() -> None:
     run = new_debug_run(Setup(seed=4, steps=2_000, calm=True))
-    await run.play()
+    await run.advance()
     app = FaultlineApp(
         IdleSession(),
         EMPTY,

@@ -150,7 +150,7 @@ def test_dropping_vote_creates_branch_and_undo_leaves_it(driver: Driver) -> None
     driver.press("d")
     branch = driver.store.get(DebugView).branch
     assert (branch.name, branch.parent, branch.fork_command) == ("b", "a", f"drop m{vote}")
-    assert branch.over
+    assert branch.is_finished
     assert (driver.row.kind, driver.row.messages) == (LOSS, (vote,))
     driver.press("d")
     assert driver.notices == [f"cannot drop message m{vote}: it is already lost"]
@@ -165,7 +165,7 @@ def test_fold_expands_and_collapses_in_place(driver: Driver) -> None:
     assert driver.row.kind == FOLD
     many, count = driver.row, len(selection.visible_rows(driver.store.get(DebugView), driver.store.ui))
     driver.press("enter")
-    assert driver.row is many.inside[0]
+    assert driver.row is many.folded_rows[0]
     driver.press("down", "escape")
     assert driver.row is many
     assert len(selection.visible_rows(driver.store.get(DebugView), driver.store.ui)) == count
@@ -188,7 +188,7 @@ def test_end_key_selects_last_step(driver: Driver) -> None:
     driver.press("end")
     branch = driver.store.get(DebugView).branch
     assert (driver.step, selection.selected_time_us(driver.store.get(DebugView), driver.store.ui)) == (
-        branch.steps,
+        branch.step_count,
         branch.length_us,
     )
 
@@ -199,7 +199,7 @@ def test_typed_commands_match_batch_mode(driver: Driver) -> None:
     assert leader_of(driver) == "n4"
     driver.press("colon")
     driver.type("show leader")
-    assert driver.store.get(DebugView).answer[0].startswith("n4  leader, term 2")
+    assert driver.store.get(DebugView).output_lines[0].startswith("n4  leader, term 2")
     driver.press("colon")
     driver.type("crash leader for 1s")
     assert driver.store.get(DebugView).branch.fork_command == "crash leader for 1s"
@@ -289,9 +289,9 @@ def test_comparison_aligns_branches_and_shows_differences(driver: Driver) -> Non
     assert [one for one, _ in lines if one is not None] == list(both[0].rows)
     assert [other for _, other in lines if other is not None] == list(both[1].rows)
     assert sum(None in line for line in lines) < 5  # all other rows are paired
-    assert view.answer[0] == "next leader"
+    assert view.output_lines[0] == "next leader"
     driver.press("down")
-    assert driver.store.get(DebugView).answer  # the output covers both branches, so it stays
+    assert driver.store.get(DebugView).output_lines  # the output covers both branches, so it stays
     driver.press("v")
     assert aligned.compared_branches(driver.store.get(DebugView), driver.store.ui) is None
 
@@ -307,14 +307,14 @@ def test_escape_closes_output_then_comparison(driver: Driver) -> None:
 def test_failing_run_opens_at_violation_and_blame_jumps_to_culprit_step() -> None:
     setup = Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000)
     debugger = Debugger(setup, lambda name, data: None)
-    debugger.to_violation()
+    debugger.go_to_violation()
     driver = Driver(DebugRun(debugger, "repro.json"))
     assert driver.step == debugger.run.steps_available
     assert driver.store.get(DebugView).command == "why violation"
-    assert driver.store.get(DebugView).branch.violation in driver.store.get(DebugView).answer[0]
+    assert driver.store.get(DebugView).branch.violation in driver.store.get(DebugView).output_lines[0]
     driver.press("colon")
     driver.type("blame")
-    assert f"step {driver.step}," in driver.store.get(DebugView).answer[0]
+    assert f"step {driver.step}," in driver.store.get(DebugView).output_lines[0]
 
 
 def test_escape_closes_zoomed_message(driver: Driver) -> None:
@@ -343,7 +343,7 @@ def test_jump_into_routine_traffic_selects_exact_step(driver: Driver) -> None:
 def test_arrow_keys_stop_at_last_output_line(driver: Driver) -> None:
     driver.press("colon")
     driver.type("show")
-    lines = len(driver.store.get(DebugView).answer)
+    lines = len(driver.store.get(DebugView).output_lines)
     assert lines > 2
     driver.press(*["down"] * 20, "up")
     assert selection.debugger_state(driver.store.ui).reason == lines - 2
@@ -354,7 +354,12 @@ def test_time_matches_selected_step_even_without_a_row(driver: Driver) -> None:
     driver.type("to 0.5s")
     at_us = selection.selected_time_us(driver.store.get(DebugView), driver.store.ui)
     assert at_us > driver.row.at_us
-    assert driver.run.view.branch.at_us(driver.step) == at_us <= 500_000 < driver.run.view.branch.at_us(driver.step + 1)
+    assert (
+        driver.run.view.branch.time_of_step(driver.step)
+        == at_us
+        <= 500_000
+        < driver.run.view.branch.time_of_step(driver.step + 1)
+    )
 
 
 def test_why_key_without_causes_shows_notice(driver: Driver) -> None:

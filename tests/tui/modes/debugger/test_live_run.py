@@ -26,9 +26,9 @@ class FrozenDebugger:
 def test_resuming_clears_command_output() -> None:
     run = LiveDebugRun(FrozenDebugger())  # type: ignore[arg-type]
     seen: list[tuple[str, Sequence[str]]] = []
-    run.changed = lambda view: seen.append((view.busy, view.answer))
+    run.on_change = lambda view: seen.append((view.running_command, view.output_lines))
     asyncio.run(run.run_command("show", 0))
-    assert run.view.answer == ("show: done",)
+    assert run.view.output_lines == ("show: done",)
     asyncio.run(run.run_command("go", 0))
     assert ("go", ()) in seen
     assert ("go", ("show: done",)) not in seen

@@ -41,7 +41,7 @@ def views() -> dict[str, DebugView]:
     return {
         "nothing played": new_debug_run().view,
         "cut": cut,
-        "answered": replace(cut, command="show", answer=("n1  leader", "  a line\tof more")),
+        "answered": replace(cut, command="show", output_lines=("n1  leader", "  a line\tof more")),
         "wild": finished_debug_run(Setup(seed=3, steps=3_000)).view,
         "fifty": finished_debug_run(Setup(seed=3, nodes=50, steps=3_000)).view,
         "one": finished_debug_run(Setup(seed=3, nodes=1, steps=500)).view,
@@ -200,7 +200,7 @@ def test_status_line_prefers_branch_command_to_search() -> None:
 
 
 def test_overflowing_output_lines_are_counted() -> None:
-    view = replace(views()["cut"], command="show", answer=tuple(f"line {number}" for number in range(9)))
+    view = replace(views()["cut"], command="show", output_lines=tuple(f"line {number}" for number in range(9)))
     ui = ui_state(screen="time", pane=3)
     shown = lines(MODES.load_selector("reasons")(view, ui, 40, 6))
     assert shown[-2:] == [" line 3", "        … 5 more lines: ↓"]
@@ -249,8 +249,8 @@ def test_large_cluster_shows_only_voters_by_default() -> None:
     for nodes, shown_first in ((7, 7), (12, 5)):
         view = finished_debug_run(Setup(seed=4, nodes=nodes, calm=True, faults=(), steps=1_000)).view
         assert len(_names(view, DebuggerState())) == shown_first
-        assert _names(view, DebuggerState(voters=True)) == ["n1", "n2", "n3", "n4", "n5"]
-        assert len(_names(view, DebuggerState(voters=False))) == nodes
+        assert _names(view, DebuggerState(voters_only=True)) == ["n1", "n2", "n3", "n4", "n5"]
+        assert len(_names(view, DebuggerState(voters_only=False))) == nodes
 
 
 def _names(view: DebugView, moment: DebuggerState) -> list[str]:
@@ -279,7 +279,7 @@ def test_status_row_claims_nothing_before_tracing_began() -> None:
     run.trace = run.trace.trimmed_to(1_000, run.nodes)
     run.trace.events.insert(0, ExternalEvent(1, ProcessChanged(1, "n1", "up", 7, 1, "started")))
     branch = build_branch(run)
-    view = DebugView(source="trace", branches=(branch,), current_name=branch.name)
+    view = DebugView(description="trace", branches=(branch,), current_name=branch.name)
     (shown,) = lines(MODES.load_selector("time_state")(view, ui_state(DebuggerState(row=0), screen="time"), 120, 1))
     assert "leader unknown" in shown
     assert "committed" not in shown
@@ -329,7 +329,7 @@ def test_messages_and_steps_inside_fold_map_to_its_row() -> None:
     branch = views()["wild"].branch
     hidden = 0
     for place, row in enumerate(branch.rows):
-        for one in row.inside or (row,):
+        for one in row.folded_rows or (row,):
             assert {selection.row_index_of_message(branch, (), number) for number in one.messages} <= {place}
-            hidden += len(one.messages) * bool(row.inside)
+            hidden += len(one.messages) * bool(row.folded_rows)
     assert hidden > 500

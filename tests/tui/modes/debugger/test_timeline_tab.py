@@ -221,7 +221,7 @@ async def test_key_w_on_the_phi_chart_starts_tracing_and_asks_about_the_charted_
             replica = Replica(node, tuple(healthy().nodes), (), Policy(), random.Random(1), 1)
             replica.handle(Tick(), NOW_US)
             reports = GossipTracer(replica, is_new_process=False).reports(Tick(), (), NOW_US)
-            note = capture_turn(NOW_US, NOW_US, RECORD, read_fields(replica), reports=reports)
+            note = capture_turn(NOW_US, NOW_US, RECORD, read_fields(replica), events=reports)
             session.hear(TraceBatch(node, encode_turn_reports([note])))
         session.emit(Heartbeat(NOW_US + SECOND // 2, 0))
         await until(pilot, lambda: app.store.get(DebugView).reasons)
@@ -275,7 +275,7 @@ async def test_hidden_timeline_draws_its_backlog(monkeypatch):
     async with dashboard(session=session) as (app, _, pilot):
         _collect_trace(app)
         session.report(NOW_US)
-        await until(pilot, lambda: app.store.get(DebugView).branch.steps)
+        await until(pilot, lambda: app.store.get(DebugView).branch.step_count)
         assert (app.store.ui.screen, session.submitted) == ("live", [])
 
 

@@ -195,7 +195,7 @@ async def test_restart_hides_the_aborted_runs() -> None:
     assert "stopped before completion" not in joined_text([row for rows in shown for row in rows])
     assert "starting" in joined_text([render_presenter_status(stage.store.get(IncidentView), stage.store.ui)])
     await stage.settled()
-    assert not stage.store.ui.of(DemoState).discarding_runs
+    assert not stage.store.ui.of(DemoState).is_discarding_runs
     stage.close()
 
 
@@ -335,12 +335,12 @@ async def test_recorded_demo_starts_no_runs() -> None:
 
 async def test_freeze_ends_with_the_same_key_or_the_next_step() -> None:
     stage = await entered()
-    assert not (await stage.press("space")).frozen
+    assert not (await stage.press("space")).is_frozen
     stage.store.publish(incidents_at(0.5, ("broken",)))
-    assert (await stage.press("n", "space")).frozen
-    assert not (await stage.press("space")).frozen
+    assert (await stage.press("n", "space")).is_frozen
+    assert not (await stage.press("space")).is_frozen
     demo = await stage.press("space", "n")
-    assert (demo.frozen, demo.step) == (False, "remedies")
+    assert (demo.is_frozen, demo.step) == (False, "remedies")
     assert stage.asked[3:] == ["freeze-runs", "go on", "freeze-runs", "go on"]
     stage.close()
 
@@ -352,7 +352,7 @@ async def test_slow_run_falls_back_before_it_starts() -> None:
         (LIVE_RUN_MAX_S, []),
         (98.0, ["this machine is busy, so a live run would take 98 s; showing a recording instead"]),
     ):
-        stage.store.publish(replace(incidents_at(0.5), runs={}, expected_s={"broken": about_s}))
+        stage.store.publish(replace(incidents_at(0.5), runs={}, expected_duration_s={"broken": about_s}))
         stage.keys.replace_failing_run()
         await stage.settled()
         assert stage.said == said

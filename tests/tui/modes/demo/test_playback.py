@@ -59,7 +59,7 @@ async def test_each_side_starts_at_its_step_and_ends_with_its_verdict(front: Fro
 
 async def test_presented_side_is_complete_immediately(front: Front) -> None:
     playback = PairPlayback(front)
-    playing = asyncio.create_task(playback.play(load_recorded_runs().slug, PAIR, presented=("broken",)))
+    playing = asyncio.create_task(playback.play(load_recorded_runs().slug, PAIR, completed_sides=("broken",)))
     while not any(run.outcome for run in front.view.runs.values()):
         await front.until_told()
     assert front.view.runs["canonical"].phase == "waiting"

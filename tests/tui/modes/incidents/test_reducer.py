@@ -13,11 +13,13 @@ from tui.modes.incidents.state import IncidentState
 def test_queued_run_selects_a_live_setting() -> None:
     over, card = incidents_at(), incidents_at().incident
     assert card is not None
-    cold_first = tuple(sorted(card.settings, key=lambda toggle: (toggle.live, toggle.broken == toggle.fixed)))
+    cold_first = tuple(
+        sorted(card.settings, key=lambda toggle: (toggle.is_live, toggle.broken_value == toggle.fixed_value))
+    )
     over = replace(over, incident=replace(card, settings=cold_first, minimal_fix=()))
     ui = reconcile_selection(ui_state(screen="run", slug=card.slug), over)
     assert ui.of(IncidentState).setting == cold_first[0].name
-    assert not cold_first[0].live
+    assert not cold_first[0].is_live
     for now in (replace(over, queued_sides=("broken",)), replace(over, running_sides=("broken",))):
         ui = reconcile_selection(ui, now)
     assert ui.of(IncidentState).setting_key_labels == ("fencing → on", "→ on", "fencing")
@@ -26,8 +28,8 @@ def test_queued_run_selects_a_live_setting() -> None:
 def test_finished_run_moves_from_an_unchanged_setting_to_the_fix() -> None:
     over, card = incidents_at(), incidents_at().incident
     assert card is not None
-    alike = next(toggle for toggle in card.settings if toggle.broken == toggle.fixed)
-    going = ui_state(screen="run", slug=card.slug, setting=alike.name, busy=True)
+    alike = next(toggle for toggle in card.settings if toggle.broken_value == toggle.fixed_value)
+    going = ui_state(screen="run", slug=card.slug, setting=alike.name, is_busy=True)
     assert reconcile_selection(going, over).of(IncidentState).setting == "fencing"
     lock = replace(over, incident=replace(card, minimal_fix=("lock=raft",)))
     assert reconcile_selection(going, lock).of(IncidentState).setting == "lock"
@@ -43,7 +45,7 @@ def test_partial_fix_selects_the_missing_setting() -> None:
     assert card is not None
     both = replace(card, minimal_fix=("lock=raft", "fencing=on"))
     tried = replace(over.runs["broken"], settings={**over.runs["broken"].settings, "lock": "raft"})
-    going = ui_state(screen="run", slug=card.slug, setting="lock", busy=True)
+    going = ui_state(screen="run", slug=card.slug, setting="lock", is_busy=True)
     assert (
         reconcile_selection(going, replace(over, incident=both, runs={"broken": tried}))
         .of(IncidentState)

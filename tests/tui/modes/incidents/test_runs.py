@@ -61,7 +61,7 @@ async def test_catalog_lists_all_reported_incidents(tmp_path: Path) -> None:
     card = harness.incident_runs.view.incident
     assert card is not None
     assert card.slug == SLUG
-    assert [toggle.name for toggle in card.settings if toggle.live] == ["fencing"]
+    assert [toggle.name for toggle in card.settings if toggle.is_live] == ["fencing"]
     assert {key for key, _, _ in card.sections} >= {"summary", "report", "patterns", "canonical", "faults", "lesson"}
     assert harness.incident_runs.view.runs == {}
 
@@ -71,8 +71,8 @@ async def test_expected_duration_is_known_before_the_first_run(tmp_path: Path) -
     usual_s = load_incident(SLUG).spec.scenario.typical_durations_s
     view = (await opened(tmp_path, scale=2.0)).incident_runs.view
     assert view.has_no_runs
-    assert view.expected_s == {"broken": 2 * usual_s[0], "canonical": 2 * usual_s[1]}
-    assert view.expected_both_s > 2 * max(usual_s)
+    assert view.expected_duration_s == {"broken": 2 * usual_s[0], "canonical": 2 * usual_s[1]}
+    assert view.expected_total_s > 2 * max(usual_s)
 
 
 async def test_unimplemented_incident_is_listed_but_not_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

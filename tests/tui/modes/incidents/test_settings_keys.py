@@ -37,7 +37,7 @@ def test_live_setting_applies_immediately_and_others_to_the_next_run() -> None:
 def test_cycling_skips_incompatible_values() -> None:
     card = incidents_at().incident
     assert card is not None
-    toggles = tuple(replace(toggle, values=("off", "maybe", "on"), fixed="maybe") for toggle in card.settings)
+    toggles = tuple(replace(toggle, values=("off", "maybe", "on"), fixed_value="maybe") for toggle in card.settings)
     over = Bench(replace(incidents_at(), incident=replace(card, settings=toggles))).press("t")
     assert over.incident_runs.asked == [("choose", "broken", "fencing", "on")]
     assert over.said == ["no such value"]
@@ -67,7 +67,7 @@ def test_fixed_value_follows_a_tried_value() -> None:
 def test_footer_reflects_whether_a_setting_can_change() -> None:
     going, card = incidents_at(1.6), incidents_at().incident
     assert card is not None
-    cold = replace(card, settings=tuple(replace(toggle, live=False) for toggle in card.settings))
+    cold = replace(card, settings=tuple(replace(toggle, is_live=False) for toggle in card.settings))
     assert not Bench(going).ui.of(IncidentState).settings_locked
     assert Bench(replace(going, incident=cold)).ui.of(IncidentState).settings_locked
     assert not Bench(replace(incidents_at(), incident=cold)).ui.of(IncidentState).settings_locked

@@ -15,8 +15,8 @@ from tui.modes.incidents.view import IncidentView
 def test_run_with_skipped_faults_is_not_compared_with_a_faulted_run() -> None:
     over = incidents_at()
     spared = replace(over.runs["broken"], answers=("nothing",))
-    assert over.pair is not None
-    assert replace(over, runs={**over.runs, "broken": spared}).pair is None
+    assert over.comparable_outcomes is not None
+    assert replace(over, runs={**over.runs, "broken": spared}).comparable_outcomes is None
 
 
 def test_setting_counts_as_tried_once_its_run_ends() -> None:
@@ -52,12 +52,12 @@ def test_manual_partial_fix_is_kept_when_another_part_is_chosen() -> None:
         over.runs["broken"], settings=over.runs["broken"].settings | {"fencing": "on"}, answers=("as it happened",)
     )
     by_hand = replace(over, runs={**over.runs, "broken": turned})
-    assert by_hand.manual_partial_fix("broken", "lock") == {"fencing": "on"}
-    assert by_hand.manual_partial_fix("broken", "ttl_ms") == {}, "which is no part of it"
-    assert replace(by_hand, overrides={"broken": {"fencing": "off"}}).manual_partial_fix("broken", "lock") == {}, (
+    assert by_hand.settings_to_carry_over("broken", "lock") == {"fencing": "on"}
+    assert by_hand.settings_to_carry_over("broken", "ttl_ms") == {}, "which is no part of it"
+    assert replace(by_hand, overrides={"broken": {"fencing": "off"}}).settings_to_carry_over("broken", "lock") == {}, (
         "somebody chose since"
     )
-    assert over.manual_partial_fix("broken", "lock") == {}
+    assert over.settings_to_carry_over("broken", "lock") == {}
 
 
 def test_next_run_includes_the_manual_partial_fix(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -119,11 +119,11 @@ def test_filter_searches_whole_recording() -> None:
     bench, _ = replay()
     keys = bench.lab.playback
     assert keys is not None
-    assert not keys.follow()
+    assert not keys.poll()
     bench.press("slash", *"n3 up", "enter")
-    assert keys.follow()
+    assert keys.poll()
     assert keys.position.hits == SearchMatches((3_000_000,), 1, is_complete=True)
-    assert not keys.follow(), "all is found"
+    assert not keys.poll(), "all is found"
     bench.press("slash", "escape")
-    assert keys.follow()
+    assert keys.poll()
     assert keys.position.hits is None

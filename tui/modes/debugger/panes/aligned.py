@@ -15,7 +15,7 @@ RowPair = tuple[DiagramRow | None, DiagramRow | None]
 
 def compared_branches(view: DebugView, ui: UiState) -> tuple[Branch, Branch] | None:
     """Return the compared branches, older first, or None if no comparison is shown."""
-    other = view.other if selection.debugger_state(ui).is_comparing else None
+    other = view.comparison_branch if selection.debugger_state(ui).is_comparing else None
     if other is None:
         return None
     left, right = sorted((view.branch, other), key=lambda branch: branch.name)

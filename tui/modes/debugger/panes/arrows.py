@@ -24,15 +24,15 @@ class LineBuffer:
         self._text[first : first + len(shown)] = shown
         self._styles[first : first + len(shown)] = [style] * len(shown)
 
-    def arrow(
+    def draw_arrow(
         self,
-        start: int,
-        end: int,
-        names: Sequence[str],
+        start_x: int,
+        end_x: int,
+        labels: Sequence[str],
         style: str,
         *,
-        passed: Sequence[int],
-        crossed: Sequence[int],
+        lifelines_between: Sequence[int],
+        crossings: Sequence[int],
         stroke: str,
     ) -> None:
         """Draw an arrow between two lifelines, with the first of `labels` that fits next to the sender.
@@ -40,26 +40,26 @@ class LineBuffer:
         `lifelines_between` holds the x positions of the lifelines that the arrow passes. `crossings` holds those of
         them that are not involved in the row. `stroke` is the character for the arrow's shaft.
         """
-        step = 1 if end > start else -1
-        for left, right in pairwise(sorted((start, end, *passed))):
+        step = 1 if end_x > start_x else -1
+        for left, right in pairwise(sorted((start_x, end_x, *lifelines_between))):
             self.put(left + 1, stroke * (right - left - 1), style)
-        for x in crossed:
+        for x in crossings:
             self.put(x, "┼", "line")
-        self.put(end - step, "▶" if step > 0 else "◀", style)
-        gap = min([abs(x - start) for x in (*passed, end)]) - 1
-        room = gap - (not passed)  # leave room for the arrowhead
-        *long, short = names
+        self.put(end_x - step, "▶" if step > 0 else "◀", style)
+        gap = min([abs(x - start_x) for x in (*lifelines_between, end_x)]) - 1
+        room = gap - (not lifelines_between)  # leave room for the arrowhead
+        *long, short = labels
         name = (
             first_fitting((f" {label} " for label in long), room - 1)
             or first_fitting((*long, f" {short} "), room - 1)
             or first_fitting((short,), room)
         )
         if name:
-            first = start + step * (2 if name[0] == " " else 1)
+            first = start_x + step * (2 if name[0] == " " else 1)
             self.put(first if step > 0 else first - len(name) + 1, name, style)
 
-    def row(self, first: int = 0) -> Row:
-        """Return the cells from `first` on as spans."""
+    def to_row(self, first_x: int = 0) -> Row:
+        """Return the cells from `first_x` on as spans."""
         styles = self._styles
-        starts = [first, *[x for x in range(first + 1, self._width) if styles[x] != styles[x - 1]], self._width]
+        starts = [first_x, *[x for x in range(first_x + 1, self._width) if styles[x] != styles[x - 1]], self._width]
         return tuple([("".join(self._text[x:end]), styles[x]) for x, end in pairwise(starts) if x < end])

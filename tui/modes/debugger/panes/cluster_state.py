@@ -42,7 +42,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
             parts.append((committed, "text"))
         if _fits_in_line(parts, width):
             break
-    holds = ("all invariants hold" if branch.over else "no violation so far", "good")
+    holds = ("all invariants hold" if branch.is_finished else "no violation so far", "good")
     if not branch.violation and _fits_in_line([*parts, holds], width):
         parts.append(holds)
     spans = [span for part in parts for span in ((" · ", "line"), part)]
@@ -71,5 +71,5 @@ def _describe_commit_index(branch: Branch, step: int) -> str:
     commit, node = max([(int(trace.value(node, "commit", step) or 0), node) for node in branch.nodes], default=(0, ""))
     if not commit:
         return "nothing committed"
-    term = trace.index(LogReplay).at(node, step).term_at(commit)
+    term = trace.index(LogReplay).state_at(node, step).term_at(commit)
     return f"committed up to entry {commit}{f' (term {term})' if term else ''}"

@@ -80,7 +80,7 @@ def render_all_rows(branch: Branch, width: int) -> list[Row]:
     lines: list[Row] = []
     for index, row in enumerate(branch.rows):
         if index % HEADING_INTERVAL_ROWS == 0:
-            lines.append(_render_heading(branch, layout, row.last, width, ascii=False))
+            lines.append(_render_heading(branch, layout, row.last_step, width, ascii=False))
         lines.append(_draw_row(branch, row, layout, width, "", 0))
     return lines
 
@@ -109,10 +109,12 @@ def render_comparison_side(
     lines_of_both = height // 2 * 2 - 1  # the panes may differ by one line, but must start at the same row
     first = max(0, min(selected_index - min(_COMPARISON_CONTEXT_ROWS, lines_of_both // 2), len(pairs) - lines_of_both))
     shown = range(first, min(first + height - 1, len(pairs)))
-    step = next((row.last for pair in reversed(pairs[: shown.start]) if (row := pair[branch_index]) is not None), 0)
+    step = next(
+        (row.last_step for pair in reversed(pairs[: shown.start]) if (row := pair[branch_index]) is not None), 0
+    )
     for index in shown:
         side_row = pairs[index][branch_index]
-        step = step if side_row is None else side_row.last
+        step = step if side_row is None else side_row.last_step
         mark = "here" if index == selected_index and branch_index == selected_side else ""
         if side_row is None:
             lines.append(_draw_lifelines_only(branch, layout, step, width))
@@ -126,24 +128,26 @@ def render_comparison_side(
 def _draw_lifelines_only(branch: Branch, layout: ColumnLayout, step: int, width: int) -> Row:
     """Draw only the lifelines, opposite an event that occurs only in the other branch."""
     line = LineBuffer(width)
-    for node, x in layout.at.items():
-        line.put(x, *lifelines.node_at_step(branch.trace, node, step).line)
-    return line.row()
+    for node, x in layout.x_by_node.items():
+        line.put(x, *lifelines.node_at_step(branch.trace, node, step).lifeline)
+    return line.to_row()
 
 
 def _render_heading(branch: Branch, layout: ColumnLayout, step: int, width: int, *, ascii: bool) -> Row:
     line = LineBuffer(width)
-    if layout.hidden:
-        line.put(0, f"+ {layout.hidden}", "dim")
+    if layout.hidden_count:
+        line.put(0, f"+ {layout.hidden_count}", "dim")
     for x, (text, style) in lifelines.render_headings(branch.trace, layout, step, width, ascii=ascii):
         line.put(x, text, style)
-    return line.row()
+    return line.to_row()
 
 
 def _nodes_involved(branch: Branch, row: DiagramRow) -> frozenset[NodeId]:
     """Return the nodes that send, receive or take a step in a row."""
     sent = [
-        message_record.sent for number in row.messages if (message_record := branch.trace.message(number)) is not None
+        message_record.sent
+        for number in row.messages
+        if (message_record := branch.trace.find_message(number)) is not None
     ]
     return frozenset(
         [node for message in sent for node in (message.sender, message.receiver)] + [turn.node for turn in row.turns]
@@ -165,10 +169,10 @@ def _draw_events(trace: RunTrace, row: DiagramRow, layout: ColumnLayout, width: 
     line = LineBuffer(width)
     for x in layout.partition_boundaries(row.step):
         line.put(x, "╎", "cut")
-    step_by_node = dict(row.ahead) | {turn.node: turn.step for turn in row.turns}
-    for node, x in layout.at.items():
-        step = step_by_node.get(node, row.step if row.kind != FOLD else row.last)
-        line.put(x, *lifelines.node_at_step(trace, node, step).line)
+    step_by_node = dict(row.early_role_changes) | {turn.node: turn.step for turn in row.turns}
+    for node, x in layout.x_by_node.items():
+        step = step_by_node.get(node, row.step if row.kind != FOLD else row.last_step)
+        line.put(x, *lifelines.node_at_step(trace, node, step).lifeline)
     if row.kind == FAULT:
         _draw_fault(line, trace, row, width)
     elif row.kind == FOLD:
@@ -179,7 +183,7 @@ def _draw_events(trace: RunTrace, row: DiagramRow, layout: ColumnLayout, width: 
         _draw_held_queue(line, trace, row, layout, selected_message, width)
     else:
         _draw_messages(line, trace, row, layout, selected_message, width)
-    return line.row(_MARK_X + 1)
+    return line.to_row(_MARK_X + 1)
 
 
 def _draw_fault(line: LineBuffer, trace: RunTrace, row: DiagramRow, width: int) -> None:
@@ -197,14 +201,14 @@ def _draw_fault(line: LineBuffer, trace: RunTrace, row: DiagramRow, width: int) 
 
 
 def _draw_fold(line: LineBuffer, trace: RunTrace, row: DiagramRow, layout: ColumnLayout, width: int) -> None:
-    first = min(layout.at.values()) + 2
+    first = min(layout.x_by_node.values()) + 2
     text = labels.first_fitting(labels.fold_labels(row, is_observed=trace.protocols.is_observed), width - first - 5)
     line.put(first, f" · {text} · ", "dim")
 
 
 def _draw_note(line: LineBuffer, turn: Turn, layout: ColumnLayout, width: int) -> None:
     """Draw a node's state change: its glyph, and a label on whichever side of the lifeline has room."""
-    x = layout.at.get(turn.node)
+    x = layout.x_by_node.get(turn.node)
     if x is None:
         line.put(_GUTTER_WIDTH + 4, f" {turn.node}: {labels.state_change_labels(turn)[-1]} ", "text")
         return
@@ -244,7 +248,7 @@ def _draw_held_queue(
     _draw_messages(
         line, trace, replace(row, messages=(selected_message or row.messages[0],)), layout, selected_message, width
     )
-    line.put(max(layout.at.values()) + 1, f" +{len(row.messages) - 1}", "warn")
+    line.put(max(layout.x_by_node.values()) + 1, f" +{len(row.messages) - 1}", "warn")
 
 
 def _draw_messages(
@@ -252,10 +256,10 @@ def _draw_messages(
 ) -> None:
     """Draw a row's arrows, longest first, so that shorter ones stay visible on top."""
     sent_messages = [
-        message_record.sent for number in row.messages if (message_record := trace.message(number)) is not None
+        message_record.sent for number in row.messages if (message_record := trace.find_message(number)) is not None
     ]
-    drawable = [sent for sent in sent_messages if sent.sender in layout.at and sent.receiver in layout.at]
-    drawable.sort(key=lambda sent: -abs(layout.at[sent.receiver] - layout.at[sent.sender]))
+    drawable = [sent for sent in sent_messages if sent.sender in layout.x_by_node and sent.receiver in layout.x_by_node]
+    drawable.sort(key=lambda sent: -abs(layout.x_by_node[sent.receiver] - layout.x_by_node[sent.sender]))
     late = find_late_votes(row)
     endpoints = {sent.sender if row.kind == GATHER else sent.receiver for sent in drawable}
     for sent in drawable:
@@ -277,10 +281,10 @@ def _draw_messages(
         )
     for turn in row.turns:
         glyph = state_change_glyph(turn)
-        if glyph[0] and turn.node in layout.at:
-            line.put(layout.at[turn.node], *glyph)
+        if glyph[0] and turn.node in layout.x_by_node:
+            line.put(layout.x_by_node[turn.node], *glyph)
     if len(drawable) < len(sent_messages):
-        line.put(max(layout.at.values()) + 2, f"+ {len(sent_messages) - len(drawable)}", "dim")
+        line.put(max(layout.x_by_node.values()) + 2, f"+ {len(sent_messages) - len(drawable)}", "dim")
     if drawable:
         _draw_outcomes(line, row, layout, drawable, width)
 
@@ -300,13 +304,19 @@ def _draw_message(
     `arrowhead` replaces the arrowhead of a lost or held message. The arrow crosses the lifelines that it passes, except
     those in `endpoint_nodes`, where other arrows of the row begin or end.
     """
-    start = layout.at[sent.sender]
-    stop = layout.at[sent.receiver]
+    start = layout.x_by_node[sent.sender]
+    stop = layout.x_by_node[sent.receiver]
     low, high = sorted((start, stop))
-    passed = {node: x for node, x in layout.at.items() if low < x < high}
+    passed = {node: x for node, x in layout.x_by_node.items() if low < x < high}
     crossed = [x for node, x in passed.items() if node not in endpoint_nodes]
-    line.arrow(
-        start, stop, labels, style, passed=[*passed.values()], crossed=crossed, stroke="─" if arrowhead is None else "┄"
+    line.draw_arrow(
+        start,
+        stop,
+        labels,
+        style,
+        lifelines_between=[*passed.values()],
+        crossings=crossed,
+        stroke="─" if arrowhead is None else "┄",
     )
     if arrowhead is not None:
         line.put(stop + (-1 if stop > start else 1), *arrowhead)
@@ -322,20 +332,20 @@ def _draw_outcomes(
     line: LineBuffer, row: DiagramRow, layout: ColumnLayout, drawn_messages: Sequence[SentMessage], width: int
 ) -> None:
     """Label the state changes of the leftmost and rightmost nodes, where no arrow is in the way."""
-    positions = [layout.at[node] for sent in drawn_messages for node in (sent.sender, sent.receiver)]
-    last = max(layout.at.values())
+    positions = [layout.x_by_node[node] for sent in drawn_messages for node in (sent.sender, sent.receiver)]
+    last = max(layout.x_by_node.values())
     for turn in row.turns:
-        x = layout.at.get(turn.node)
+        x = layout.x_by_node.get(turn.node)
         if not state_change_glyph(turn)[0] or x not in (min(positions), max(positions)):
             continue
         texts = labels.outcome_labels(turn)
         if x == max(positions) and (
-            text := labels.first_fitting(texts, width - x - 2 if x == last else layout.gap - 3)
+            text := labels.first_fitting(texts, width - x - 2 if x == last else layout.spacing - 3)
         ):
             line.put(x + 2, text, "text")
         elif (
             x == min(positions)
-            and x - layout.gap > _GUTTER_WIDTH
-            and (text := labels.first_fitting(texts, layout.gap - 3))
+            and x - layout.spacing > _GUTTER_WIDTH
+            and (text := labels.first_fitting(texts, layout.spacing - 3))
         ):
             line.put(x - 1 - len(text), text, "text")

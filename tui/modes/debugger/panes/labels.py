@@ -117,7 +117,7 @@ def fold_labels(row: DiagramRow, *, is_observed: bool = False) -> tuple[str, ...
     amounts = (
         [f"{number:,} {kind}" for kind, number in kinds.most_common()] if is_observed else _format_message_counts(kinds)
     )
-    span_us = row.inside[-1].at_us - (row.inside[0].at_us if kinds.keys() == {GOSSIP} else row.at_us)
+    span_us = row.folded_rows[-1].at_us - (row.folded_rows[0].at_us if kinds.keys() == {GOSSIP} else row.at_us)
     span = f" in {duration(span_us)}" if span_us >= MS else ""
     lost_text = f", {lost:,} lost" if lost else ""
     most_frequent = range(len(amounts) - 1, 0, -1) if is_observed else ()
@@ -209,7 +209,7 @@ def describe_role_change_reason(turn: Turn) -> str:
 def describe_vote_reason(trace: RunTrace, sent: SentMessage) -> str:
     """Describe the rule by which the sender of a vote response granted or rejected the request."""
     assert isinstance(sent.message, RequestVoteResponse), "only a vote response has a vote reason"
-    sender = trace.sender_of(sent.number)
+    sender = trace.sending_turn(sent.number)
     votes = () if sender is None else effects_of(find_deciding_turn(trace, sent, sender)).votes
     causes = (vote.cause for vote in votes if vote.candidate == sent.receiver and vote.granted == sent.message.granted)
     return next((describe_vote(cause) for cause in causes if cause is not None), "reason not traced")

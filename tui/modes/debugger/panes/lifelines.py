@@ -33,19 +33,19 @@ class NodeAtStep(msgspec.Struct, frozen=True):
     term: int
 
     @property
-    def line(self) -> Span:
+    def lifeline(self) -> Span:
         """The glyph and style of the node's lifeline."""
         return LIFELINE_GLYPHS.get(self.state, "│"), term_style(self.term)
 
 
 class PartitionSides(msgspec.Struct, frozen=True):
-    """The sides (groups of connected nodes) of a partition, active from step `began` until just before `ended`."""
+    """The sides (groups of connected nodes) of a partition that is active from `began_step` to before `ended_step`."""
 
-    began: int
-    ended: int
+    began_step: int
+    ended_step: int
     sides: tuple[tuple[NodeId, ...], ...]
 
-    def of(self, node: NodeId) -> int:
+    def side_index(self, node: NodeId) -> int:
         """Return the index of the node's side. A node on no side sorts last."""
         return next((index for index, side in enumerate(self.sides) if node in side), len(self.sides))
 
@@ -60,20 +60,20 @@ class ColumnLayout(msgspec.Struct, frozen=True, eq=False):
         partition: The partition by whose sides the columns are sorted.
     """
 
-    at: dict[NodeId, int]
-    gap: int
-    hidden: int = 0
-    cut: PartitionSides | None = None
+    x_by_node: dict[NodeId, int]
+    spacing: int
+    hidden_count: int = 0
+    partition: PartitionSides | None = None
 
     def partition_boundaries(self, step: int) -> list[int]:
         """Return the x positions of the boundaries between sides, if the partition is active at `step`."""
-        partition = self.cut
-        if partition is None or not partition.began <= step < partition.ended:
+        partition = self.partition
+        if partition is None or not partition.began_step <= step < partition.ended_step:
             return []
         return [
-            x + self.gap // 2
-            for (node, x), right in pairwise(self.at.items())
-            if partition.of(node) != partition.of(right[0])
+            x + self.spacing // 2
+            for (node, x), right in pairwise(self.x_by_node.items())
+            if partition.side_index(node) != partition.side_index(right[0])
         ]
 
 
@@ -155,9 +155,9 @@ def render_headings(
     A role and term that the trace does not show appear as `?`.
     """
     labels = []
-    in_full = layout.gap >= 16 and width - max(layout.at.values(), default=0) > _RIGHT_MARGIN_NARROW * 2
-    longest = max(map(len, layout.at), default=0)
-    for node, x in layout.at.items():
+    in_full = layout.spacing >= 16 and width - max(layout.x_by_node.values(), default=0) > _RIGHT_MARGIN_NARROW * 2
+    longest = max(map(len, layout.x_by_node), default=0)
+    for node, x in layout.x_by_node.items():
         state = node_at_step(trace, node, step)
         traced = trace.gap_at(node, step) is None
         glyph, style = (
@@ -167,11 +167,11 @@ def render_headings(
         )
         term = state.term if traced else "?"
         if trace.protocols.is_observed:
-            labels.append(_render_user_node_heading(node, x, state, (glyph, style), layout.gap, width))
+            labels.append(_render_user_node_heading(node, x, state, (glyph, style), layout.spacing, width))
             continue
         if in_full:
             text = f"{node} {glyph} term {term}"
-        elif layout.gap < longest + 6:
+        elif layout.spacing < longest + 6:
             text = f"{node}{glyph}{term}"
         else:
             text = f"{node} {glyph} t{term}"

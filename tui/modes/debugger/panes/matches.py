@@ -20,8 +20,10 @@ def find_matches(branch: Branch, pattern_text: str) -> tuple[Hit, ...]:
     if not branch.trace.protocols.is_observed:
         return tuple(find_hits(branch.trace, pattern, 0))
     search = _cached_progress(branch.trace, pattern)
-    search.hits += [hit for hit in find_hits(branch.trace, pattern, search.steps) if hit.step <= branch.steps]
-    search.steps = max(search.steps, branch.steps)
+    search.hits += [
+        hit for hit in find_hits(branch.trace, pattern, search.steps_searched) if hit.step <= branch.step_count
+    ]
+    search.steps_searched = max(search.steps_searched, branch.step_count)
     return tuple(search.hits)
 
 
@@ -29,7 +31,7 @@ def find_matches(branch: Branch, pattern_text: str) -> tuple[Hit, ...]:
 class _SearchProgress:
     """The matches found so far. Message bodies are slow to search, so a live trace is searched incrementally."""
 
-    steps: int = 0
+    steps_searched: int = 0
     hits: list[Hit] = field(default_factory=list)
 
 
@@ -48,7 +50,7 @@ def match_times(branch: Branch, pattern_text: str) -> frozenset[Micros]:
 
 def _time_of_hit(branch: Branch, hit: Hit) -> Micros:
     trace = branch.trace
-    message_record = trace.message(hit.message)
+    message_record = trace.find_message(hit.message)
     end = None if message_record is None else message_record.received or message_record.lost
     if end is not None:
         return end.at_us

@@ -60,13 +60,13 @@ def _render_message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[R
     if row.kind == FOLD:
         kinds, lost = count_messages(row)
         yield from wrap_to_rows(
-            f"expands these {len(row.inside):,} rows; esc collapses them", width, "dim", "enter ", "key"
+            f"expands these {len(row.folded_rows):,} rows; esc collapses them", width, "dim", "enter ", "key"
         )
         yield from [((f"{number:>8,}  ", "text"), (kind, "dim")) for kind, number in kinds.most_common()]
         yield from [((f"{lost:>8,}  ", "bad"), ("lost", "dim"))] if lost else []
         return
     number = selection.selected_message(view, ui)
-    message_record = trace.message(number)
+    message_record = trace.find_message(number)
     turn = selection.main_turn(row, number)
     if message_record is not None:
         yield from _render_delivery_rows(trace, message_record, width)
@@ -79,7 +79,7 @@ def _render_message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[R
 
 def _render_delivery_rows(trace: RunTrace, message_record: TracedMessage, width: int) -> Iterator[Row]:
     sent = message_record.sent
-    sending_turn = trace.sender_of(sent.number)
+    sending_turn = trace.sending_turn(sent.number)
     yield ((f"{sent.kind} ", "title"), (f"m{sent.number}  ", "dim"), (f"{sent.sender} → {sent.receiver}", "accent"))
     reason = f": “{labels.describe_vote_reason(trace, sent)}”" if isinstance(sent.message, RequestVoteResponse) else ""
     yield from wrap_to_rows(describe_message_fields(PROTOCOLS, sent) + reason, width, "text", lines_max=3)

@@ -48,8 +48,8 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the notice, the running command or the explanation, wrapped and truncated to fit."""
     row = selection.selected_row(view, ui)
     notice = selection.debugger_state(ui).notice
-    if view.busy:
-        text = f"{view.busy} …{'  esc to cancel' * view.is_cancelable}"
+    if view.running_command:
+        text = f"{view.running_command} …{'  esc to cancel' * view.is_cancelable}"
     elif row is not None:
         text = explain_row(view.branch.trace, row)
     else:
@@ -70,7 +70,9 @@ def explain_row(trace: RunTrace, row: DiagramRow) -> str:
         return f"Routine traffic: {labels.fold_labels(row)[0]}. No roles or votes change. Press enter to expand."
     if row.kind == NOTE:
         return _explain_local_event(row)
-    sent = [message_record.sent for number in row.messages if (message_record := trace.message(number)) is not None]
+    sent = [
+        message_record.sent for number in row.messages if (message_record := trace.find_message(number)) is not None
+    ]
     first = sent[0]
     if row.kind == HELD:
         who = f"{first.receiver} has not yet read this {first.kind} from {first.sender}"
@@ -80,7 +82,7 @@ def explain_row(trace: RunTrace, row: DiagramRow) -> str:
         receivers = {message.receiver for message in sent}
         to = _format_node_names(receivers)
         summary = f"{first.kind} from {first.sender} to {to} is lost"
-        if lost.why == "down":
+        if lost.cause == "down":
             return f"{summary}: {to} {'were' if len(receivers) > 1 else 'was'} down."
         return f"{summary}: {describe_loss(lost)}.{_describe_votes_still_needed(trace, row, first)}"
     if first.kind in (PRE_VOTE_RESPONSE, VOTE_RESPONSE):
@@ -93,13 +95,13 @@ def _describe_votes_still_needed(trace: RunTrace, row: DiagramRow, sent: SentMes
     """Describe the candidate's vote count without a lost vote. Return "" for any other message."""
     if not isinstance(sent.message, RequestVoteResponse) or not sent.message.granted:
         return ""
-    configuration = current_configuration(trace, sent.receiver, row.last)
+    configuration = current_configuration(trace, sent.receiver, row.last_step)
     if configuration is not None and configuration.membership.joint:  # a joint configuration needs two majorities
         return ""
-    votes = _granting_voters(trace, sent, row.last)
+    votes = _granting_voters(trace, sent, row.last_step)
     voters = {
         message.receiver
-        for turn in trace.turns_of(sent.receiver, row.last)
+        for turn in trace.turns_of(sent.receiver, row.last_step)
         for message in turn.sent
         if _is_request_for(message, sent)
     }
@@ -114,7 +116,7 @@ def _describe_votes_still_needed(trace: RunTrace, row: DiagramRow, sent: SentMes
 def _granting_voters(trace: RunTrace, response: SentMessage, until_step: int) -> set[NodeId]:
     """Return the voters whose granted votes the receiver of `response` has received up to step `until_step`."""
     received = [
-        trace.message(turn.trigger)
+        trace.find_message(turn.trigger)
         for turn in trace.turns_of(response.receiver, until_step)
         if turn.input_kind == response.kind
     ]
@@ -176,7 +178,7 @@ def _explain_vote_request(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
 @lru_cache(maxsize=64)
 def _describe_earlier_votes(trace: RunTrace, row: DiagramRow, decisive_step: int, response: SentMessage) -> str:
     """List the nodes that voted for the same candidate in other rows, up to step `decisive_step`, or return ""."""
-    row_voters = {record.sent.sender for number in row.messages if (record := trace.message(number)) is not None}
+    row_voters = {record.sent.sender for number in row.messages if (record := trace.find_message(number)) is not None}
     others = _granting_voters(trace, response, decisive_step) - row_voters
     return _format_node_names(others) if others else ""
 

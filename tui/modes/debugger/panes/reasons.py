@@ -62,7 +62,7 @@ def _cause_entries(view: DebugView, ui: UiState) -> list[tuple[str, str]]:
 
 def _output_entries(view: DebugView) -> list[tuple[str, str]]:
     """Return the indentation and the text of each output line."""
-    return [(" " * (len(text) - len(text.lstrip())), text.strip()) for text in view.answer]
+    return [(" " * (len(text) - len(text.lstrip())), text.strip()) for text in view.output_lines]
 
 
 def _visible_lines(lines: list[Row], first_line: int, height: int, ui: UiState) -> list[Row]:

@@ -63,7 +63,7 @@ def find_cause_inside_fold(view: DebugView, ui: UiState) -> Reason | None:
     fold = selection.selected_row(view, ui)
     fold_index = selection.selected_index(view, ui)
     assert fold is not None, "a fold is selected"
-    folded_messages = {number for one in fold.inside for number in one.messages}
+    folded_messages = {number for one in fold.folded_rows for number in one.messages}
     for row in selection.visible_rows(view, ui)[fold_index + 1 : fold_index + 1 + _EFFECT_SEARCH_ROWS_MAX]:
         turn = selection.main_turn(row, 0)
         if turn is not None:
@@ -113,7 +113,7 @@ def cause_row_indexes(view: DebugView, ui: UiState) -> frozenset[int]:
 
 def _request_for_vote(trace: RunTrace, message: int) -> int:
     """Return the number of a vote's request, which the causal chain omits, or 0 if `message` is not a vote."""
-    turn = trace.handler_of(message) if message else None
+    turn = trace.handling_turn(message) if message else None
     if turn is None or turn.input_kind not in (VOTE_RESPONSE, PRE_VOTE_RESPONSE):
         return 0
     voter = find_causing_turn(trace, turn)
@@ -146,7 +146,7 @@ def _effects_of_fault(branch: Branch, expanded_folds: selection.ExpandedFolds, r
     """Return the indexes of the rows whose state change was caused by the fault in row `row_index`."""
     rows = selection.expand_folds(branch, expanded_folds)
     later = enumerate(rows[row_index + 1 : row_index + 1 + _EFFECT_SEARCH_ROWS_MAX], row_index + 1)
-    steps = range(rows[row_index].step, rows[row_index].last + 1)
+    steps = range(rows[row_index].step, rows[row_index].last_step + 1)
     return frozenset(
         [
             at

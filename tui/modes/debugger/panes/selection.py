@@ -30,9 +30,9 @@ ExpandedFolds = tuple[int, ...]  # the first step of each expanded fold
 class RowIndex(msgspec.Struct, frozen=True, eq=False):
     """Lookup tables for the visible rows, which are identified by their index."""
 
-    of_message: dict[int, int]
-    of_step: dict[int, int]
-    folds: dict[int, DiagramRow]
+    row_by_message: dict[int, int]
+    row_by_step: dict[int, int]
+    fold_by_row: dict[int, DiagramRow]
 
 
 @lru_cache(maxsize=8)
@@ -42,7 +42,7 @@ def expand_folds(branch: Branch, expanded_folds: ExpandedFolds) -> tuple[Diagram
         [
             inner
             for row in branch.rows
-            for inner in (row.inside if row.kind == FOLD and row.step in expanded_folds else (row,))
+            for inner in (row.folded_rows if row.kind == FOLD and row.step in expanded_folds else (row,))
         ]
     )
 
@@ -53,22 +53,22 @@ def index_rows(branch: Branch, expanded_folds: ExpandedFolds) -> RowIndex:
     row_index = RowIndex({}, {}, {})
     for index, row in enumerate(expand_folds(branch, expanded_folds)):
         if row.kind == FOLD:
-            row_index.folds[index] = row
+            row_index.fold_by_row[index] = row
             continue
         for number in row.messages:
-            row_index.of_message[number] = index
+            row_index.row_by_message[number] = index
         for turn in row.turns:
-            row_index.of_step[turn.step] = index
-        row_index.of_step.setdefault(row.step, index)
+            row_index.row_by_step[turn.step] = index
+        row_index.row_by_step.setdefault(row.step, index)
     return row_index
 
 
 def row_index_of_message(branch: Branch, expanded_folds: ExpandedFolds, message: int) -> int | None:
     """Return the index of the row in which a message was delivered or lost, or None if it is in flight or unknown."""
     row_index = index_rows(branch, expanded_folds)
-    record = branch.trace.message(message)
-    if record is None or message in row_index.of_message:
-        return row_index.of_message.get(message)
+    record = branch.trace.find_message(message)
+    if record is None or message in row_index.row_by_message:
+        return row_index.row_by_message.get(message)
     end = record.received or record.lost
     return None if end is None else _index_of_fold(row_index, end.step, lambda row: message in row.messages)
 
@@ -76,8 +76,8 @@ def row_index_of_message(branch: Branch, expanded_folds: ExpandedFolds, message:
 def row_index_of_step(branch: Branch, expanded_folds: ExpandedFolds, step: int) -> int | None:
     """Return the index of the row that shows a step, or None."""
     row_index = index_rows(branch, expanded_folds)
-    if step in row_index.of_step:
-        return row_index.of_step[step]
+    if step in row_index.row_by_step:
+        return row_index.row_by_step[step]
     return _index_of_fold(row_index, step, lambda row: step in (row.step, *[turn.step for turn in row.turns]))
 
 
@@ -86,8 +86,8 @@ def _index_of_fold(row_index: RowIndex, step: int, is_wanted: Callable[[DiagramR
 
     A row starts shortly before the steps that it shows, so only the rows just before `step` are tested.
     """
-    for index, fold in row_index.folds.items():
-        begun = fold.inside[: bisect_right(fold.inside, step, key=attrgetter("step"))]
+    for index, fold in row_index.fold_by_row.items():
+        begun = fold.folded_rows[: bisect_right(fold.folded_rows, step, key=attrgetter("step"))]
         near = takewhile(lambda row: begun[-1].at_us - row.at_us <= ROW_SPAN_MAX_US, reversed(begun))  # noqa: B023 - consumed below
         if any(map(is_wanted, near)):
             return index
@@ -145,12 +145,12 @@ def selected_step(view: DebugView, ui: UiState) -> int:
     if diagram_row is None or debugger_state(ui).step:
         return debugger_state(ui).step
     shown_turn = main_turn(diagram_row, selected_message(view, ui))
-    return diagram_row.last if shown_turn is None or diagram_row.kind == FOLD else shown_turn.step
+    return diagram_row.last_step if shown_turn is None or diagram_row.kind == FOLD else shown_turn.step
 
 
 def selected_time_us(view: DebugView, ui: UiState) -> Micros:
     """Return the time of the selected step."""
-    return view.branch.at_us(min(selected_step(view, ui), view.branch.steps))
+    return view.branch.time_of_step(min(selected_step(view, ui), view.branch.step_count))
 
 
 def select_step(branch: Branch, state: DebuggerState, to_step: int, to_message: int = 0) -> DebuggerState:
@@ -181,7 +181,7 @@ def _last_step_with_row(branch: Branch, step: int) -> int:
     """Return the last step up to `step` that has a row. Client, timer and disk steps may have none."""
     last = 0
     for row in branch.rows:
-        for inner in row.inside or (row,):
+        for inner in row.folded_rows or (row,):
             last = max(
                 [last, *(shown for shown in (inner.step, *(turn.step for turn in inner.turns)) if shown <= step)]
             )
@@ -190,5 +190,5 @@ def _last_step_with_row(branch: Branch, step: int) -> int:
 
 def _fold_contains(row: DiagramRow, step: int, message: int) -> bool:
     if message:
-        return any(message in inner.messages for inner in row.inside)
-    return any(step == turn.step for inner in row.inside for turn in inner.turns)
+        return any(message in inner.messages for inner in row.folded_rows)
+    return any(step == turn.step for inner in row.folded_rows for turn in inner.turns)

@@ -31,7 +31,7 @@ _NEVER_ENDED_STEP: Final = 1 << 62
 
 def shows_only_voters(view: DebugView, ui: UiState) -> bool:
     """Return whether non-voters are hidden."""
-    wanted = selection.debugger_state(ui).voters
+    wanted = selection.debugger_state(ui).voters_only
     return len(view.branch.nodes) > SHOW_ALL_NODES_MAX if wanted is None else wanted
 
 
@@ -50,7 +50,7 @@ def lay_out_visible_nodes(
     if shows_only_voters(view, ui) and (voting := find_voters(branch)):
         shown = tuple([node for node in shown if node in voting or node in involved])
     if partition is not None:
-        shown = tuple(sorted(shown, key=partition.of))
+        shown = tuple(sorted(shown, key=partition.side_index))
     return lifelines.lay_out_columns(shown, left_x, width, involved, len(branch.nodes) - len(shown), partition)
 
 
@@ -59,7 +59,7 @@ def sorting_partition(view: DebugView, ui: UiState, branch: Branch) -> Partition
     candidates = find_partitions(branch) if selection.debugger_state(ui).sort_by_side else ()
     step = selection.selected_step(view, ui)
     return next(
-        (partition for partition in reversed(candidates) if partition.began <= step),
+        (partition for partition in reversed(candidates) if partition.began_step <= step),
         candidates[0] if candidates else None,
     )
 

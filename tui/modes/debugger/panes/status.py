@@ -12,7 +12,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the line. If it is too long, omit the search unless a match is selected."""
     row = selection.selected_row(view, ui)
     number = selection.selected_message(view, ui)
-    message_record = view.branch.trace.message(number)
+    message_record = view.branch.trace.find_message(number)
     spans: list[Span] = []
     if row is not None and message_record is not None:
         sent = message_record.sent

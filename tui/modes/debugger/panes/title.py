@@ -22,10 +22,10 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     at = format_seconds(selection.selected_time_us(view, ui)) if branch.rows else ""
     node_count = sum(map(is_node, branch.nodes))  # clients and services also have columns
     parts: list[list[Span]] = [
-        [("TIMELINE" if state.is_timeline_tab else "DEBUG", "badge"), (f" {view.source}", "title")],
+        [("TIMELINE" if state.is_timeline_tab else "DEBUG", "badge"), (f" {view.description}", "title")],
         [
             (f"step {selection.selected_step(view, ui):,}", "title"),
-            (f" of {branch.steps:,}" if branch.over else "", "dim"),
+            (f" of {branch.step_count:,}" if branch.is_finished else "", "dim"),
         ],
         [(at, "text")],
         *(

@@ -34,10 +34,10 @@ def _render_entry(demo: DemoState, index: int) -> Row:
     headline = demo.headlines[index] if index < len(demo.headlines) else demo.slugs[index]
     first, dot, _ = headline.partition(". ")
     selected = index == demo.agenda_cursor
-    start_time = "now" if index == demo.index else format_minutes(index * demo.incident_duration_s)
-    style = "title" if selected else "text" if index >= demo.index else "dim"
+    start_time = "now" if index == demo.agenda_index else format_minutes(index * demo.incident_duration_s)
+    style = "title" if selected else "text" if index >= demo.agenda_index else "dim"
     return (
         (" ▸ " if selected else INDENT, "accent"),
-        (f"{start_time:>5}   ", "good" if index == demo.index else "dim"),
+        (f"{start_time:>5}   ", "good" if index == demo.agenda_index else "dim"),
         (first + dot.strip(), style),
     )

@@ -83,7 +83,7 @@ def _render_fault_lane(label: str, faults: Sequence[ObservedFault], axis: TimeAx
     """Render faults with the same label on one line, followed by the longest duration if it fits."""
     kind = faults[0].fault_type
     spans = _render_label(label if len(label) < LABEL_WIDTH else short_fault_name(kind), "warn")
-    cells = [" "] * axis.cells
+    cells = [" "] * axis.cell_count
     for fault in faults:
         begin = axis.cell_at(fault.started_ns)
         end = axis.cell_at(fault.ended_ns or axis.now_ns)
@@ -95,6 +95,6 @@ def _render_fault_lane(label: str, faults: Sequence[ObservedFault], axis: TimeAx
     duration_text = f" {duration(longest_ns // 1_000)}" if longest_ns > 0 else ""
     return (
         [*spans, (duration_text, "dim")]
-        if duration_text and width_of(spans) + len(duration_text) <= LABEL_WIDTH + axis.cells
+        if duration_text and width_of(spans) + len(duration_text) <= LABEL_WIDTH + axis.cell_count
         else spans
     )

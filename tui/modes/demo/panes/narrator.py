@@ -94,9 +94,12 @@ def _describe_run(view: IncidentView, side: str) -> Sentence:
 
 def _compare_results(view: IncidentView) -> Sentence:
     """Compare the two results, or else report the run that is unfinished or inconclusive."""
-    if view.pair is not None and [outcome.verdict for outcome in view.pair] == ["FAIL", "PASS"]:
+    if view.comparable_outcomes is not None and [outcome.verdict for outcome in view.comparable_outcomes] == [
+        "FAIL",
+        "PASS",
+    ]:
         same = "faults" if view.runs["broken"].faults else "load"
-        violations = count(view.pair[0].violations.count, "violation")
+        violations = count(view.comparable_outcomes[0].violations.count, "violation")
         return f"Under the same {same}, the broken run had {violations} and the fixed run had none.", "good"
     for side in SIDES:
         run = view.runs.get(side)

@@ -50,7 +50,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def without_discarded_runs(view: IncidentView, ui: UiState) -> IncidentView:
     """Return the view without its runs while they are being stopped, so that their aborted results stay hidden."""
-    return replace(view, runs={}) if ui.of(DemoState).discarding_runs else view
+    return replace(view, runs={}) if ui.of(DemoState).is_discarding_runs else view
 
 
 def _recording_label_if_stored(view: IncidentView) -> str:
@@ -75,9 +75,9 @@ def render_presenter_status(view: IncidentView, ui: UiState) -> Row:
         return ((" press q again to quit, or any other key to stay", "warn"),)
     if demo.agenda_cursor >= 0:
         return ((" select an incident with ↑ ↓ and press enter, or press esc to close the list", "dim"),)
-    if demo.frozen:
+    if demo.is_frozen:
         return ((" the runs and their clocks are frozen: press space to resume", "warn"),)
-    if demo.step == DemoState.STEPS[-1] and demo.index + 1 == len(demo.slugs):
+    if demo.step == DemoState.STEPS[-1] and demo.agenda_index + 1 == len(demo.slugs):
         return ((" this is the last incident: press q to quit", "dim"),)
     return ((f" next: {_NEXT_STEP_TEXTS[demo.step]}", "dim"), _describe_readiness(view, demo))
 

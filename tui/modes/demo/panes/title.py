@@ -21,7 +21,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         (" ╱╱ ", "accent"),
         ("faultline", "title"),
         (" │ ", "faint"),
-        (f"{demo.index + 1} of {len(demo.slugs)}", "title"),
+        (f"{demo.agenda_index + 1} of {len(demo.slugs)}", "title"),
     ]
     minutes, seconds = divmod(abs(demo.remaining_s), 60)
     is_overrun = demo.remaining_s < 0

@@ -45,11 +45,13 @@ def _render_all_lines(view: IncidentView, width: int) -> list[Row]:
 
 
 def _render_setting(setting: SettingInfo, width: int) -> list[Row]:
-    differs = setting.broken != setting.fixed
+    differs = setting.broken_value != setting.fixed_value
     values = (
-        f"{setting.broken} → {setting.fixed}" if differs else f"{setting.broken} (values: {', '.join(setting.values)})"
+        f"{setting.broken_value} → {setting.fixed_value}"
+        if differs
+        else f"{setting.broken_value} (values: {', '.join(setting.values)})"
     )
-    live_note = "  live" if setting.live else ""
+    live_note = "  live" if setting.is_live else ""
     head: Row = ((f"  {setting.name}", "title"), (f"  {values}", "accent" if differs else "dim"), (live_note, "warn"))
     description = wrap_to_rows(setting.help, width - 2, "dim", "    ", lines_max=PARAGRAPH_LINES_MAX)
     if width_of(head) <= width:

@@ -103,9 +103,9 @@ def _has_reproduced_incident(view: IncidentView) -> bool:
     The spec's root cause applies only in that case. A fault that the user injected may have caused a different failure.
     """
     return (
-        view.pair is not None
-        and [outcome.verdict for outcome in view.pair] == ["FAIL", "PASS"]
-        and not view.pair[0].manual_action_log
+        view.comparable_outcomes is not None
+        and [outcome.verdict for outcome in view.comparable_outcomes] == ["FAIL", "PASS"]
+        and not view.comparable_outcomes[0].manual_action_log
     )
 
 

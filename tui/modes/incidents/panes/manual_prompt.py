@@ -65,7 +65,7 @@ def render_prompt(view: IncidentView, run: RunView, width: int) -> list[Row]:
         questions = (*(f"{where}: {phrase}. {question}" for phrase in reasons), *about_fault, *about_injection_point)
     else:  # the spec's window already describes this point
         questions = (*about_injection_point, *about_fault)
-    assignment, limitation = view.late_fix(run)
+    assignment, limitation = view.find_mid_run_fix(run)
     if limitation:
         questions = (
             f"{assignment} is set, but {limitation}. {question}",
@@ -137,7 +137,7 @@ def _window_description(view: IncidentView, run: RunView, target: str) -> str:
     """
     window = run.description.window if run.description is not None else None
     if window is not None and window.process == target and view.incident is not None:
-        description = view.incident.window
+        description = view.incident.vulnerable_window
         return description if description.split()[0] in run.processes else description[0].upper() + description[1:]
     return ""
 

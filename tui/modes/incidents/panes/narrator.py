@@ -87,7 +87,7 @@ def _describe_next_run(view: IncidentView, incident: IncidentDetails, side: str)
     modified = [
         f"{setting.name}={settings[setting.name]}"
         for setting in incident.settings
-        if settings[setting.name] != setting.default(side)
+        if settings[setting.name] != setting.default_value(side)
     ]
     what = f"uses {join_names(modified)}" if modified else "uses the default settings again"
     if len(modified) == 1:
@@ -107,7 +107,7 @@ def _describe_catalog_entry(view: IncidentView, ui: UiState) -> Sentence:
     selected = next((entry for entry in view.catalog if entry.slug == ui.of(IncidentState).slug), None)
     if selected is not None and view.awaits_input:
         return f"{selected.title}: the run is waiting for you to choose a fault. Press enter to open it.", "warn"
-    if selected is not None and view.busy:
+    if selected is not None and view.is_busy:
         return f"{selected.title}: a run is in progress. Press enter to open it.", "accent"
     if selected is None:
         return "Each incident runs a broken and a fixed variant on real processes, under the same faults.", "dim"
@@ -136,7 +136,7 @@ def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: 
     if active:
         return _describe_fault(side, run, _choose_fault_to_narrate(active), at_onset=at_onset)
     if is_window_open(run) and view.incident is not None:
-        return f"The vulnerable window is open: {view.incident.window}.", "warn"
+        return f"The vulnerable window is open: {view.incident.vulnerable_window}.", "warn"
     if run.faults and run.faults[-1].step < 0:
         fault = run.faults[-1]
         position = describe_window_position(run, fault)
@@ -235,12 +235,17 @@ def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: U
         return failures.get(state.side, next(iter(failures.values()))), "bad"
     if broken is None and fixed is None:
         return _first_run_hint(view, incident), "text"
-    if view.pair is not None and [outcome.verdict for outcome in view.pair] == ["FAIL", "PASS"]:
+    if view.comparable_outcomes is not None and [outcome.verdict for outcome in view.comparable_outcomes] == [
+        "FAIL",
+        "PASS",
+    ]:
         circumstances = "Under the same faults" if view.runs["broken"].faults else "With the same workload"
-        message = f"{circumstances}, the broken run {_describe_result(view.pair[0])} and the fixed run passed."
+        message = (
+            f"{circumstances}, the broken run {_describe_result(view.comparable_outcomes[0])} and the fixed run passed."
+        )
         return f"{message} Press t to change one setting, or v to rerun both.", "good"
-    if view.pair is not None and view.pair[0].manual_action_log:
-        results = {outcome.variant: _describe_result(outcome) for outcome in view.pair}
+    if view.comparable_outcomes is not None and view.comparable_outcomes[0].manual_action_log:
+        results = {outcome.variant: _describe_result(outcome) for outcome in view.comparable_outcomes}
         is_same = len({*results.values()}) == 1
         result = (
             f"both {results['broken']}"
@@ -248,11 +253,15 @@ def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: U
             else " and ".join(f"the {variant_name(side)} run {description}" for side, description in results.items())
         )
         return (
-            f"Applied to both runs: {join_names(view.pair[0].format_manual_actions())}. Result: {result}. "
+            f"Applied to both runs: {join_names(view.comparable_outcomes[0].format_manual_actions())}. "
+            f"Result: {result}. "
             "Press b or c to use the original faults.",
             "warn",
         )
-    if view.pair is not None and (explanation := _explain_fixed_run(view, *view.pair)) is not None:
+    if (
+        view.comparable_outcomes is not None
+        and (explanation := _explain_fixed_run(view, *view.comparable_outcomes)) is not None
+    ):
         return explanation
     fixed_only = fixed is not None and (
         broken is None or (view.is_from_earlier_session("broken") and not view.is_from_earlier_session("canonical"))
@@ -267,7 +276,7 @@ def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: U
         return _describe_manual_run(incident, view.runs[shown.variant], shown), "warn"
     if modified := _describe_changed_settings(incident, shown):
         is_part_of_fix = shown.variant == "broken" and state.setting in {
-            assignment.partition("=")[0] for assignment in incident.missing_fix(shown)
+            assignment.partition("=")[0] for assignment in incident.missing_fix_settings(shown)
         }
         next_keys = (
             f"Press t to change {state.setting}, then b to rerun."
@@ -310,7 +319,9 @@ def _describe_manual_run(incident: IncidentDetails, run: RunView, outcome: Outco
         return f"{result} after manual actions: {join_names(outcome.format_manual_actions())}.{rerun_hint}"
     if not modified:
         return f"{fault_summary}: {result}.{rerun_hint}"
-    is_partial_fix = outcome.variant == "broken" and outcome.verdict == "FAIL" and incident.missing_fix(final_outcome)
+    is_partial_fix = (
+        outcome.variant == "broken" and outcome.verdict == "FAIL" and incident.missing_fix_settings(final_outcome)
+    )
     needed = _describe_missing_settings(incident, final_outcome) if is_partial_fix else ""
     return f"With {modified}: {result}.{needed} {fault_summary}.{rerun_hint}"
 
@@ -321,7 +332,7 @@ def _describe_changed_run(view: IncidentView, incident: IncidentDetails, outcome
     message = f"With only {changes_text}, the run" if broken else f"With {changes_text}, the fixed run"
     before = view.baseline_violations if broken else 0
     if outcome.verdict != "FAIL":
-        lacking = incident.missing_fix(outcome) if broken else []
+        lacking = incident.missing_fix_settings(outcome) if broken else []
         fix_note = (
             f" A reliable fix also needs {join_names(lacking, 3)}."
             if 0 < len(lacking) < len(incident.minimal_fix)
@@ -344,16 +355,16 @@ def _violated_rules(run: RunView, outcome: Outcome) -> list[str]:
 
 def _describe_missing_settings(incident: IncidentDetails, outcome: Outcome) -> str:
     """Name the settings of the minimal fix that the run lacked, or else the fixed variant's other missing settings."""
-    if lacking := incident.missing_fix(outcome):
+    if lacking := incident.missing_fix_settings(outcome):
         return (
             f" The fix also needs {join_names(lacking, 3)}."
             if len(lacking) < len(incident.minimal_fix)
             else f" The fix is {join_names(lacking, 3)}."
         )
     other_settings = [
-        f"{setting.name}={setting.fixed}"
+        f"{setting.name}={setting.fixed_value}"
         for setting in incident.settings
-        if outcome.settings.get(setting.name) != setting.fixed
+        if outcome.settings.get(setting.name) != setting.fixed_value
     ]
     return f" The fixed variant also sets {join_names(other_settings, 3)}." if other_settings else ""
 
@@ -403,7 +414,7 @@ def _format_violation_count(violation_count: int) -> str:
 
 def _describe_changed_settings(incident: IncidentDetails, outcome: Outcome) -> str:
     """List the settings that differ from the variant's defaults: "fencing=on"."""
-    settings = {setting.name: setting.default(outcome.variant) for setting in incident.settings}
+    settings = {setting.name: setting.default_value(outcome.variant) for setting in incident.settings}
     return join_names(
         [f"{name}={value}" for name, value in outcome.settings.items() if settings.get(name, value) != value]
     )
@@ -411,7 +422,7 @@ def _describe_changed_settings(incident: IncidentDetails, outcome: Outcome) -> s
 
 def _first_run_hint(view: IncidentView, incident: IncidentDetails) -> str:
     """Describe how to start the first run and how long it takes."""
-    estimate = f" (about {view.expected_both_s:.0f} s)" if view.expected_both_s else ""
+    estimate = f" (about {view.expected_total_s:.0f} s)" if view.expected_total_s else ""
     manual_hint = " Press m to inject the faults manually." if incident.fault_kinds else ""
     if not view.stored_runs_loaded:
         return "Looking for earlier runs."

@@ -41,7 +41,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
             height,
             ascii=ui.ascii,
         )
-    if view.pair is not None:
+    if view.comparable_outcomes is not None:
         broken = view.runs["broken"]
         shared_faults = (
             _describe_faults(broken, width - len(BOTH_RUNS_LABEL) - 1)
@@ -49,7 +49,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
             else "no faults (only the settings differ)"
         )
         return fit([[(f" {BOTH_RUNS_LABEL}", "warn"), (shared_faults, "text")]], width, height, ascii=ui.ascii)
-    if not view.busy and (
+    if not view.is_busy and (
         summary := _render_changed_run_summary(view, ui, width)
         or _render_late_fix_summary(view, ui)
         or _render_unmet_conditions(view, ui, width)
@@ -68,7 +68,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         spans += [("]", "faint"), (f" {count(sum(run.record_counts.values()), 'record')} ", "dim")]
         if run.unsent_bytes >= BACKLOG_WARNING_BYTES:
             spans.append((f"{run.unsent_bytes // 1024} kB behind ", "warn"))
-    if view.busy:
+    if view.is_busy:
         placeholder = " starting a run"
     elif view.runs:
         placeholder = " the run stopped before it wrote any records"
@@ -101,7 +101,8 @@ def _render_changed_run_summary(view: IncidentView, ui: UiState, width: int) -> 
         if outcome is None or outcome.manual_action_log or outcome.verdict not in ("FAIL", "PASS"):
             continue
         values_by_setting = {
-            setting.name: (setting.default(side), outcome.settings.get(setting.name, "")) for setting in view.settings
+            setting.name: (setting.default_value(side), outcome.settings.get(setting.name, ""))
+            for setting in view.settings
         }
         modified = {name: values for name, values in values_by_setting.items() if values[0] != values[1]}
         if modified:
@@ -126,7 +127,7 @@ def _render_late_fix_summary(view: IncidentView, ui: UiState) -> list[Span]:
     """Explain that the selected run failed because the fix was applied mid-run. Return no spans in other cases."""
     state = ui.of(IncidentState)
     run = view.runs.get(state.side)
-    assignment, limitation = view.late_fix(run) if run is not None else ("", "")
+    assignment, limitation = view.find_mid_run_fix(run) if run is not None else ("", "")
     if not limitation or run is None or run.outcome is None or run.outcome.verdict != "FAIL":
         return []
     return [
@@ -168,7 +169,7 @@ def _classify_result(view: IncidentView, outcome: Outcome) -> str:
     """Return "not fixed" unless the run passed, "partial fix" if it had only part of the minimal fix, else "fixed"."""
     if outcome.verdict != "PASS":
         return "not fixed"
-    lacking = view.incident.missing_fix(outcome) if view.incident is not None else []
+    lacking = view.incident.missing_fix_settings(outcome) if view.incident is not None else []
     return "partial fix" if view.incident is not None and 0 < len(lacking) < len(view.incident.minimal_fix) else "fixed"
 
 

@@ -51,7 +51,7 @@ def render_ring(run: RunView, ui: UiState, width: int, height: int) -> list[list
     for number, name in enumerate(servers):
         _draw_server(run, ui, canvas, name, position_at(number / len(servers)))
     _draw_statuses(run, ui, canvas, round(2 * radius_x * 0.8) - 1)
-    return [list(row) for row in canvas.rows()]
+    return [list(row) for row in canvas.to_rows()]
 
 
 def _thin_outline(points: list[tuple[Point, int]]) -> list[tuple[Point, int]]:

@@ -77,10 +77,11 @@ def _render_preview(view: IncidentView, side: str, width: int, height: int) -> l
         min_paragraphs = len(paragraphs)
     else:
         minimal_fix = view.incident.minimal_fix
-        fixes = [setting for setting in view.incident.settings if setting.broken != setting.fixed]
-        fixes.sort(key=lambda setting: f"{setting.name}={setting.fixed}" not in minimal_fix)
+        fixes = [setting for setting in view.incident.settings if setting.broken_value != setting.fixed_value]
+        fixes.sort(key=lambda setting: f"{setting.name}={setting.fixed_value}" not in minimal_fix)
         paragraphs = [
-            f"{setting.name}={setting.fixed}: {' '.join(setting.help.split())}".removesuffix(": ") for setting in fixes
+            f"{setting.name}={setting.fixed_value}: {' '.join(setting.help.split())}".removesuffix(": ")
+            for setting in fixes
         ]
         min_paragraphs = 1  # the settings are independent, and the minimal fix is listed first
     for kept in range(len(paragraphs), min_paragraphs - 1, -1):

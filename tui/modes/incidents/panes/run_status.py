@@ -62,7 +62,7 @@ def _describe_progress(view: IncidentView, side: str, verb: str = "running", *, 
     """Describe progress ("running 9 of about 21 s") against the expected duration, or else the spec's limit."""
     run = view.runs[side]
     assert run.description is not None
-    expected_s = view.expected_s.get(side, 0.0)
+    expected_s = view.expected_duration_s.get(side, 0.0)
     if run.workload_elapsed_s < expected_s:
         total = f"{'/~' if compact else ' of about '}{max(1.0, expected_s):.0f}"
     else:
@@ -93,8 +93,8 @@ def notable_settings(view: IncidentView, side: str) -> list[SettingLabel]:
     values = view.shown_values(side)
     labels: list[SettingLabel] = []
     for setting in view.settings:
-        is_changed = values.get(setting.name) != setting.default(side)
-        if is_changed or setting.broken != setting.fixed:
+        is_changed = values.get(setting.name) != setting.default_value(side)
+        if is_changed or setting.broken_value != setting.fixed_value:
             labels.append(SettingLabel(setting.name, values.get(setting.name, ""), is_changed))
     return labels
 

@@ -101,11 +101,11 @@ def _render_setting(
     for i, side in enumerate(SIDES):
         pad(spans, offsets[i])
         value, is_pending = _display_value(view, side, setting.name)
-        changed = not is_pending and value != setting.default(side)
+        changed = not is_pending and value != setting.default_value(side)
         value += CHANGED_MARK if changed else ""
-        style = "warn" if is_pending or changed else "accent" if setting.broken != setting.fixed else "dim"
+        style = "warn" if is_pending or changed else "accent" if setting.broken_value != setting.fixed_value else "dim"
         spans.append((value, f"{style}{'+cursor' if is_selected and side == state.side else ''}"))
     pad(spans, offsets[-1])
-    live = setting.live and view.accepts_commands(state.side)
-    spans.append((LIVE_NOTE if live else "live" if setting.live else "", "key" if live else "warn"))
+    live = setting.is_live and view.accepts_commands(state.side)
+    spans.append((LIVE_NOTE if live else "live" if setting.is_live else "", "key" if live else "warn"))
     return spans

@@ -113,17 +113,17 @@ def axis_duration_ns(runs: Iterable[RunView]) -> int:
 class TimeAxis:
     """Maps a run's timestamps to the cells of a lane."""
 
-    def __init__(self, run: RunView, cells: int, span_ns: int) -> None:
+    def __init__(self, run: RunView, cell_count: int, span_ns: int) -> None:
         self.start_ns = run.workload_start_ns or min(
             (span.from_ns for process in run.processes.values() for span in process.spans), default=0
         )
-        self.cells = max(1, cells)
-        self.cell_ns = max(1, span_ns // self.cells)
+        self.cell_count = max(1, cell_count)
+        self.cell_ns = max(1, span_ns // self.cell_count)
         self.now_ns = max(run.ended_ns or run.now_ns, self.start_ns)
 
     def cell_at(self, at_ns: int) -> int:
         """Return the index of the cell that contains `at_ns`, clamped to the lane."""
-        return min(max(0, (at_ns - self.start_ns) // self.cell_ns), self.cells - 1)
+        return min(max(0, (at_ns - self.start_ns) // self.cell_ns), self.cell_count - 1)
 
 
 def has_events(run: RunView, process: ObservedProcess) -> bool:
@@ -210,7 +210,7 @@ def _render_axis_labels(side: str, axis: TimeAxis, span_ns: int) -> list[Span]:
     for tick in range(ticks + 1):
         offset = LABEL_WIDTH + round(tick * step_s * 1e9 / axis.cell_ns)
         text = f"{tick * step_s:g} s" if tick else "0"
-        if offset + len(text) <= LABEL_WIDTH + axis.cells and offset >= width_of(spans):
+        if offset + len(text) <= LABEL_WIDTH + axis.cell_count and offset >= width_of(spans):
             if offset > width_of(spans):
                 pad(spans, offset)
             spans.append((text, "axis"))
@@ -277,7 +277,7 @@ def _render_fault_lane(run: RunView, faults: list[ObservedFault], axis: TimeAxis
         else _fault_lane_label(run, faults, LABEL_WIDTH - 1)
     )
     spans = _render_label(label, "accent" if manual else "warn")
-    cells = [" "] * axis.cells
+    cells = [" "] * axis.cell_count
     for fault in faults:
         begin = axis.cell_at(fault.started_ns)
         end = axis.cell_at(fault.ended_ns or axis.now_ns)
@@ -285,7 +285,7 @@ def _render_fault_lane(run: RunView, faults: list[ObservedFault], axis: TimeAxis
     bars = "".join(cells).rstrip()
     begin = len(bars) - len(bars.lstrip())
     note = _describe_fault_timing(run, faults[0]) if len(faults) == 1 else f"×{len(faults)}"
-    if note and len(note) + 1 <= axis.cells - len(bars):
+    if note and len(note) + 1 <= axis.cell_count - len(bars):
         return [*spans, (bars, "warn"), (f" {note}", "dim")]
     if note and len(note) + 1 <= begin:  # before the bar
         return [*spans, (f"{note.rjust(begin - 1)} ", "dim"), (bars.lstrip(), "warn")]
@@ -313,7 +313,7 @@ def _render_window_lane(run: RunView, axis: TimeAxis) -> list[list[Span]]:
     windows = windows_of(run)
     if not windows:
         return [[*spans, ("never opened" if run.is_over else "not open yet", "faint")]]
-    cells = [" "] * axis.cells
+    cells = [" "] * axis.cell_count
     for opened_ns, closed_ns in windows:
         begin = axis.cell_at(opened_ns)
         end = axis.cell_at(closed_ns or axis.now_ns)
@@ -343,7 +343,7 @@ def _render_process_lane(
 
 def render_process_activity(run: RunView, process: ObservedProcess, axis: TimeAxis) -> list[Span]:
     """Render a process lane without its label."""
-    cells = [(" ", "")] * axis.cells
+    cells = [(" ", "")] * axis.cell_count
     for i, span in enumerate(process.spans):
         if span.state == "gone" and run.phase == "ending" and process.exit_status >= 0:
             continue

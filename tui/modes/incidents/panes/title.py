@@ -68,7 +68,9 @@ def _build_parts(
     )
     # In the brief form a running side comes first, because its progress is shown nowhere else. The verdicts of a pair
     # are unlabelled, so they keep their order, even while one side's processes are still exiting.
-    for side in sorted(SIDES, key=lambda side: brief and view.pair is None and side not in view.running_sides):
+    for side in sorted(
+        SIDES, key=lambda side: brief and view.comparable_outcomes is None and side not in view.running_sides
+    ):
         if side == frozen_side or (
             brief and side not in view.runs and side not in (*view.running_sides, *view.queued_sides) and view.runs
         ):
@@ -79,7 +81,7 @@ def _build_parts(
                     [("both ", "dim"), (describe_run_state_briefly(view, side, verb, compact=compact)[0], "accent")]
                 )
             continue
-        unlabelled = brief and view.pair is not None
+        unlabelled = brief and view.comparable_outcomes is not None
         label = [] if unlabelled else [(f"{SIDE_LABELS[side].lower()}{_change_marker(view, side)} ", "dim")]
         parts.append([*label, describe_run_state_briefly(view, side, verb, compact=compact)])
         description = view.runs[side].description if side in view.runs else None
@@ -95,7 +97,8 @@ def _change_marker(view: IncidentView, side: str) -> str:
     """Return a star if the run of this variant (`side`) used settings other than the variant's defaults."""
     run = view.runs.get(side)
     changed = run is not None and any(
-        run.settings.get(setting.name, setting.default(side)) != setting.default(side) for setting in view.settings
+        run.settings.get(setting.name, setting.default_value(side)) != setting.default_value(side)
+        for setting in view.settings
     )
     return CHANGED_MARK if changed else ""
 

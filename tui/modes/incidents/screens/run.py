@@ -137,16 +137,16 @@ class RunScreen(ModeScreen):
         if not self.single:
             below_lines = BOTTOM_PANES_LINES_WIDE if self.has_class("-wide") else BOTTOM_PANES_LINES
             available = max(TIMELINE_LINES_MIN, self.size.height - BARS_HEIGHT - below_lines - self._comparison_lines)
-            timeline.height = self._timeline_lines(item_count, available if self._comparison_lines else 0)
+            timeline.height = self._timeline_height(item_count, available if self._comparison_lines else 0)
             below.height = below_lines
         else:
-            timeline.height = min(TIMELINE_LINES_MAX_STACKED, self._timeline_lines(item_count)) if stacked else "1fr"
+            timeline.height = min(TIMELINE_LINES_MAX_STACKED, self._timeline_height(item_count)) if stacked else "1fr"
             below.height = "1fr"
 
-    def _timeline_lines(self, lanes: int, available: int = 0) -> int:
-        """Return the timeline's height. `available` is the space that a comparison leaves, or 0 without one."""
-        limit = available or (TIMELINE_LINES_MAX_WIDE if self.has_class("-wide") else TIMELINE_LINES_MAX)
-        return min(limit, TIMELINE_OVERHEAD_LINES + max(1, lanes))
+    def _timeline_height(self, lane_count: int, available_lines: int = 0) -> int:
+        """Return the timeline's height. `available_lines` is the space that a comparison leaves, or 0 without one."""
+        limit = available_lines or (TIMELINE_LINES_MAX_WIDE if self.has_class("-wide") else TIMELINE_LINES_MAX)
+        return min(limit, TIMELINE_OVERHEAD_LINES + max(1, lane_count))
 
 
 def keep_parts_that_fit(parts: Row, max_width: int) -> Row:

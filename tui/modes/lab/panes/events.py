@@ -81,19 +81,28 @@ def _render_event(group: LineGroup, lab_start_us: int, width: int, node_width: i
     head: Row = (
         ("▸" if is_selected else " ", "cursor" if is_selected else "axis"),
         (f"{format_clock(group.first_us, lab_start_us)}{hundredths} ", f"axis{style_suffix}"),
-        (group.who.ljust(node_width), f"dim{style_suffix}"),
+        (group.reporters_label.ljust(node_width), f"dim{style_suffix}"),
         (f"{display_tag(group.kind):<8}", KIND_STYLES.get(group.kind, "") + style_suffix),
     )
     style = "cursor" if is_selected else "dim" if group.kind in ("VOTE", "START") else ""
     indent = width_of(head)
     if width - indent < FIRST_LINE_WIDTH_MIN:
-        text = truncate_at_clause(group.text, max(0, width - indent - len(group.tail)))
-        return [clip((*head, *clip(((text, style),), width - indent - len(group.tail)), (group.tail, "accent")), width)]
+        text = truncate_at_clause(group.text, max(0, width - indent - len(group.repeat_suffix)))
+        return [
+            clip(
+                (
+                    *head,
+                    *clip(((text, style),), width - indent - len(group.repeat_suffix)),
+                    (group.repeat_suffix, "accent"),
+                ),
+                width,
+            )
+        ]
     hanging_indent = indent if width - indent >= ALIGNED_WIDTH_MIN else NARROW_INDENT
-    first, *rest = _wrap_text(group.text, group.tail, indent, hanging_indent, width)
+    first, *rest = _wrap_text(group.text, group.repeat_suffix, indent, hanging_indent, width)
     rows: list[Row] = [(*head, (first, style)), *(((" " * hanging_indent, ""), (text, style)) for text in rest)]
-    if group.tail:
-        rows[-1] = (*rows[-1], (group.tail, "accent"))
+    if group.repeat_suffix:
+        rows[-1] = (*rows[-1], (group.repeat_suffix, "accent"))
     return [clip(row, width) for row in rows]
 
 

@@ -10,7 +10,7 @@ A group stops accepting lines:
 - When one of its nodes starts a group of the opposite kind, such as CLEAR after SUSPECT.
 
 Invariants:
-- No line is lost: the groups' line counts (`LineGroup.times`) add up to the number of input lines.
+- No line is lost: the groups' line counts (`LineGroup.line_count`) add up to the number of input lines.
 - Groups are ordered by the time of their first line. A line that is reported `REORDER_MAX_US` or more late stays in
   arrival order.
 """
@@ -61,51 +61,51 @@ class LineGroup(NamedTuple):
     nodes: tuple[NodeId, ...]
     kind: str
     text: str
-    fault: int
-    times: int
+    fault_id: int
+    line_count: int
 
     @property
-    def who(self) -> str:
+    def reporters_label(self) -> str:
         """The reporters in at most six cells: `n2`, `n2+3` for n2 and three others, or "" for the lab itself."""
         others = len(self.nodes) - 1
         return f"{self.nodes[0]}+{others}" if others else self.nodes[0]
 
     @property
-    def tail(self) -> str:
+    def repeat_suffix(self) -> str:
         """The repeat count, such as ` ×37, for 9.0 s`, or "" if each node reported the event once."""
-        if self.times == len(self.nodes):
+        if self.line_count == len(self.nodes):
             return ""
         span_us = self.last_us - self.first_us
-        return f" ×{self.times}" + (f", for {duration(span_us)}" if span_us >= SHOW_DURATION_MIN_US else "")
+        return f" ×{self.line_count}" + (f", for {duration(span_us)}" if span_us >= SHOW_DURATION_MIN_US else "")
 
 
 class _GroupBuilder:
     """A group that can still accept lines. It tracks the minimum and maximum of each measurement."""
 
-    def __init__(self, line: LogLine, subject: str, measures: tuple[str, ...]) -> None:
+    def __init__(self, line: LogLine, subject: str, measurements: tuple[str, ...]) -> None:
         self.first = self.last = line
         self.nodes = {line.node: None}
         self.subjects = {subject: None}
         self.times = 1
-        self.minimums = list(measures)
-        self.maximums = list(measures)
+        self.minimums = list(measurements)
+        self.maximums = list(measurements)
 
-    def add(self, line: LogLine, subject: str, measures: tuple[str, ...]) -> None:
+    def add(self, line: LogLine, subject: str, measurements: tuple[str, ...]) -> None:
         self.last = line
         self.nodes[line.node] = None
         self.subjects[subject] = None
         self.times += 1
-        for index, measure in enumerate(measures):
+        for index, measure in enumerate(measurements):
             self.minimums[index] = min(self.minimums[index], measure, key=float)
             self.maximums[index] = max(self.maximums[index], measure, key=float)
 
-    def result(self) -> LineGroup:
+    def build(self) -> LineGroup:
         first = self.first
         return LineGroup(
-            first.at_us, self.last.at_us, tuple(self.nodes), first.kind, self._text(), first.fault, self.times
+            first.at_us, self.last.at_us, tuple(self.nodes), first.kind, self._format_text(), first.fault, self.times
         )
 
-    def _text(self) -> str:
+    def _format_text(self) -> str:
         spans = (
             low if low == high else f"{low}–{high}" for low, high in zip(self.minimums, self.maximums, strict=True)
         )
@@ -142,7 +142,7 @@ def _group_cached(lines: tuple[LogLine, ...], is_large_cluster: bool) -> tuple[L
         builders.append(_GroupBuilder(line, subject, measures))
         if line.kind not in LANDMARKS:
             open_groups[key] = builders[-1]
-    return tuple(_sort_by_event_time(entry.result() for entry in builders))
+    return tuple(_sort_by_event_time(entry.build() for entry in builders))
 
 
 def _sort_by_event_time(groups: Iterable[LineGroup]) -> list[LineGroup]:

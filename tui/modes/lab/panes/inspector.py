@@ -296,11 +296,11 @@ def _render_event_rows(view: ClusterView, node: NodeView, width: int) -> list[Ro
         reporters = [name for name in line.nodes if name]
         prefix = (
             f"{join_names(sorted_by_number(reporters), 4)}: "
-            if reporters not in ([], [node.node]) and not line.fault
+            if reporters not in ([], [node.node]) and not line.fault_id
             else ""
         )
         kind = (f"{display_tag(line.kind):<8}", KIND_STYLES.get(line.kind, "dim"))
         time_text = f"{format_clock(line.first_us, zero_us)} "
-        first, *rest = wrap_to_rows(prefix + line.text + line.tail, width, "", prefix=time_text + kind[0])
+        first, *rest = wrap_to_rows(prefix + line.text + line.repeat_suffix, width, "", prefix=time_text + kind[0])
         lines += [((time_text, "dim"), kind, first[1]), *rest]
     return lines if len(lines) > 1 else []

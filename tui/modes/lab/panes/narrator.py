@@ -51,8 +51,8 @@ class Hint(NamedTuple):
         is_read_only: Whether the step leaves the cluster unchanged.
     """
 
-    key: str
-    command: str
+    dashboard_text: str
+    plain_text: str
     is_read_only: bool = False
 
 
@@ -105,8 +105,8 @@ EFFECT_OF_TOLERANCE = (
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the sentence and its hint. In presentation mode, add any recent leader change."""
     (text, style), hint = sentence_and_hint(view)
-    if hint is not None and hint.key and (hint.is_read_only or not ui.observer):
-        text = f"{text} {hint.key}"
+    if hint is not None and hint.dashboard_text and (hint.is_read_only or not ui.observer):
+        text = f"{text} {hint.dashboard_text}"
     rows = wrap_narration(text, style, ui, width, height)
     if ui.presenting and (
         recent := describe_recent_leader_change(view)

@@ -72,7 +72,7 @@ def with_full_stop(text: str) -> str:
 def describe_status(view: ClusterView) -> list[str]:
     """Summarize the lab: the narration, running nodes, active faults and check results."""
     (text, _), hint = sentence_and_hint(view)
-    lines = [f"{with_full_stop(text)} {hint.command}" if hint is not None else with_full_stop(text)]
+    lines = [f"{with_full_stop(text)} {hint.plain_text}" if hint is not None else with_full_stop(text)]
     if view.lab is None or view.closed:
         return lines
     running = sum(node.process == "up" for node in view.nodes.values())
@@ -192,4 +192,4 @@ def describe_events(view: ClusterView) -> list[str]:
 
 
 def _describe_event(line: LineGroup) -> str:
-    return f"{join_names(line.nodes) or 'the lab'}, {display_tag(line.kind).lower()}: {line.text}{line.tail}"
+    return f"{join_names(line.nodes) or 'the lab'}, {display_tag(line.kind).lower()}: {line.text}{line.repeat_suffix}"

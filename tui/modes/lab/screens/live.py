@@ -52,18 +52,20 @@ class LiveScreen(LabScreen):
 
     def shown_panes(self) -> tuple[Pane, ...]:
         """Return the visible panes. They include the gossip summary only if it fits below the node table."""
-        return tuple(pane for pane in super().shown_panes() if pane.name != "spread" or self._has_room_for_spread())
+        return tuple(
+            pane for pane in super().shown_panes() if pane.name != "spread" or self._has_room_for_gossip_summary()
+        )
 
-    def _has_room_for_spread(self) -> bool:
+    def _has_room_for_gossip_summary(self) -> bool:
         width, height = self.size
-        free_lines = self._upper_lines() - _node_table_height(self._node_count)
+        free_lines = self._upper_panes_height() - _node_table_height(self._node_count)
         return (
             width >= GOSSIP_SUMMARY_TERMINAL_WIDTH_MIN
             and height >= MULTI_PANE_SIZE[1]
             and free_lines >= GOSSIP_SUMMARY_HEIGHT_MIN
         )
 
-    def _upper_lines(self) -> int:
+    def _upper_panes_height(self) -> int:
         """Return the height of the upper row of panes, which styles.tcss sets to three fifths of the body."""
         return (self.size.height - BARS_HEIGHT) * 3 // 5
 
@@ -78,10 +80,10 @@ class LiveScreen(LabScreen):
 
     def _fit_node_table(self) -> None:
         lines = 0
-        if not self.single and self._has_room_for_spread():
+        if not self.single and self._has_room_for_gossip_summary():
             lines = min(
                 _node_table_height(self._node_count) + self._extra_sides,
-                self._upper_lines() - GOSSIP_SUMMARY_HEIGHT_REDUCED,
+                self._upper_panes_height() - GOSSIP_SUMMARY_HEIGHT_REDUCED,
             )
         if lines != self._node_table_lines:
             self._node_table_lines = lines
@@ -98,7 +100,7 @@ class LiveScreen(LabScreen):
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
         """Size the φ matrix and the node table, and show the gossip summary if it fits."""
         self.query_one("#phi").styles.width = "1fr" if self.single else _phi_pane_width(item_count, self.size.width)
-        self.set_class(self._has_room_for_spread(), "-spread", update=False)
+        self.set_class(self._has_room_for_gossip_summary(), "-spread", update=False)
         self._fit_node_table()
         above = self.query_one("#above").styles
         if stacked:

@@ -57,13 +57,13 @@ class RaftScreen(LabScreen):
         """Resize the log pane for the current voters and partition sides, then repaint."""
         if self.is_mounted and self.size.height:
             assert isinstance(view, ClusterView)
-            self._fit_lanes(len(view.lab.voters) + max(0, len(view.sides) - 1) if view.lab is not None else 0)
+            self._fit_logs_pane(len(view.lab.voters) + max(0, len(view.sides) - 1) if view.lab is not None else 0)
         return super().repaint(view, ui, position)
 
-    def _fit_lanes(self, lanes: int) -> None:
+    def _fit_logs_pane(self, row_count: int) -> None:
         body = self.query_one("#body").size.height
         ribbon = LEADERS_HEIGHT_WIDE if self.has_class("-wide") else LEADERS_HEIGHT
         free_lines = body - ribbon - BOTTOM_PANES_HEIGHT_MIN
         self.query_one("#lanes").styles.height = (
-            "1fr" if self.single else max(LOGS_OVERHEAD_HEIGHT + 3, min(LOGS_OVERHEAD_HEIGHT + lanes, free_lines))
+            "1fr" if self.single else max(LOGS_OVERHEAD_HEIGHT + 3, min(LOGS_OVERHEAD_HEIGHT + row_count, free_lines))
         )

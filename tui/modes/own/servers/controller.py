@@ -61,10 +61,10 @@ class ServersController(OwnController):
         if any(choice.key == key for choice in DEGRADE_MENU):
             super()._handle_menu_key(prompt, key, character)
 
-    def _move_line_selection(self, by: int) -> None:
+    def _move_log_selection(self, offset: int) -> None:
         ui = self._store.ui
         lines = filtered_groups(with_server_names(self._store.view), ui)
-        self._store.dispatch(LogLineSelected(key_after_move(lines, ui, by)))
+        self._store.dispatch(LogLineSelected(key_after_move(lines, ui, offset)))
 
     def click(self, click: Click) -> None:
         """Select the server whose name is nearest to the click."""

@@ -64,19 +64,19 @@ class OwnTimelineController(DebuggerController):
 
     # ---- causes -------------------------------------------------------------------------------------------------
 
-    def _to_cause(self) -> None:
+    def _go_to_cause(self) -> None:
         """Select the selected row's direct cause. If that is a timer or a client, which has no row, show a notice."""
         cause = related.find_direct_cause(self._view, self._store.ui)
         if cause is not None and isinstance(cause.claim, Handled) and isinstance(cause.claim.input, Origin):
             self.show_notice(cause.text)
         else:
-            super()._to_cause()
+            super()._go_to_cause()
 
-    def _to_effect(self) -> None:
+    def _go_to_effect(self) -> None:
         """Select the selected row's first direct effect. For a fault, select the first message that it dropped."""
         row = selection.selected_row(self._view, self._store.ui)
         if row is None or row.kind != FAULT:
-            super()._to_effect()
+            super()._go_to_effect()
             return
         faults = {getattr(each.event, "id", None) for each in row.events}
         lost = next((lost for lost in self._view.branch.trace.losses if lost.fault in faults), None)
@@ -131,13 +131,13 @@ class OwnTimelineController(DebuggerController):
     def open_command_line(self, text: str = "") -> None:
         self._line.open(text)
 
-    def run_command(self, line: str, *, read: bool = False) -> None:
+    def run_command(self, line: str, *, focus_output: bool = False) -> None:
         """Answer a query, or send a command to the lab. A command for one message defaults to the selected one."""
         if commands.is_query(line):
-            super().run_command(line, read=read)
+            super().run_command(line, focus_output=focus_output)
         elif self._view.is_live:
             number = selection.selected_message(self._view, self._store.ui)
-            self._lab.validate_and_send(commands.with_message_id(line, number))
+            self._lab_controller.validate_and_send(commands.with_message_id(line, number))
         else:
             self.show_notice(READ_ONLY)
 
@@ -147,7 +147,12 @@ class OwnTimelineController(DebuggerController):
             return commands.complete_query(text, branch)
         queries = commands.complete_query(text, branch) if " " not in text else []
         fields = [f"{line.partition('=')[0]}=" for line in self._complete_edit(text)]
-        return (*queries, *commands.complete_message_type(text, branch), *fields, *self._lab.complete_command(text))
+        return (
+            *queries,
+            *commands.complete_message_type(text, branch),
+            *fields,
+            *self._lab_controller.complete_command(text),
+        )
 
     def _complete_edit(self, text: str) -> list[str]:
         """Complete `edit ID FIELD` with the selected message's fields and their current values."""
@@ -166,4 +171,4 @@ class OwnTimelineController(DebuggerController):
             return hints(f"{', '.join(commands.QUERY_USAGES)}, or a lab command such as hold, break or partition")
         offers = [*commands.complete_message_type(text, self._view.branch), *self._complete_edit(text)]
         offered = hints("tab: " + "  ".join(offer[text.rindex(" ") + 1 :] for offer in offers)) if offers else ()
-        return (*offered, *self._lab.explain_command(text))
+        return (*offered, *self._lab_controller.explain_command(text))

@@ -76,14 +76,14 @@ class OwnTimeline(LiveTimeline):
         async with self._debugger_lock:
             run = self._extend_trace()
             branch = self.view.branch
-            if not self._is_shown() and run.steps_available - branch.steps < HIDDEN_LAG_STEPS:
+            if not self._is_shown() and run.steps_available - branch.step_count < HIDDEN_LAG_STEPS:
                 return
             waiting = self._find_waiting_messages()
-            if run.steps_available != branch.steps or run.trace is not branch.trace or waiting != self._waiting:
+            if run.steps_available != branch.step_count or run.trace is not branch.trace or waiting != self._waiting:
                 self._waiting = waiting
                 self._update_view(**await asyncio.to_thread(self._rebuild_branches))
-            if (state := self._describe_state()) != self.view.source:
-                self._update_view(source=state)
+            if (state := self._describe_state()) != self.view.description:
+                self._update_view(description=state)
 
     def _extend_trace(self) -> ObservedRun:
         if self._restarted is not None:
@@ -94,7 +94,7 @@ class OwnTimeline(LiveTimeline):
         for event in self._events:
             run.add_event(event)
         self._events = []
-        run.settle(END_OF_TIME_US if self._lab().closed else run.reported_us)
+        run.merge_until(END_OF_TIME_US if self._lab().closed else run.reported_us)
         return run
 
     def _find_waiting_messages(self) -> tuple[tuple[int, ...], ...]:
@@ -102,7 +102,7 @@ class OwnTimeline(LiveTimeline):
         is_frozen = self._lab().frozen
         links: dict[tuple[str, str], list[int]] = {}
         for number, record in sorted(self._reader.run.undelivered.items()):
-            traced = self._reader.run.trace.message(number)
+            traced = self._reader.run.trace.find_message(number)
             if traced is not None and (is_frozen or record.state == traffic.HELD):
                 links.setdefault((traced.sent.sender, traced.sent.receiver), []).append(number)
         return tuple(map(tuple, links.values()))
@@ -110,7 +110,7 @@ class OwnTimeline(LiveTimeline):
     def _describe_state(self) -> str:
         view = self._lab()
         state = "stopped" if view.closed else "frozen" if view.frozen else view.traffic.phase
-        skipped = self._reader.run.skipped
+        skipped = self._reader.run.untraced_count
         return f"lab {state}" + (f", {skipped:,} messages not traced" if skipped else "")
 
     def _rebuild_branches(self) -> dict[str, object]:
@@ -118,7 +118,9 @@ class OwnTimeline(LiveTimeline):
         if self._diagram.trace is not run.trace:  # the trace was restarted, or its older half was discarded
             self._diagram = Diagram(run.trace)
         branch = build_branch(run, diagram=self._diagram)
-        held = [DiagramRow(HELD, branch.steps, branch.steps, branch.length_us, link) for link in self._waiting]
+        held = [
+            DiagramRow(HELD, branch.step_count, branch.step_count, branch.length_us, link) for link in self._waiting
+        ]
         return {"branches": (replace(branch, rows=(*branch.rows, *held)),)}
 
 

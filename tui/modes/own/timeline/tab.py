@@ -41,7 +41,7 @@ class OwnTimelineTab(TimelineTab):
             store = self._store
             self._timeline = OwnTimeline(lambda: store.view, lambda: store.ui.screen == "time", self._write)
             store.listen_to_events(self._add_events)
-            self._follow(self._timeline)
+            self._follow_timeline(self._timeline)
 
     def restart_trace(self) -> None:
         if self._timeline is not None:
@@ -66,7 +66,7 @@ class OwnTimelineTab(TimelineTab):
         if self._timeline is not None:
             self._dashboard.run_in_background(self._timeline.refresh(), "timeline")
 
-    def _selection_after(self, new: DebugView) -> DebuggerState:
+    def _selection_after(self, new_view: DebugView) -> DebuggerState:
         """Return the selection for the redrawn view. Waiting messages are the last rows, so their indexes change.
 
         A selected waiting message stays selected. Once it no longer waits, or if the selection follows the newest row,
@@ -78,21 +78,21 @@ class OwnTimelineTab(TimelineTab):
         """
         old = self._store.get(DebugView)
         ui = self._store.ui
-        state = super()._selection_after(new)
-        if new.branch is old.branch:
+        state = super()._selection_after(new_view)
+        if new_view.branch is old.branch:
             return state
         row = selection.selected_row(old, ui)
         was_waiting = row is not None and row.kind == HELD
-        rows = selection.expand_folds(new.branch, state.expanded_folds)
-        if not was_waiting and (state.step != new.branch.steps or state.match_number):
+        rows = selection.expand_folds(new_view.branch, state.expanded_folds)
+        if not was_waiting and (state.step != new_view.branch.step_count or state.match_number):
             return state
         waiting = {number: index for index, each in enumerate(rows) if each.kind == HELD for number in each.messages}
         if not waiting:
             handled = selection.selected_message(old, ui) if was_waiting else 0
-            index = selection.index_rows(new.branch, state.expanded_folds).of_message.get(handled)
+            index = selection.index_rows(new_view.branch, state.expanded_folds).row_by_message.get(handled)
             if index is not None:
                 return replace(state, row=index, message=handled, step=0)
-            return replace(state, row=max(0, len(rows) - 1), message=0, step=new.branch.steps)
+            return replace(state, row=max(0, len(rows) - 1), message=0, step=new_view.branch.step_count)
         preferred = (selection.selected_message(old, ui), self._store.view.traffic.interception.stopped_at)
         number = next((number for number in preferred if number in waiting), min(waiting))
-        return replace(state, row=waiting[number], message=number, step=new.branch.steps)
+        return replace(state, row=waiting[number], message=number, step=new_view.branch.step_count)

@@ -290,7 +290,11 @@ def test_large_numerals_render_all_digits() -> None:
 def test_agenda_lists_incidents_without_their_names() -> None:
     told = [card.demo.headline if card.demo is not None else card.report.task for card in load_specs()]
     demo = DemoState(
-        tuple(card.slug for card in load_specs()), headlines=tuple(told), index=1, agenda_cursor=20, elapsed_s=754
+        tuple(card.slug for card in load_specs()),
+        headlines=tuple(told),
+        agenda_index=1,
+        agenda_cursor=20,
+        elapsed_s=754,
     )
     for width, height in SIZES:
         lines = ["".join(text for text, _ in row) for row in render_agenda(demo, width, height)]
@@ -320,13 +324,13 @@ def test_status_row_shows_whether_the_next_run_is_ready() -> None:
         (
             "remedies",
             {},
-            {"running_sides": ("broken",), "queued_sides": ("canonical",), "expected_s": {"broken": 9.0}},
+            {"running_sides": ("broken",), "queued_sides": ("canonical",), "expected_duration_s": {"broken": 9.0}},
             "in about 9 s",
         ),
         (
             "remedies",
             {"broken": view.runs["broken"]},
-            {"running_sides": ("broken",), "queued_sides": ("canonical",), "expected_s": {"broken": 9.0}},
+            {"running_sides": ("broken",), "queued_sides": ("canonical",), "expected_duration_s": {"broken": 9.0}},
             "in a moment",
         ),
         ("remedies", {}, {"queued_sides": ("canonical",)}, "starting"),
@@ -343,7 +347,9 @@ def test_status_row_shows_whether_the_current_run_has_finished() -> None:
     over, going = (
         MOMENTS["over"],
         replace(
-            MOMENTS["both run"], running_sides=("broken", "canonical"), expected_s={"broken": 9.0, "canonical": 9.0}
+            MOMENTS["both run"],
+            running_sides=("broken", "canonical"),
+            expected_duration_s={"broken": 9.0, "canonical": 9.0},
         ),
     )
     for step in ("broken", "canonical"):

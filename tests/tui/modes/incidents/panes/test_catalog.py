@@ -73,8 +73,13 @@ def test_running_incident_is_marked_when_not_selected() -> None:
 def test_run_shows_its_expected_duration() -> None:
     going = incidents_at(1.6)
     assert describe_run_state(going, "broken")[0] == "running 2 of at most 12 s"
-    assert describe_run_state(replace(going, expected_s={"broken": 3.4}), "broken")[0] == "running 2 of about 3 s"
-    assert describe_run_state(replace(going, expected_s={"broken": 1.0}), "broken")[0] == "running 2 of at most 12 s"
+    assert (
+        describe_run_state(replace(going, expected_duration_s={"broken": 3.4}), "broken")[0] == "running 2 of about 3 s"
+    )
+    assert (
+        describe_run_state(replace(going, expected_duration_s={"broken": 1.0}), "broken")[0]
+        == "running 2 of at most 12 s"
+    )
 
 
 def test_details_of_every_incident_wrap_without_truncation() -> None:

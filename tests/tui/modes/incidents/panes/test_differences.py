@@ -73,7 +73,7 @@ def _compared() -> IncidentView:
 
 def test_setting_descriptions_are_shown_only_if_all_fit() -> None:
     view = _compared()
-    fencing = SettingInfo("lock", ("redis", "raft"), "redis", "raft", live=False, help="where the lock lives")
+    fencing = SettingInfo("lock", ("redis", "raft"), "redis", "raft", is_live=False, help="where the lock lives")
     assert view.incident is not None
     view = replace(view, incident=replace(view.incident, settings=(fencing,)))
     wanted = preferred_height(view, 40)

@@ -36,7 +36,7 @@ def told(view: IncidentView, width: int) -> list[str]:
 
 def test_prompt_names_the_target_and_every_answer() -> None:
     assert told(asking(PAUSE), 120) == [
-        f"{build_incident_details(find_entry('stale-lock-holder')).window}. "
+        f"{build_incident_details(find_entry('stale-lock-holder')).vulnerable_window}. "
         "The run and its clocks are frozen. Inject a fault into w1?",
         "Press enter to pause w1 for 2.5 s (original fault), g to pause 1–9 s, x to kill, "
         ": for a command, or space to skip.",
@@ -64,7 +64,10 @@ def test_long_window_description_falls_back_to_the_fault_reason() -> None:
     view = asking(PendingFault("kill", "w1", 1_000.0, "the failure is known; if there is a log, it is in it"))
     assert view.incident is not None
     longer = replace(
-        view, incident=replace(view.incident, window="a room was refused, and nothing has been given back for a while")
+        view,
+        incident=replace(
+            view.incident, vulnerable_window="a room was refused, and nothing has been given back for a while"
+        ),
     )
     assert (
         told(longer, 120)[0]

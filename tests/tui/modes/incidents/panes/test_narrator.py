@@ -146,7 +146,7 @@ def test_no_runs_hint_waits_until_stored_runs_are_read() -> None:
 
 def test_first_run_hint_shows_the_expected_duration() -> None:
     """The estimate accounts for parallel or sequential runs."""
-    view = replace(VIEWS["not run"], expected_s={"broken": 3.0, "canonical": 9.5})
+    view = replace(VIEWS["not run"], expected_duration_s={"broken": 3.0, "canonical": 9.5})
     assert view.incident is not None
     assert "both variants (about 11 s)," in current_sentence(view, UIS["run"])[0]
     alone = replace(view, incident=replace(view.incident, runs_sequentially=True))

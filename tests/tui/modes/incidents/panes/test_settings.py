@@ -18,8 +18,8 @@ from tui.state import UiState
 )
 def test_values_and_next_run_label_are_not_truncated(found: CatalogEntry) -> None:
     untouched = IncidentView(incident=build_incident_details(found))
-    other = next(toggle for toggle in untouched.settings if toggle.broken != toggle.fixed)
-    turned = IncidentView(incident=untouched.incident, overrides={"broken": {other.name: other.fixed}})
+    other = next(toggle for toggle in untouched.settings if toggle.broken_value != toggle.fixed_value)
+    turned = IncidentView(incident=untouched.incident, overrides={"broken": {other.name: other.fixed_value}})
     for view in (untouched, turned):
         narrow, wide = (lines(rows(view, UiState(screen="run"), width, 4)) for width in (preferred_width(view), 200))
         assert [line.rstrip() for line in narrow] == [line.rstrip() for line in wide]

@@ -43,7 +43,7 @@ def test_progress_fits_beside_the_longest_name() -> None:
     long = replace(
         view,
         incident=replace(view.incident, number=16, slug="idempotency-key-collision"),
-        expected_s=dict.fromkeys(view.runs, 3.0),
+        expected_duration_s=dict.fromkeys(view.runs, 3.0),
     )
     assert text_of("incident_title", long, width=80)[0].startswith(" ╱╱ 16 idempotency-key-collision │ both 2/~3 s ")
 
@@ -58,7 +58,7 @@ def test_progress_of_a_single_run_fits_beside_a_long_name() -> None:
         incident=card,
         runs={**view.runs, "broken": over},
         running_sides=("canonical",),
-        expected_s={"canonical": 24.0},
+        expected_duration_s={"canonical": 24.0},
     )
     assert text_of("incident_title", alone, width=80)[0].startswith(" ╱╱ 10 local-quorum-divergence │ fixed 2/~24 s ")
 

@@ -17,7 +17,7 @@ def line(at_ms: int, node: str, kind: str, text: str, fault: int = 0, **fields) 
 
 
 def read(found: list[LineGroup]) -> list[str]:
-    return [f"{fold.who} {fold.kind} {fold.text}{fold.tail}" for fold in found]
+    return [f"{fold.reporters_label} {fold.kind} {fold.text}{fold.repeat_suffix}" for fold in found]
 
 
 def test_repeated_vote_requests_fold_into_two_lines() -> None:
@@ -83,11 +83,11 @@ def test_quiet_period_ends_a_fold() -> None:
         line(GROUP_GAP_MAX_US // MS, "n1", "VOTE", GRANT),
         line(2 * GROUP_GAP_MAX_US // MS + 1, "n1", "VOTE", GRANT),
     ]
-    assert [fold.times for fold in group_lines(log)] == [2, 1]
+    assert [fold.line_count for fold in group_lines(log)] == [2, 1]
 
 
 def test_lab_event_has_no_node_name() -> None:
-    assert [fold.who for fold in group_lines([line(0, "", "LAB", "5 nodes")])] == [""]
+    assert [fold.reporters_label for fold in group_lines([line(0, "", "LAB", "5 nodes")])] == [""]
 
 
 def test_large_cluster_folds_subjects() -> None:
@@ -144,9 +144,9 @@ def test_folding_preserves_count_and_order(drawn: list[tuple[int, str, str, str,
         at_ms += wait_ms
         log.append(line(at_ms, node, kind, text, fault))
     found = group_lines(log, is_large_cluster=is_large_cluster)
-    assert sum(fold.times for fold in found) == len(log)
+    assert sum(fold.line_count for fold in found) == len(log)
     assert [fold.first_us for fold in found] == sorted(fold.first_us for fold in found)
-    assert {(node, fold.kind, fold.fault) for fold in found for node in fold.nodes} == {
+    assert {(node, fold.kind, fold.fault_id) for fold in found for node in fold.nodes} == {
         (x.node, x.kind, x.fault) for x in log
     }
     assert all(fold.first_us <= fold.last_us for fold in found)
@@ -158,7 +158,7 @@ def test_folding_is_stable_under_appends(drawn: list[tuple[int, str, str, str, i
     log = [line(place * 100, node, kind, text, fault) for place, (_, node, kind, text, fault) in enumerate(drawn)]
     part, whole = group_lines(log[: len(log) // 2]), group_lines(log)
     assert [(fold.first_us, fold.kind) for fold in part] == [(fold.first_us, fold.kind) for fold in whole[: len(part)]]
-    assert all(before.times <= after.times for before, after in zip(part, whole, strict=False))
+    assert all(before.line_count <= after.line_count for before, after in zip(part, whole, strict=False))
 
 
 def test_lines_are_ordered_by_event_time() -> None:

@@ -52,17 +52,17 @@ class _Layout(NamedTuple):
         bar_height: The height of the bars in the detectors' lanes.
     """
 
-    plot: int
-    heartbeats: int
-    state: int
-    lanes: int
-    time_axis: int
+    plot_row: int
+    heartbeats_row: int
+    peer_state_row: int
+    first_lane_row: int
+    time_axis_row: int
     has_captions: bool
-    bar_rows: int
+    bar_height: int
 
-    def bar_row(self, lane: int) -> int:
+    def first_bar_row(self, lane_index: int) -> int:
         """Return the first row of the bars in a lane, counting lanes from 0."""
-        return self.lanes + lane * (self.has_captions + self.bar_rows) + self.has_captions
+        return self.first_lane_row + lane_index * (self.has_captions + self.bar_height) + self.has_captions
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -83,16 +83,18 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     layout = _lay_out(height, len(footer))
     canvas = Canvas(width, height - len(footer))
     columns = compute_columns(history, axis)
-    plot = Plot(canvas, axis, layout.plot, layout.heartbeats - layout.plot, columns, sample.tuning.threshold)
+    plot = Plot(
+        canvas, axis, layout.plot_row, layout.heartbeats_row - layout.plot_row, columns, sample.tuning.threshold
+    )
     plot.draw(sample.tuning.detector, ascii=ui.ascii, colour=ui.colour)
-    _draw_heartbeats(canvas, axis, layout.heartbeats, history)
+    _draw_heartbeats(canvas, axis, layout.heartbeats_row, history)
     _draw_peer_state(canvas, axis, layout, ui, pair, history, now_us)
     for detector in DETECTOR_ORDER:
         _draw_lane(canvas, axis, layout, ui, detector, history)
     _draw_observer_outages(canvas, axis, layout, pair, history.observer_outages, now_us)
     _draw_time_axis(canvas, axis, layout, ascii=ui.ascii)
     return fit(
-        [_render_heading(view, ui, pair, sample, width), *canvas.rows()[1:], *footer], width, height, ascii=ui.ascii
+        [_render_heading(view, ui, pair, sample, width), *canvas.to_rows()[1:], *footer], width, height, ascii=ui.ascii
     )
 
 
@@ -125,8 +127,8 @@ def _lay_out(height: int, footer_rows: int) -> _Layout:
 
 def _draw_labels(canvas: Canvas, axis: TimeAxis, y: int, label: Span, value: Span) -> None:
     """Write a row's name left of the time axis, and its current value on the right."""
-    canvas.put(axis.left - 1 - len(label[0]), y, *label)
-    canvas.put(axis.left + axis.columns + 1, y, *value)
+    canvas.put(axis.left_x - 1 - len(label[0]), y, *label)
+    canvas.put(axis.left_x + axis.column_count + 1, y, *value)
 
 
 def _draw_heartbeats(canvas: Canvas, axis: TimeAxis, y: int, history: PairHistory) -> None:
@@ -134,32 +136,32 @@ def _draw_heartbeats(canvas: Canvas, axis: TimeAxis, y: int, history: PairHistor
     for sample in history.samples:
         for arrival_us in sample.arrivals_us:
             for column in axis.columns_between(arrival_us, arrival_us):
-                canvas.put(axis.left + column, y, "•", "text")
+                canvas.put(axis.left_x + column, y, "•", "text")
 
 
 def _draw_peer_state(
     canvas: Canvas, axis: TimeAxis, layout: _Layout, ui: UiState, pair: NodePair, history: PairHistory, now_us: Micros
 ) -> None:
     """Draw the peer's outages as bars, and shade the plot above them."""
-    y = layout.state
+    y = layout.peer_state_row
     _draw_labels(canvas, axis, y, (f"{pair.peer} state", "text"), ("limit:", "dim"))  # heads the lanes' values
     for column in axis.columns_between(history.samples[0].lab_us, now_us):
-        canvas.put(axis.left + column, y, "─", "line")
+        canvas.put(axis.left_x + column, y, "─", "line")
     for outage in history.peer_outages:
         end_us = outage.ended_us or now_us
         columns = axis.columns_between(outage.began_us, end_us)
         name = outage.kind.upper()
         _draw_bar(canvas, axis, y, ui, columns, "text")
         _label_bar(canvas, axis, y, columns, "text", (f"{name} {duration(end_us - outage.began_us)}", name))
-        for row in range(layout.plot, y):
-            canvas.shade(axis.left + columns.start, row, len(columns), "shaded")
+        for row in range(layout.plot_row, y):
+            canvas.overlay_style(axis.left_x + columns.start, row, len(columns), "shaded")
 
 
 def _draw_lane(
     canvas: Canvas, axis: TimeAxis, layout: _Layout, ui: UiState, detector: str, history: PairHistory
 ) -> None:
     """Draw a thin line while the detector tolerates a long silence, and a bar from its conviction on."""
-    y = layout.bar_row(DETECTOR_ORDER.index(detector))
+    y = layout.first_bar_row(DETECTOR_ORDER.index(detector))
     style = f"detector.{detector}"
     sample = history.samples[-1]
     label = f"▸{detector}" if detector == sample.tuning.detector else detector
@@ -168,31 +170,31 @@ def _draw_lane(
     long_silences = [silence for silence in history.silences if is_long_silence(history, silence)]
     for silence in long_silences:
         for column in axis.columns_between(silence.start_us, silence.end_us):
-            canvas.put(axis.left + column, y, "┄", style)
+            canvas.put(axis.left_x + column, y, "┄", style)
     for silence in reversed(long_silences):  # newest first, because an older caption yields to a newer one
         conviction = silence.convictions.get(detector)
         if conviction is None or not (columns := axis.columns_between(conviction.at_us, silence.end_us)):
             continue
-        for row in range(y, y + layout.bar_rows):
+        for row in range(y, y + layout.bar_height):
             _draw_bar(canvas, axis, row, ui, columns, style)
         after = duration(conviction.silence_us)
         verb = "suspects" if detector == silence.segments[-1].sample.tuning.detector else "would suspect"
         texts = (f"{verb} after {after}", f"after {after}", after)
         if layout.has_captions:
-            _draw_caption(canvas, axis, axis.left + columns.start, y - 1, f"{style}+bold", texts)
+            _draw_caption(canvas, axis, axis.left_x + columns.start, y - 1, f"{style}+bold", texts)
         else:
             _label_bar(canvas, axis, y, columns, style, texts, may_overflow=False)
 
 
 def _draw_bar(canvas: Canvas, axis: TimeAxis, y: int, ui: UiState, columns: range, style: str) -> None:
-    canvas.put(axis.left + columns.start, y, ("#" if ui.ascii else "█") * len(columns), style)
+    canvas.put(axis.left_x + columns.start, y, ("#" if ui.ascii else "█") * len(columns), style)
 
 
 def _label_bar(
     canvas: Canvas, axis: TimeAxis, y: int, columns: range, style: str, texts: Sequence[str], may_overflow: bool = True
 ) -> None:
     """Write the first of `texts` that fits inside a bar. If none does, `may_overflow` puts the last one on its left."""
-    x = axis.left + columns.start
+    x = axis.left_x + columns.start
     if text := next((text for text in texts if len(text) + 2 <= len(columns)), ""):
         canvas.put(x + 1, y, text, f"{style}+inverse")
     elif may_overflow and columns and columns.start > len(texts[-1]) + 2:
@@ -201,7 +203,7 @@ def _label_bar(
 
 def _draw_caption(canvas: Canvas, axis: TimeAxis, x: int, y: int, style: str, texts: Sequence[str]) -> None:
     """Write the first of `texts` that has free space at (x, y). Only the last one may extend beyond the time axis."""
-    candidates = [*(text for text in texts if x + len(text) <= axis.left + axis.columns + 1), texts[-1]]
+    candidates = [*(text for text in texts if x + len(text) <= axis.left_x + axis.column_count + 1), texts[-1]]
     fitting = (text for text in candidates if canvas.is_blank(x, y, len(text) + 1))
     canvas.put(x, y, next(fitting, ""), style)
 
@@ -212,31 +214,31 @@ def _draw_observer_outages(
     """Hatch the periods in which the observer did not run, and so measured nothing."""
     for outage in outages:
         columns = axis.columns_between(outage.began_us, outage.ended_us or now_us)
-        x = axis.left + columns.start
-        for y in (*range(layout.plot, layout.state), *range(layout.lanes, layout.time_axis)):
+        x = axis.left_x + columns.start
+        for y in (*range(layout.plot_row, layout.peer_state_row), *range(layout.first_lane_row, layout.time_axis_row)):
             canvas.put(x, y, "╱" * len(columns), "nodata")
         text = f" observer {pair.observer} {outage.kind} "
         if len(text) <= len(columns):
-            canvas.put(x + (len(columns) - len(text)) // 2, layout.heartbeats, text, "warn")
+            canvas.put(x + (len(columns) - len(text)) // 2, layout.heartbeats_row, text, "warn")
 
 
 def _draw_time_axis(canvas: Canvas, axis: TimeAxis, layout: _Layout, *, ascii: bool) -> None:
     """Draw the axis with ages in seconds. Without a row for captions, the ages replace the tick marks."""
-    y = layout.time_axis
+    y = layout.time_axis_row
     label_row = y + layout.has_captions
     tick = "+" if ascii else "┬"
-    canvas.put(axis.left, y, "─" * (axis.columns - 1) + tick, "line")
+    canvas.put(axis.left_x, y, "─" * (axis.column_count - 1) + tick, "line")
     _draw_labels(canvas, axis, label_row, ("lab time", "axis"), ("", ""))
-    canvas.put(axis.left + axis.columns - 3, label_row, " now", "axis")
+    canvas.put(axis.left_x + axis.column_count - 3, label_row, " now", "axis")
     step_us = next(
         (step for step in TICK_INTERVALS_US if step >= TICK_WIDTH_MIN * axis.column_us), TICK_INTERVALS_US[-1]
     )
-    for age_us in range(step_us, axis.columns * axis.column_us, step_us):
-        column = axis.columns - 1 - round(age_us / axis.column_us)
+    for age_us in range(step_us, axis.column_count * axis.column_us, step_us):
+        column = axis.column_count - 1 - round(age_us / axis.column_us)
         text = f" −{age_us / SECOND:g} s "
         if column >= len(text) // 2:
-            canvas.put(axis.left + column, y, tick, "line")
-            canvas.put(axis.left + column - len(text) // 2, label_row, text, "axis")
+            canvas.put(axis.left_x + column, y, tick, "line")
+            canvas.put(axis.left_x + column - len(text) // 2, label_row, text, "axis")
 
 
 # ---- the heading, the legend and the settings -----------------------------------------------------------------------

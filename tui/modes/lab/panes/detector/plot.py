@@ -32,12 +32,12 @@ DETECTOR_DISPLAY_NAMES = {"timeout": "fixed timeout"}
 
 
 class TimeAxis(NamedTuple):
-    """Maps lab time to `columns` columns of `column_us` each, the first at canvas position `left`."""
+    """Maps lab time to `column_count` columns of `column_us` each, the first at canvas position `left_x`."""
 
     start_us: Micros
     column_us: Micros
-    columns: int
-    left: int
+    column_count: int
+    left_x: int
 
     def column_at(self, at_us: Micros) -> int:
         """Return the column that contains a time. It is out of range for a time outside the axis."""
@@ -45,15 +45,15 @@ class TimeAxis(NamedTuple):
 
     def columns_between(self, start_us: Micros, end_us: Micros) -> range:
         """Return the visible columns that contain any time from `start_us` to `end_us`."""
-        return range(max(0, self.column_at(start_us)), min(self.columns, self.column_at(end_us) + 1))
+        return range(max(0, self.column_at(start_us)), min(self.column_count, self.column_at(end_us) + 1))
 
 
 class PlotColumn(NamedTuple):
     """The values of one column: each detector's highest φ in its period, and the threshold in force."""
 
-    phi: dict[str, float]
+    phi_by_detector: dict[str, float]
     threshold: float
-    is_long: bool
+    is_long_silence: bool
 
 
 def compute_columns(history: PairHistory, axis: TimeAxis) -> list[PlotColumn | None]:
@@ -67,7 +67,7 @@ def compute_columns(history: PairHistory, axis: TimeAxis) -> list[PlotColumn | N
                 silence_us = min(segment.end_us, column_end_us) - segment.silent_since_us
                 if column not in longest or silence_us >= longest[column][0]:
                     longest[column] = (silence_us, segment, is_notable)
-    return [_evaluate_detectors(*longest[column]) if column in longest else None for column in range(axis.columns)]
+    return [_evaluate_detectors(*longest[column]) if column in longest else None for column in range(axis.column_count)]
 
 
 def _evaluate_detectors(silence_us: Micros, segment: SilenceSegment, is_long: bool) -> PlotColumn:
@@ -101,19 +101,22 @@ class Plot:
         highest_threshold = max([threshold, *(column.threshold for column in columns if column is not None)])
         self._phi_per_row = highest_threshold / max(1, round(self._top_level * THRESHOLD_HEIGHT_FRACTION))
 
-    def draw(self, decider: str, *, ascii: bool, colour: bool) -> None:
-        """Draw everything, with the curve of `decider` on top. Without colour, the other curves are thinner."""
+    def draw(self, deciding_detector: str, *, ascii: bool, colour: bool) -> None:
+        """Draw everything, with the curve of `deciding_detector` on top.
+
+        Without colour, the other curves are thinner.
+        """
         self._draw_phi_axis(ascii=ascii)
         self._draw_threshold()
         heavy, light = (
             (HEAVY_LINE_ASCII, LIGHT_LINE_ASCII) if ascii else (HEAVY_LINE, HEAVY_LINE if colour else LIGHT_LINE)
         )
-        others = [detector for detector in DETECTOR_ORDER if detector != decider]
+        others = [detector for detector in DETECTOR_ORDER if detector != deciding_detector]
         levels = {detector: self._curve_levels(detector, is_continuous=False) for detector in reversed(others)}
-        levels[decider] = self._curve_levels(decider, is_continuous=True)
+        levels[deciding_detector] = self._curve_levels(deciding_detector, is_continuous=True)
         for detector, curve in levels.items():
-            self._draw_curve(curve, heavy if detector == decider else light, f"detector.{detector}")
-        for detector in (decider, *others):
+            self._draw_curve(curve, heavy if detector == deciding_detector else light, f"detector.{detector}")
+        for detector in (deciding_detector, *others):
             self._label_curve(detector, levels[detector])
 
     def _threshold_level(self, threshold: float) -> int:
@@ -126,17 +129,17 @@ class Plot:
         """
         levels: list[int | None] = []
         for column in self._columns:
-            if column is None or not (is_continuous or column.is_long):
+            if column is None or not (is_continuous or column.is_long_silence):
                 levels.append(None)
                 continue
-            phi = column.phi[detector]
+            phi = column.phi_by_detector[detector]
             level = min(self._top_level, round(phi / self._phi_per_row))
             threshold_level = self._threshold_level(column.threshold)
             levels.append(max(level, threshold_level) if phi >= column.threshold else min(level, threshold_level - 1))
         return levels
 
     def _draw_phi_axis(self, *, ascii: bool) -> None:
-        x = self._axis.left - 1
+        x = self._axis.left_x - 1
         threshold_level = self._threshold_level(self._threshold)
         labels = {0: "0"}
         if self._top_level > threshold_level:
@@ -158,15 +161,15 @@ class Plot:
         for index in reversed(range(len(self._columns))):
             column = self._columns[index]
             threshold = threshold if column is None else column.threshold
-            self._canvas.put(self._axis.left + index, self._bottom - self._threshold_level(threshold), "╍", "text")
-        right = self._axis.left + self._axis.columns
+            self._canvas.put(self._axis.left_x + index, self._bottom - self._threshold_level(threshold), "╍", "text")
+        right = self._axis.left_x + self._axis.column_count
         self._canvas.put(right + 1, self._bottom - self._threshold_level(self._threshold), "threshold", "title")
 
     def _draw_curve(self, levels: Sequence[int | None], glyphs: str, style: str) -> None:
         horizontal, vertical, rise_start, rise_end, fall_start, fall_end = tuple(glyphs)
         previous: int | None = None
         for index, level in enumerate(levels):
-            x = self._axis.left + index
+            x = self._axis.left_x + index
             if level is not None and previous in (None, level):
                 self._canvas.put(x, self._bottom - level, horizontal, style)
             elif level is not None and previous is not None:
@@ -180,7 +183,7 @@ class Plot:
         """Write the detector's name beside the newest high rise of its curve that has free space next to it."""
         style = f"detector.{detector}"
         for column, y in self._rising_cells(levels):
-            x = self._axis.left + column
+            x = self._axis.left_x + column
             if detector in STEEP_DETECTORS:
                 # These curves nearly coincide and rise first, so their labels share the free space on their left.
                 places = [(x - gap - len(detector), detector) for gap in (1, 2)]
@@ -189,7 +192,7 @@ class Plot:
             else:
                 continue
             for start, text in places:
-                is_inside = 0 <= start - self._axis.left <= self._axis.columns - len(text)
+                is_inside = 0 <= start - self._axis.left_x <= self._axis.column_count - len(text)
                 if is_inside and self._canvas.is_blank(start, y, len(text)):
                     self._canvas.put(start, y, text, f"{style}+bold")
                     return

@@ -76,10 +76,10 @@ def _with_cursor(entry: Sequence[Row]) -> list[Row]:
 
 def _render_entry(group: LineGroup, lab_start_us: int, width: int, node_width: int) -> list[Row]:
     style = KIND_STYLES.get(group.kind, "dim")
-    lead = f"{format_clock(group.first_us, lab_start_us)} {group.who or '–':<{node_width}} "
+    lead = f"{format_clock(group.first_us, lab_start_us)} {group.reporters_label or '–':<{node_width}} "
     edge = (" ", "")
     kind = f"{display_tag(group.kind):<8}"
-    full_text = group.text + group.tail
+    full_text = group.text + group.repeat_suffix
     available = width - 1 - len(lead) - len(kind)
     if available < 20:
         return [clip((edge, (lead, "dim"), (kind, style), (full_text, "")), width)]

@@ -33,7 +33,7 @@ class Band(NamedTuple):
     """The nodes that share one live set, and that set (themselves included)."""
 
     members: tuple[NodeId, ...]
-    live: tuple[NodeId, ...]
+    live_set: tuple[NodeId, ...]
 
 
 def group_by_live_set(view: ClusterView) -> list[Band]:
@@ -89,18 +89,18 @@ def _render_band_letters(
                 f"term.{BAND_LETTERS.index(only) % TERM_STYLE_COUNT}" if only in letter_by_node.values() else "faint"
             )
             text = only or node_glyph(states[nodes[0]], ui.ascii)
-            cells.append((align_in_column(text, layout.cells), style if only else states[nodes[0]]))
+            cells.append((align_in_column(text, layout.column_width), style if only else states[nodes[0]]))
     return [*render_column_headings(layout, LABEL_WIDTH), [("view".ljust(LABEL_WIDTH), "axis"), *merge_spans(cells)]]
 
 
 def _describe_band(letter: str, index: int, band: Band, all_nodes: set[NodeId], width: int) -> list[Row]:
     """Describe a band: its members, and the nodes that are missing from its live set."""
     max_names = max(3, (width - 20) // 10)
-    missing = sorted_by_number(all_nodes - set(band.live))
+    missing = sorted_by_number(all_nodes - set(band.live_set))
     verb = "sees" if len(band.members) == 1 else "see"
     predicate = f"{verb} all {len(all_nodes)} alive"
     if missing:
-        predicate = f"{verb} {len(band.live)} of {len(all_nodes)} alive; missing {join_names(missing, max_names)}"
+        predicate = f"{verb} {len(band.live_set)} of {len(all_nodes)} alive; missing {join_names(missing, max_names)}"
     text = f"{join_names(band.members, max_names)} {predicate}"
     return wrap_to_rows(
         text, width, "" if missing else "dim", prefix=f"{letter} ", prefix_style=f"term.{index % TERM_STYLE_COUNT}"

@@ -22,14 +22,14 @@ class PeerOpinions(NamedTuple):
     """The observers that see `subject` as alive, suspect it, or have no evidence about it."""
 
     subject: NodeId
-    alive: tuple[NodeId, ...]
-    suspect: tuple[NodeId, ...]
-    unknown: tuple[NodeId, ...]
+    seen_alive_by: tuple[NodeId, ...]
+    suspected_by: tuple[NodeId, ...]
+    unknown_to: tuple[NodeId, ...]
 
     @property
-    def disputed(self) -> bool:
+    def is_disputed(self) -> bool:
         """Whether some observers suspect the node while others see it as alive."""
-        return bool(self.alive) and bool(self.suspect)
+        return bool(self.seen_alive_by) and bool(self.suspected_by)
 
 
 def collect_opinions(view: ClusterView) -> list[PeerOpinions]:
@@ -48,7 +48,8 @@ def collect_opinions(view: ClusterView) -> list[PeerOpinions]:
         PeerOpinions(name, tuple(alive[name]), tuple(suspect[name]), tuple(unknown[name])) for name in view.nodes
     ]
     return sorted(
-        all_views, key=lambda each: (not each.disputed, not each.suspect, not each.unknown, node_number(each.subject))
+        all_views,
+        key=lambda each: (not each.is_disputed, not each.suspected_by, not each.unknown_to, node_number(each.subject)),
     )
 
 
@@ -63,8 +64,8 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if not observers(view):
         return fit([[("No node is reporting failure detector state.", "dim")]], width, height, ascii=ui.ascii)
     all_views = collect_opinions(view)
-    groups = _group_by_status(view, [each for each in all_views if each.suspect or each.unknown])
-    unsuspected = [each.subject for each in all_views if not each.suspect and not each.unknown]
+    groups = _group_by_status(view, [each for each in all_views if each.suspected_by or each.unknown_to])
+    unsuspected = [each.subject for each in all_views if not each.suspected_by and not each.unknown_to]
     lines = _render_heading(view, all_views, width)
     free_rows = height - len(lines) - bool(unsuspected)
     focus = next(
@@ -86,7 +87,7 @@ def _group_by_status(view: ClusterView, opinions: list[PeerOpinions]) -> list[li
     groups: dict[tuple[object, ...], list[PeerOpinions]] = {}
     for views in opinions:
         node = view.nodes[views.subject]
-        groups.setdefault((node.process, node.side, views.suspect, views.unknown), []).append(views)
+        groups.setdefault((node.process, node.side, views.suspected_by, views.unknown_to), []).append(views)
     return list(groups.values())
 
 
@@ -95,17 +96,17 @@ def _describe_group(view: ClusterView, ui: UiState, group: list[PeerOpinions], w
     first = group[0]
     names = join_names(subjects, max(3, width // 16))
     parts: list[str] = []
-    if first.suspect:
-        is_unanimous = not first.alive and not first.unknown and len(first.suspect) > 2
-        observed_by = join_names(first.suspect, max(3, width // 16))
+    if first.suspected_by:
+        is_unanimous = not first.seen_alive_by and not first.unknown_to and len(first.suspected_by) > 2
+        observed_by = join_names(first.suspected_by, max(3, width // 16))
         if is_unanimous:
-            observed_by = f"all {len(first.suspect)} reporting nodes"
+            observed_by = f"all {len(first.suspected_by)} reporting nodes"
         parts.append(f"suspected by {observed_by}")
-    if first.unknown:
-        parts.append(f"unknown to {join_names(first.unknown, max(3, width // 16))}")
-    if first.alive:
+    if first.unknown_to:
+        parts.append(f"unknown to {join_names(first.unknown_to, max(3, width // 16))}")
+    if first.seen_alive_by:
         parts.append(
-            f"seen alive by {join_names(first.alive, max(3, width // 16)) if len(group) == 1 else 'the others'}"
+            f"seen alive by {join_names(first.seen_alive_by, max(3, width // 16)) if len(group) == 1 else 'the others'}"
         )
     state = display_states(view)[first.subject] if len(group) == 1 else ""
     lead = ("▸" if ui.of(LabState).cursor in subjects else " ") + (f"{node_glyph(state, ui.ascii)} " if state else "  ")
@@ -115,9 +116,9 @@ def _describe_group(view: ClusterView, ui: UiState, group: list[PeerOpinions], w
 
 def _render_heading(view: ClusterView, opinions: list[PeerOpinions], width: int) -> list[Row]:
     live_sets = count_live_sets(view)
-    disputed = sum(each.disputed for each in opinions)
+    disputed = sum(each.is_disputed for each in opinions)
     nodes = count(len(observers(view)), "running node")
-    if live_sets <= 1 and any(each.unknown for each in opinions):
+    if live_sets <= 1 and any(each.unknown_to for each in opinions):
         return wrap_to_rows(
             f"No node is suspected, but peer discovery is incomplete ({nodes})", width, "dim", lines_max=2
         )
@@ -137,6 +138,6 @@ def _style_of_opinions(view: ClusterView, opinions: PeerOpinions) -> str:
     """Return "bad" if a running node is suspected on its own side, or a crashed node is seen as alive."""
     node = view.nodes[opinions.subject]
     if node.process != "up":
-        return "bad" if opinions.alive and node.process == "down" else "warn"
-    is_false_suspicion = any(view.nodes[name].side == node.side for name in opinions.suspect)
-    return "bad" if is_false_suspicion else "warn" if opinions.suspect else "dim"
+        return "bad" if opinions.seen_alive_by and node.process == "down" else "warn"
+    is_false_suspicion = any(view.nodes[name].side == node.side for name in opinions.suspected_by)
+    return "bad" if is_false_suspicion else "warn" if opinions.suspected_by else "dim"

@@ -19,15 +19,15 @@ COLUMN_WIDTH_MAX = 4  # the widest column, which fits a full node name
 class ColumnLayout(NamedTuple):
     """A column layout. `sides` lists the nodes of each partition side, from left to right."""
 
-    groups: tuple[tuple[NodeId, ...], ...]
-    cells: int
-    pool: int = 1
+    sides: tuple[tuple[NodeId, ...], ...]
+    column_width: int
+    nodes_per_column: int = 1
 
     @property
     def width(self) -> int:
         """The total width, including the separators between sides."""
-        column_count = sum(-(-len(group) // self.pool) for group in self.groups)
-        return column_count * self.cells + len(self.groups) - 1
+        column_count = sum(-(-len(group) // self.nodes_per_column) for group in self.sides)
+        return column_count * self.column_width + len(self.sides) - 1
 
 
 def lay_out_columns(
@@ -53,7 +53,10 @@ def lay_out_columns(
 
 def nodes_by_column(layout: ColumnLayout) -> list[list[tuple[NodeId, ...]]]:
     """Return, for each side, the nodes in each column."""
-    return [[group[i : i + layout.pool] for i in range(0, len(group), layout.pool)] for group in layout.groups]
+    return [
+        [group[i : i + layout.nodes_per_column] for i in range(0, len(group), layout.nodes_per_column)]
+        for group in layout.sides
+    ]
 
 
 def align_in_column(text: str, column_width: int) -> str:
@@ -64,17 +67,17 @@ def align_in_column(text: str, column_width: int) -> str:
 def render_column_headings(layout: ColumnLayout, indent: int) -> list[list[Span]]:
     """Render one row of node names, or two rows of stacked digits, after `indent` spaces."""
     blank = " " * indent
-    if layout.cells >= COLUMN_WIDTH_MAX:
+    if layout.column_width >= COLUMN_WIDTH_MAX:
         text = SIDE_SEPARATOR.join(
-            "".join(align_in_column(node, COLUMN_WIDTH_MAX) for node in group) for group in layout.groups
+            "".join(align_in_column(node, COLUMN_WIDTH_MAX) for node in group) for group in layout.sides
         )
         return [[(blank, ""), (text, "axis")]]
     first_numbers = [[place[0][1:] for place in side] for side in nodes_by_column(layout)]
     tens = SIDE_SEPARATOR.join(
-        "".join(align_in_column(_digit_at(number, 1), layout.cells) for number in side) for side in first_numbers
+        "".join(align_in_column(_digit_at(number, 1), layout.column_width) for number in side) for side in first_numbers
     )
     units = SIDE_SEPARATOR.join(
-        "".join(align_in_column(_digit_at(number, 0), layout.cells) for number in side) for side in first_numbers
+        "".join(align_in_column(_digit_at(number, 0), layout.column_width) for number in side) for side in first_numbers
     )
     return [[(blank, ""), (tens, "axis")], [(blank, ""), (units, "axis")]]
 

@@ -73,7 +73,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     label = max(len(node) for node in nodes) + (5 if is_partitioned(view) else 3)
     layout = lay_out_columns(view, nodes, max(4, width - label))
     head = render_column_headings(layout, label) if height >= 5 else []
-    separator_rows = len(layout.groups) - 1 if height >= 12 else 0
+    separator_rows = len(layout.sides) - 1 if height >= 12 else 0
     table = _lag_by_observer(view)
     free_rows = height - len(head) - separator_rows
     # Shrink the footer if that avoids pooling the matrix.
@@ -84,7 +84,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     groups = _observers_by_row(layout, max(1, free_rows - footer_height))
     if footer_height:  # give the footer any rows that pooling has freed
         footer_height = max(footer_height, min(FOOTER_ROWS_MAX, free_rows - len(groups)))
-    pooled_by = (max(len(group) for group in groups), layout.pool)
+    pooled_by = (max(len(group) for group in groups), layout.nodes_per_column)
     foot = _render_footer(view, table, layout, pooled_by, width, footer_height)
     body: list[list[Span]] = []
     for index, group in enumerate(groups):
@@ -98,8 +98,8 @@ def _observers_by_row(layout: ColumnLayout, free_rows: int) -> list[tuple[NodeId
     """Return the observers of each row. A row never spans two sides."""
     pool = 1
     while True:
-        groups = [side[i : i + pool] for side in layout.groups for i in range(0, len(side), pool)]
-        if len(groups) <= free_rows or pool >= max(len(side) for side in layout.groups):
+        groups = [side[i : i + pool] for side in layout.sides for i in range(0, len(side), pool)]
+        if len(groups) <= free_rows or pool >= max(len(side) for side in layout.sides):
             return groups
         pool += 1
 
@@ -174,7 +174,7 @@ def _render_observer_row(
     for index, side in enumerate(nodes_by_column(layout)):
         if index:
             cells.append((SIDE_SEPARATOR, "warn"))
-        cells += [_render_lag(lag, layout.cells) for lag in _worst_lags(table, observers, side)]
+        cells += [_render_lag(lag, layout.column_width) for lag in _worst_lags(table, observers, side)]
     return spans + merge_spans(cells)
 
 
@@ -277,7 +277,7 @@ def _format_legend(layout: ColumnLayout, width: int) -> list[str]:
         "? never seen",
         "╱ no report",
     ]
-    if layout.cells <= 2:
+    if layout.column_width <= 2:
         entries.insert(2, "+ 10 or more")
     axes = "rows: observers, columns: peers"
     return pack_into_lines([axes, *entries] if len("  ".join([axes, *entries])) <= width else entries, width)

@@ -57,7 +57,7 @@ def _render_lag_row(view: ClusterView) -> Row:
 def _render_rumour_rows(view: ClusterView, ui: UiState, wave: RumourSpread, width: int, height: int) -> list[Row]:
     rumor = wave.rumour
     total = len(view.nodes)
-    missing = [node for node in view.nodes if node not in wave.learned]
+    missing = [node for node in view.nodes if node not in wave.receipts]
     reached = f"{total - len(missing)}/{total} nodes"
     if not missing:
         reached += f" in {duration(max(report.at_us for report in rumor.learned) - rumor.began_us)}"
@@ -67,7 +67,7 @@ def _render_rumour_rows(view: ClusterView, ui: UiState, wave: RumourSpread, widt
         if missing
         else []
     )
-    numbers = sorted({number for number, _ in wave.learned.values()})
+    numbers = sorted({number for number, _ in wave.receipts.values()})
     free_rows = height - len(lines) - len(footer)
     cells = max(BAR_WIDTH_MIN, min(BAR_WIDTH_MAX, width - ROUND_TEXT_WIDTH))
     lines += [
@@ -81,8 +81,8 @@ def _render_round(
     view: ClusterView, ui: UiState, wave: RumourSpread, round_number: int, bar_width: int, width: int
 ) -> Row:
     total = len(view.nodes)
-    reached = sum(arrival <= round_number for arrival, _ in wave.learned.values())
-    new = [node for node, (arrival, _) in wave.learned.items() if arrival == round_number]
+    reached = sum(arrival <= round_number for arrival, _ in wave.receipts.values())
+    new = [node for node, (arrival, _) in wave.receipts.items() if arrival == round_number]
     progress = f" {reached}/{total} "
     names = " ".join(new)
     if LABEL_WIDTH + bar_width + len(progress) + len(names) > width:

@@ -60,7 +60,7 @@ class RumourSpread(NamedTuple):
     rumour: Rumour
     interval_us: Micros
     fanout: int
-    learned: dict[NodeId, tuple[int, NodeId]]
+    receipts: dict[NodeId, tuple[int, NodeId]]
     partitioned_since_us: Micros
     last_round: int
 
@@ -119,13 +119,13 @@ def group_by_round(view: ClusterView, rumour: Rumour) -> RumourSpread:
 
 def _rounds_to_draw(spread: RumourSpread, max_rows: int) -> list[int]:
     """Return the rounds to draw: those that reached a new node, then the current one."""
-    newest = max((number for number, _ in spread.learned.values()), default=0)
+    newest = max((number for number, _ in spread.receipts.values()), default=0)
     after = [newest + 1] if spread.last_round > newest else []
     after += [spread.last_round] if spread.last_round > newest + 1 else []
     if newest + 1 + len(after) <= max_rows:
         return [*range(newest + 1), *after]
     # A node may receive the rumor days later, so never iterate over all elapsed rounds.
-    kept = sorted({number for number, _ in spread.learned.values()} | {*after[-1:]})
+    kept = sorted({number for number, _ in spread.receipts.values()} | {*after[-1:]})
     return kept[-max_rows:] if max_rows > 0 else []
 
 
@@ -164,8 +164,8 @@ def _render_round(
         for nodes in side:
             states = {_state_in_round(view, spread, node, round_number, end_us) for node in nodes}
             shape, plain, style = CELL_GLYPHS[next(state for state in STATE_PRIORITY if state in states)]
-            cells.append((align_in_column(plain if ui.ascii else shape, layout.cells), style))
-    informed = sum(arrival_round <= round_number for arrival_round, _ in spread.learned.values())
+            cells.append((align_in_column(plain if ui.ascii else shape, layout.column_width), style))
+    informed = sum(arrival_round <= round_number for arrival_round, _ in spread.receipts.values())
     spans: list[Span] = [(f"{round_number:>4}".ljust(ROUND_LABEL_WIDTH), "axis"), *merge_spans(cells)]
     spans += [(f"  {informed:>2}/{len(view.nodes):<2}", "title")]
     return spans + _render_progress_bar(
@@ -177,7 +177,7 @@ def _state_in_round(view: ClusterView, spread: RumourSpread, name: NodeId, round
     """Return a node's state (a key of `CELL_GLYPHS`) in round `round_number`, which ends at `end_us`."""
     if name == spread.rumour.origin:
         return "origin"
-    learned = spread.learned.get(name)
+    learned = spread.receipts.get(name)
     if learned is not None and learned[0] <= round_number:
         return "new" if learned[0] == round_number else "knows"
     node = view.nodes[name]
@@ -213,7 +213,7 @@ def _render_progress_bar(
 def _describe_transfers(spread: RumourSpread, round_number: int, max_width: int) -> str:
     """List a round's senders and receivers, as in `n3→n1 n2, n5→n6`, or count the receivers if that is too long."""
     receivers_by_sender: dict[NodeId, list[NodeId]] = {}
-    for receiver, (arrival_round, sender) in spread.learned.items():
+    for receiver, (arrival_round, sender) in spread.receipts.items():
         if arrival_round == round_number and receiver != spread.rumour.origin:
             receivers_by_sender.setdefault(sender, []).append(receiver)
     if not receivers_by_sender:
@@ -224,13 +224,13 @@ def _describe_transfers(spread: RumourSpread, round_number: int, max_width: int)
 
 def _render_summary(view: ClusterView, spread: RumourSpread, width: int) -> list[list[Span]]:
     nodes = len(view.nodes)
-    informed = len(spread.learned)
+    informed = len(spread.receipts)
     fanout = spread.fanout
     rounds = len(expected_spread(nodes, fanout)) - 1
     model = f"expected {count(rounds, 'round')}"
     if width >= PUSH_ONLY_WIDTH_MIN:
         model += f". Push-only gossip would need at least {count(min_push_rounds(nodes, fanout), 'round')}"
-    newest = max((number for number, _ in spread.learned.values()), default=0)
+    newest = max((number for number, _ in spread.receipts.values()), default=0)
     if informed >= nodes:
         elapsed_us = max(report.at_us for report in spread.rumour.learned) - spread.rumour.began_us
         late = newest > rounds * 1.5
@@ -242,7 +242,7 @@ def _render_summary(view: ClusterView, spread: RumourSpread, width: int) -> list
                 )
             ]
         ]
-    missing = [node for node in sorted_by_side(view, view.nodes) if node not in spread.learned]
+    missing = [node for node in sorted_by_side(view, view.nodes) if node not in spread.receipts]
     return [
         [(f"Reached {informed} of {nodes} nodes in {count(spread.last_round, 'round')}; {model}.", "")],
         [(f"Not reached: {_describe_unreached(view, spread, missing)}.", "warn")],

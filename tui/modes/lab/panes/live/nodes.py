@@ -132,16 +132,16 @@ class _RowInputs(NamedTuple):
         fault_column: The content of the fault column.
     """
 
-    state: str
+    display_state: str
     phi_tenths: int
-    threshold: float
-    lag: int | None
+    threshold_tenths: float
+    commit_lag: int | None
     is_selected: bool
-    marked: bool
+    is_marked: bool
     name_style: str
     ascii: bool
     spell_roles: bool
-    note: tuple[Span, ...]
+    fault_column: tuple[Span, ...]
 
 
 def _render_node_rows(
@@ -216,7 +216,11 @@ def highest_phi_by_node(view: ClusterView) -> dict[NodeId, int]:
 def _column_values(node: NodeView, inputs: _RowInputs) -> dict[str, Span]:
     state = node.state
     phi_style = (
-        "bad" if inputs.phi_tenths >= inputs.threshold else "warn" if inputs.phi_tenths >= inputs.threshold / 2 else ""
+        "bad"
+        if inputs.phi_tenths >= inputs.threshold_tenths
+        else "warn"
+        if inputs.phi_tenths >= inputs.threshold_tenths / 2
+        else ""
     )
     cells = {
         "φ": (format_phi(inputs.phi_tenths), phi_style),
@@ -232,8 +236,8 @@ def _column_values(node: NodeView, inputs: _RowInputs) -> dict[str, Span]:
             "term": (str(state.term), ""),
             "commit": (str(state.commit), ""),
             "lag": ("-", "faint")
-            if inputs.lag is None
-            else (str(inputs.lag), "warn" if inputs.lag > 8 else "dim" if not inputs.lag else ""),
+            if inputs.commit_lag is None
+            else (str(inputs.commit_lag), "warn" if inputs.commit_lag > 8 else "dim" if not inputs.commit_lag else ""),
         }
         | _rtt_and_cpu_values(node)
     )
@@ -253,27 +257,27 @@ def _rtt_and_cpu_values(node: NodeView) -> dict[str, Span]:
 @memoize_last_per_node
 def _render_node_row(node: NodeView, inputs: _RowInputs, columns: tuple[tuple[str, int], ...], width: int) -> Row:
     pointer = (">" if inputs.ascii else "▸") if inputs.is_selected else " "
-    mark = ("+" if inputs.ascii else "•") if inputs.marked else " "
+    mark = ("+" if inputs.ascii else "•") if inputs.is_marked else " "
     dimmed = node.process != "up"
     cells = _column_values(node, inputs)
-    glyph = node_glyph(inputs.state, inputs.ascii)
-    full_name = state_name(node, inputs.state)
+    glyph = node_glyph(inputs.display_state, inputs.ascii)
+    full_name = state_name(node, inputs.display_state)
     role = (
         f" {glyph} {SHORT_ROLES.get(full_name, full_name)}"
         if inputs.spell_roles
-        else f"{glyph}{NODE_GLYPHS[inputs.state][2]}"
+        else f"{glyph}{NODE_GLYPHS[inputs.display_state][2]}"
     )
     spans: list[Span] = [
         (pointer, "cursor" if inputs.is_selected else ""),
         (mark, "marked"),
         (f" {node.node:<4}", inputs.name_style),
-        (role.ljust(ROLE_NAME_WIDTH if inputs.spell_roles else ROLE_LETTER_WIDTH), inputs.state),
+        (role.ljust(ROLE_NAME_WIDTH if inputs.spell_roles else ROLE_LETTER_WIDTH), inputs.display_state),
     ]
     for name, cells_wide in columns:
         text, style = cells[name]
         spans.append((text.rjust(cells_wide), "faint" if dimmed and style in ("", "dim") else style))
     spans.append(("  ", ""))
-    return clip([*spans, *_fit_parts(inputs.note, width - width_of(spans))], width)
+    return clip([*spans, *_fit_parts(inputs.fault_column, width - width_of(spans))], width)
 
 
 def _fit_parts(parts: Sequence[Span], max_width: int) -> Row:

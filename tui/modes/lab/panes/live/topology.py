@@ -39,7 +39,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         _draw_partition_boundary(ui, canvas, _left_edge(number, sides, width))
     for node, (x, y) in positions.items():
         _draw_node(view, ui, canvas, node, states[node], (x, y), numbers_only=len(view.nodes) > 24)
-    return fit([*canvas.rows(), _render_side_captions(view, sides, width), *notes], width, height)
+    return fit([*canvas.to_rows(), _render_side_captions(view, sides, width), *notes], width, height)
 
 
 def _left_edge(side_index: int, sides: Sequence[tuple[NodeId, ...]], width: int) -> int:
@@ -112,7 +112,9 @@ def _draw_links(
             ):
                 continue
             is_degraded = (leader, other) in degraded or (other, leader) in degraded
-            canvas.line(positions[leader], position, tilde if is_degraded else dot, "warn" if is_degraded else "line")
+            canvas.draw_line(
+                positions[leader], position, tilde if is_degraded else dot, "warn" if is_degraded else "line"
+            )
 
 
 def _draw_partition_boundary(ui: UiState, canvas: Canvas, x: int) -> None:
@@ -163,7 +165,7 @@ def _render_side_captions(view: ClusterView, sides: Sequence[tuple[NodeId, ...]]
         canvas.put(left, 0, head[: right - left], side_style(number))
         canvas.put(left + len(head), 0, status[: max(0, right - left - len(head))], style)
         free = min(right, left + len(head) + len(status) + 1)
-    return canvas.rows()[0]
+    return canvas.to_rows()[0]
 
 
 def _render_drop_notes(view: ClusterView, ui: UiState, width: int) -> list[Row]:

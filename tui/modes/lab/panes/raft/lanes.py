@@ -37,11 +37,11 @@ class _Layout(NamedTuple):
     `status_columns` holds the key and the width of each column that fits.
     """
 
-    left: int
-    cells: int
-    first: int
-    columns: tuple[tuple[str, int], ...]
-    states: dict[NodeId, str]
+    label_width: int
+    entry_count: int
+    first_index: int
+    status_columns: tuple[tuple[str, int], ...]
+    display_states: dict[NodeId, str]
     leader: NodeState | None
     progress: dict[NodeId, PeerProgress]  # by the leader of each node's own side
 
@@ -93,25 +93,27 @@ def _progress_by_voter(view: ClusterView, voters: Sequence[NodeId]) -> dict[Node
 
 def _render_axis(layout: _Layout) -> list[list[Span]]:
     """Return the rows of log indexes and tick marks above the lanes."""
-    numbers = [" "] * layout.cells
-    ticks = [" "] * layout.cells
+    numbers = [" "] * layout.entry_count
+    ticks = [" "] * layout.entry_count
     for index in range(
-        -(-layout.first // AXIS_TICK_ENTRIES) * AXIS_TICK_ENTRIES, layout.first + layout.cells, AXIS_TICK_ENTRIES
+        -(-layout.first_index // AXIS_TICK_ENTRIES) * AXIS_TICK_ENTRIES,
+        layout.first_index + layout.entry_count,
+        AXIS_TICK_ENTRIES,
     ):
         text = str(index)
-        column = index - layout.first
+        column = index - layout.first_index
         start = column - len(text) + 1
         if start >= 0 and all(cell == " " for cell in numbers[max(0, start - 1) : start]):
             numbers[start : column + 1] = text
             ticks[column] = "╷"
     heads: list[list[Span]] = [
-        [("index".ljust(layout.left), "axis"), ("".join(numbers), "axis")],
-        [(" " * layout.left, ""), ("".join(ticks), "axis")],
+        [("index".ljust(layout.label_width), "axis"), ("".join(numbers), "axis")],
+        [(" " * layout.label_width, ""), ("".join(ticks), "axis")],
     ]
-    if layout.columns:
+    if layout.status_columns:
         heads[0].append(("│ ", "axis"))
         heads[1].append(("│", "axis"))
-        heads[0] += [(HEADINGS[name].ljust(cells), "axis") for name, cells in layout.columns]
+        heads[0] += [(HEADINGS[name].ljust(cells), "axis") for name, cells in layout.status_columns]
     return heads
 
 
@@ -157,8 +159,11 @@ def _render_side_separator(view: ClusterView, side: int, layout: _Layout) -> lis
     alive = [v for v in side_voters if is_running(view.nodes[v])]
     status = "has a quorum" if len(alive) >= quorum_size(view) else f"needs {quorum_size(view)}"
     text = f"╳ {side_letter(side)}: {len(alive)} of {len(voters_of(view))} voters running, {status} "
-    line = f"  ┄┄ {text}".ljust(layout.left + layout.cells, "┄")
-    return [(line[: layout.left + layout.cells], "warn"), *([("│", "axis")] if layout.columns else [])]
+    line = f"  ┄┄ {text}".ljust(layout.label_width + layout.entry_count, "┄")
+    return [
+        (line[: layout.label_width + layout.entry_count], "warn"),
+        *([("│", "axis")] if layout.status_columns else []),
+    ]
 
 
 def _render_lane(view: ClusterView, ui: UiState, name: NodeId, layout: _Layout) -> list[Span]:
@@ -166,32 +171,34 @@ def _render_lane(view: ClusterView, ui: UiState, name: NodeId, layout: _Layout) 
     spans = _render_lane_label(view, ui, node, layout)
     state = node.state
     if state is None:
-        spans.append(("no report yet"[: layout.cells], "dim"))
-    elif state.last_index < layout.first or (
-        state.commit < layout.first and state.last_index < layout.first + VISIBLE_ENTRIES_MIN
+        spans.append(("no report yet"[: layout.entry_count], "dim"))
+    elif state.last_index < layout.first_index or (
+        state.commit < layout.first_index and state.last_index < layout.first_index + VISIBLE_ENTRIES_MIN
     ):
         spans += _render_log_tail(state, layout, ascii=ui.ascii)
     else:
         overwritten_from = first_overwritten_index(state, layout.leader)
         used = width_of(spans)
-        for text, style in render_entries(state, layout.first, layout.cells, overwritten_from, ascii=ui.ascii):
-            spans.append((text[: max(0, layout.left + layout.cells - used)], style))
+        for text, style in render_entries(
+            state, layout.first_index, layout.entry_count, overwritten_from, ascii=ui.ascii
+        ):
+            spans.append((text[: max(0, layout.label_width + layout.entry_count - used)], style))
             used += len(text)
-    if layout.columns:
-        spans.append((" " * max(0, layout.left + layout.cells - width_of(spans)), ""))
+    if layout.status_columns:
+        spans.append((" " * max(0, layout.label_width + layout.entry_count - width_of(spans)), ""))
         spans.append(("│ ", "axis"))
         texts = _status_column_values(view, node, layout)
-        spans += [(_pad_to_column(texts[name][0], cells), texts[name][1]) for name, cells in layout.columns]
+        spans += [(_pad_to_column(texts[name][0], cells), texts[name][1]) for name, cells in layout.status_columns]
     return spans
 
 
 def _render_log_tail(state: NodeState, layout: _Layout, *, ascii: bool) -> list[Span]:
     """Draw the last entries of a log that ends before the visible window."""
     if not state.last_index:
-        return [("empty log"[: layout.cells], "dim")]
+        return [("empty log"[: layout.entry_count], "dim")]
     where = f" ends at {state.last_index}"
-    if layout.cells < TAIL_ENTRIES + len(where) + 3:
-        return [(f"←{where}"[: layout.cells], "dim")]
+    if layout.entry_count < TAIL_ENTRIES + len(where) + 3:
+        return [(f"←{where}"[: layout.entry_count], "dim")]
     first = max(1, state.last_index - TAIL_ENTRIES + 1)
     entries = render_entries(state, first, TAIL_ENTRIES + 1, first_overwritten_index(state, layout.leader), ascii=ascii)
     return [("← ", "dim"), *entries, (where, "dim")]
@@ -203,7 +210,7 @@ def _pad_to_column(text: str, column_width: int) -> str:
 
 def _render_lane_label(view: ClusterView, ui: UiState, node: NodeView, layout: _Layout) -> list[Span]:
     lab_state = ui.of(LabState)
-    state = layout.states[node.node]
+    state = layout.display_states[node.node]
     is_selected = node.node == lab_state.cursor
     marked = node.node in lab_state.marked
     spans: list[Span] = [
@@ -212,7 +219,7 @@ def _render_lane_label(view: ClusterView, ui: UiState, node: NodeView, layout: _
     if is_partitioned(view):
         letter = side_letter(node.side)
         spans.append((f"{letter} ", f"side.{letter.lower()}"))
-    spans.append((f"{node.node} ".ljust(layout.left - width_of(spans) - 2), "title" if is_selected else ""))
+    spans.append((f"{node.node} ".ljust(layout.label_width - width_of(spans) - 2), "title" if is_selected else ""))
     spans.append((node_glyph(state, ui.ascii) + " ", state))
     return spans
 

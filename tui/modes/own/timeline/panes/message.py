@@ -36,7 +36,7 @@ _CAUSES = {
 
 
 def selected_message(view: DebugView, ui: UiState) -> ObservedMessage | None:
-    traced = view.branch.trace.message(selection.selected_message(view, ui))
+    traced = view.branch.trace.find_message(selection.selected_message(view, ui))
     return None if traced is None else latest_form(traced)
 
 
@@ -53,7 +53,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     if row is None or row.kind in (FAULT, FOLD):
         return debugger_message.rows(view, ui, width, height)
     trace = view.branch.trace
-    traced = trace.message(selection.selected_message(view, ui))
+    traced = trace.find_message(selection.selected_message(view, ui))
     if traced is not None:
         lines = [*_message_rows(trace, traced, width, height)]
     else:
@@ -94,7 +94,7 @@ def _describe_cause(trace: RunTrace, record: MessageRecord, sent_us: Micros) -> 
     If the cause is inferred to be the sender's last input, include that input's age. The older the input, the more
     likely it is that a timer was the real cause.
     """
-    received = trace.handler_of(record.cause)
+    received = trace.handling_turn(record.cause)
     age = "" if received is None else f", {(sent_us - received.at_us) / MS:.1f} ms earlier"
     return _CAUSES.get(record.cause_kind, "not traced").format(cause=record.cause, age=age)
 

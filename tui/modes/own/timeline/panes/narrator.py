@@ -18,8 +18,8 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     row = selection.selected_row(view, ui)
     notice = selection.debugger_state(ui).notice
     next_step = ""
-    if notice or view.busy or row is None:
-        text = notice or (f"{view.busy} …" if view.busy else "No messages yet.")
+    if notice or view.running_command or row is None:
+        text = notice or (f"{view.running_command} …" if view.running_command else "No messages yet.")
     else:
         text, next_step = _explain_row(view.branch.trace, row, selection.selected_message(view, ui))
     if row is not None and row.kind == HELD and ui.observer:
@@ -44,7 +44,7 @@ def _explain_row(trace: RunTrace, row: DiagramRow, number: int) -> tuple[str, st
         return f"Routine traffic: {summary}.", "Press enter to expand, or / to search for a value or type."
     if row.kind == NOTE:
         return f"{describe_turn(trace, row.turns[0])}.", "Press c for the message that led to this."
-    traced = trace.message(number)
+    traced = trace.find_message(number)
     assert traced is not None, "a row lists only traced messages"
     record = latest_form(traced).record
     route = f"{traced.sent.kind} m{number} from {record.sender} to {record.dest}"

@@ -22,6 +22,8 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
             parts.append((f"{node} is a stale leader", "stale"))
     if waiting := sum(len(row.messages) for row in branch.rows if row.kind == HELD):
         parts.append((f"‖ {count(waiting, 'message')} waiting", "warn"))
-    parts += render_violation(branch, step) or [("no violation" if branch.over else "no violation so far", "good")]
+    parts += render_violation(branch, step) or [
+        ("no violation" if branch.is_finished else "no violation so far", "good")
+    ]
     spans = [span for part in parts for span in ((" · ", "line"), part)]
     return fit([[(" ", ""), *spans[1:]]], width, height, ascii=ui.ascii)

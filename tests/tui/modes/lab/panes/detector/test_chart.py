@@ -48,8 +48,8 @@ def test_peak_shorter_than_a_column_is_plotted() -> None:
     axis = TimeAxis(at(0), 1000 * MS, 3, 0)
     before, during, after = compute_columns(build_history(view, NodePair("n1", "n2")), axis)
     assert (before, after) == (None, None)
-    assert during.phi["akka"] > DEFAULTS.threshold
-    assert during.phi["timeout"] == 3.6  # 450 ms of 1 s, scaled to the threshold
+    assert during.phi_by_detector["akka"] > DEFAULTS.threshold
+    assert during.phi_by_detector["timeout"] == 3.6  # 450 ms of 1 s, scaled to the threshold
 
 
 def test_threshold_line_steps_where_the_threshold_changed() -> None:

@@ -12,7 +12,7 @@ def test_bands_are_sorted_by_size() -> None:
     first, second = bands.group_by_live_set(sample.split_brain())
     assert first.members == sample.SIDE_A
     assert second.members == ("n4", "n9", "n10")
-    assert second.live == ("n4", "n9", "n10", "n11", "n12")
+    assert second.live_set == ("n4", "n9", "n10", "n11", "n12")
 
 
 def test_the_strip_shows_letters_and_shapes_in_column() -> None:

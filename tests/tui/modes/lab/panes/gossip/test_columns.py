@@ -14,11 +14,11 @@ def test_columns_shrink_before_they_are_pooled() -> None:
     for room in (300, 160, 110, 60, 51, 50, 30, 12):
         found = lay_out_columns(view, nodes, room)
         assert found.width <= room
-        assert [node for group in found.groups for node in group] == nodes
-        assert (found.pool == 1) == (room >= 51)
+        assert [node for group in found.sides for node in group] == nodes
+        assert (found.nodes_per_column == 1) == (room >= 51)
         places = [place for side in nodes_by_column(found) for place in side]
         assert [node for place in places for node in place] == nodes
-    assert lay_out_columns(view, nodes, 300).cells == 4
+    assert lay_out_columns(view, nodes, 300).column_width == 4
 
 
 def test_no_column_spans_two_sides() -> None:
