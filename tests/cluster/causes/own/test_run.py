@@ -55,8 +55,8 @@ def test_violation_lists_the_witness_and_the_faults_that_dropped_messages():
 def test_status_reports_the_process_state_of_nodes_but_not_of_clients():
     trace = lost_broadcast().run().trace
     explainer = trace.protocols.explainer
-    assert explainer.status(trace, "n1", 5) == (NodeObserved(5, "n1", "up", None),)
-    assert explainer.status(trace, "c1", 5) == ()
+    assert explainer.describe_status(trace, "n1", 5) == (NodeObserved(5, "n1", "up", None),)
+    assert explainer.describe_status(trace, "c1", 5) == ()
 
 
 def test_events_are_ordered_by_time_not_by_arrival():

@@ -100,7 +100,7 @@ class Driver:
         return panes[(self.ui.pane - 1) % len(panes)]
 
     def row_panes(self, name: str) -> list[SimpleNamespace]:
-        return [SimpleNamespace(cells=70, content_height=4)]
+        return [SimpleNamespace(content_width=70, content_height=4)]
 
 
 def keys_of(driver: Driver, width: int = 200) -> str:

@@ -55,7 +55,7 @@ class FakeRuns:
     async def load_stored_runs(self, slug: str) -> None:
         """Do nothing: there are no stored runs."""
 
-    async def open(self, run_dir: Path) -> None:
+    async def open_finished_run(self, run_dir: Path) -> None:
         self.asked.append(("open", run_dir.name))
 
     async def run(
@@ -126,7 +126,7 @@ class Bench:
         return self._finished_run()[self.ui.pane - 1].name
 
     def row_panes(self, name: str) -> list[SimpleNamespace]:
-        return [SimpleNamespace(cells=78, content_height=16)]  # a zoomed pane at 80x24
+        return [SimpleNamespace(content_width=78, content_height=16)]  # a zoomed pane at 80x24
 
     def _finished_run(self) -> tuple[Pane, ...]:
         panes = PANES.get(self.ui.screen, LiveScreen.PANES)

@@ -62,7 +62,7 @@ def test_manual_partial_fix_is_kept_when_another_part_is_chosen() -> None:
 
 def test_next_run_includes_the_manual_partial_fix(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        IncidentView, "manual_partial_fix", lambda _, side, toggle: {"fencing": "on"} if toggle == "lock" else {}
+        IncidentView, "settings_to_carry_over", lambda _, side, toggle: {"fencing": "on"} if toggle == "lock" else {}
     )
     runs = IncidentRuns(tmp_path, lambda _: None, lambda *_: None, RunDefaults())
     runs.select("stale-lock-holder")
