@@ -131,22 +131,22 @@ async def export_drill(
     """
     epoch = object()
     samples: tuple[Sample, ...] = ()
+    timer: asyncio.TimerHandle | None = None
 
     def refresh() -> None:
         nonlocal samples
         samples = tuple(sample_drill(session, drill, epoch))
 
-    async def refresh_periodically() -> None:
-        while True:
-            await asyncio.sleep(REFRESH_INTERVAL_S)
-            refresh()
+    def refresh_periodically() -> None:
+        nonlocal timer
+        timer = asyncio.get_running_loop().call_later(REFRESH_INTERVAL_S, refresh_periodically)
+        refresh()
 
-    refresh()
+    refresh_periodically()
     follow(lambda: samples)
-    # A TaskGroup would wrap the drill's own errors in an exception group.
-    refresher = asyncio.create_task(refresh_periodically())
     try:
         yield
     finally:
-        refresher.cancel()
+        if timer is not None:
+            timer.cancel()
     refresh()
