@@ -41,7 +41,7 @@ INSTRUCTOR_NAME: Final = "Instructor"
 LINGER_S: Final = 300.0
 HOST_HELP: Final = """\
 Commands:
-  start         start the drill (the commander and the instructor can also start it)
+  start         start the drill (so can the commander and the instructor)
   who           list who is connected
   links         print the links again
   add NAME      add a responder
@@ -93,7 +93,7 @@ class HostPrompt:
         shared.listeners.append(self._on_change)
 
     def introduce(self) -> None:
-        self._write("Team drill. Send each person their own link; anyone who has a link can act in that role.\n")
+        self._write("Send each person their own link. Anyone who has a link can act in its role.\n")
         self._print_links()
         self._write(f"\n{HOST_HELP}\n")
 
@@ -194,7 +194,7 @@ class HostPrompt:
             return
         responders = [each for each in self._shared.team.members if each.is_responder]
         connected = sum(self._shared.count_connections(each) > 0 for each in responders)
-        text = f"{member.name} {'joined' if is_connected else 'left'} ({connected} of {len(responders)} responders)."
+        text = f"{member.name} {'joined' if is_connected else 'left'} ({connected} of {len(responders)} responders connected)."
         is_ready = connected == len(responders) and not self._shared.has_started
         self._write(f"{text} Type `start` to begin." if is_ready else text)
 
@@ -221,8 +221,8 @@ class HostPrompt:
         if self._is_unattended:
             ending = f"Sharing stops {LINGER_S / 60:g} minutes after the last tab is closed."
         if view.debrief is None:
-            return f"The drill ended early: {self._shared.run.view.failure}. {ending}"
-        return f"The drill has ended. The team can read the debrief and download the post-mortem. {ending}"
+            return f"The drill ended early: {self._shared.run.view.failure}\n{ending}"
+        return f"The drill has ended, and the team can download the post-mortem.\n{ending}"
 
 
 def host_team_drill(options: DrillOptions, team: Team, settings: ShareSettings) -> bool:

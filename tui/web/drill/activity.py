@@ -17,8 +17,8 @@ from tui.modes.drill.view import DrillView
 from tui.web.drill.view import Activity
 
 
-def list_activity(log: DrillLog, *, is_for_instructor: bool) -> tuple[Activity, ...]:
-    """Return the pages, the responders' actions, the instructor's remarks and the batch results, oldest first."""
+def list_activity(log: DrillLog, *, is_for_instructor: bool) -> list[Activity]:
+    """Return the pages, the responders' actions, the instructor's remarks and the batch results, unsorted."""
     events = [Activity(alert.at_s, "", f"PAGE {alert.name}: {alert.message}", "bad") for alert in log.alerts]
     events += [
         Activity(record.at_s, record.actor or "", replace(record, actor=UNSET).description) for record in log.actions
@@ -33,7 +33,7 @@ def list_activity(log: DrillLog, *, is_for_instructor: bool) -> tuple[Activity, 
             Activity(batch.ended_s, "", f"batch {batch.number}: {describe_batch(batch)}", "dim")
             for batch in log.batches
         ]
-    return tuple(sorted(events, key=lambda event: event.at_s))
+    return events
 
 
 def list_ground_truth(spec: IncidentSpec, log: DrillLog, view: DrillView) -> tuple[tuple[str, str], ...]:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from itertools import chain
 
+from rich.cells import cell_len, set_cell_size
+
 from scenarios.drill.team import Role
 from tui.modes.drill.panes import console_narrator, debrief_narrator
 from tui.modes.drill.panes.rendering import format_minutes
@@ -180,7 +182,7 @@ def activity(view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _roster_rows(view: TeamView) -> list[Row]:
-    name_cells = max((len(participant.member.name) for participant in view.participants), default=0) + 2
+    name_cells = max((cell_len(participant.member.name) for participant in view.participants), default=0) + 2
     others = [participant for participant in view.participants if not participant.member.is_responder]
     is_numbered = view.member.role == Role.INSTRUCTOR  # the numbers are the keys that show the responders' screens
     rows = [
@@ -198,7 +200,7 @@ def _participant_row(view: TeamView, participant: Participant, number: str, name
     return (
         (number, "key"),
         (" ● ", "good") if participant.is_connected else (" ○ ", "dim"),
-        (f"{member.name:<{name_cells}}", "title" if member == view.member else "text"),
+        (set_cell_size(member.name, name_cells), "title" if member == view.member else "text"),
         (ROLE_NAMES[member.role], "dim"),
         ("" if participant.is_connected else ", not connected", "warn"),
     )

@@ -21,7 +21,7 @@ from tui.modes.drill.run import DrillOptions, DrillRun
 from tui.modes.drill.view import DrillView
 from tui.shell.privacy import redact_paths
 from tui.web.drill.activity import list_activity, list_ground_truth
-from tui.web.drill.view import OBSERVER, Participant, TeamView
+from tui.web.drill.view import OBSERVER, Activity, Participant, TeamView
 
 # Replaces the cause of a failure, which can name the incident or a host path.
 FAILURE_NOTICE = "the host's terminal shows the cause"
@@ -47,6 +47,7 @@ class SharedDrill:
         self._has_started = False
         self._connections = Counter[Member]()
         self._instructors: dict[Member, Instructor] = {}
+        self._injection_results: list[Activity] = []  # at most one per command of the instructor
         self._team_views: dict[bool, TeamView] = {}  # for the instructor (True) and for everyone else
         self.view = self.run.view
         self.run.update_view()
@@ -96,7 +97,13 @@ class SharedDrill:
         self._require_running()
         if member not in self._instructors:
             self._instructors[member] = Instructor(self.run.session, member)
-        response = self._instructors[member].execute(line, lambda result: on_result(redact_paths(result)))
+
+        def report(result: str) -> None:
+            result = redact_paths(result)
+            self._injection_results.append(Activity(self.run.session.now_s, "", result, "warn"))
+            on_result(result)
+
+        response = self._instructors[member].execute(line, report)
         self.run.update_view()
         return response
 
@@ -146,12 +153,15 @@ class SharedDrill:
     def _build_team_view(self, *, is_for_instructor: bool) -> TeamView:
         log = self.run.session.log()
 
+        activity = list_activity(log, is_for_instructor=is_for_instructor)
+        if is_for_instructor:
+            activity += self._injection_results
         return TeamView(
             drill=self.view,
             has_started=self._has_started,
             participants=tuple(Participant(member, self._connections[member] > 0) for member in self.team.members),
             observers=self._connections[OBSERVER],
-            activity=list_activity(log, is_for_instructor=is_for_instructor),
+            activity=tuple(sorted(activity, key=lambda event: event.at_s)),
             ground_truth=list_ground_truth(self._spec, log, self.view) if is_for_instructor else (),
         )
 

@@ -120,7 +120,7 @@ async def serve_stepped_drill(home: Path) -> AsyncIterator[SteppedDrill]:
     """Serve a drill on loopback whose files are under `home`. Fail if a handler or a pane raises an exception."""
     errors: list[Exception] = []
     options = DrillOptions(SPEC, LEVEL, 0, SEED, 1.0, {}, home / "runs", home / "drills", home / "effects", blind=True)
-    with mock.patch.object(run, "create_session", lambda *arguments: SteppedSession(home / "runs")):
+    with mock.patch.object(run, "create_session", side_effect=lambda *arguments: SteppedSession(home / "runs")):
         shared = SharedDrill(options, Team([ANN, BOB, INSTRUCTOR]))
         async with serve_team_drill(shared, ShareSettings(), load_styles(""), errors.append) as site:
             yield SteppedDrill(shared, site)

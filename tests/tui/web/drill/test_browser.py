@@ -5,6 +5,7 @@ Set FAULTLINE_SCREENSHOTS to a directory to keep a screenshot of each step.
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
 import re
@@ -14,6 +15,7 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Page, expect
 
+from scenarios.drill.history import load_all
 from tests.tui.web.browser import TIMEOUT_MS, Browser, screen_lines, wait_for_state, wait_for_text
 from tests.tui.web.drill.host_process import run_host
 from tests.tui.web.drill.stepped import CORRECT_LETTER, FIRST_AFFECTED, LEVEL, SEED, SPEC, SteppedDrill
@@ -92,7 +94,7 @@ async def complete_drill(
 
     async with bob.expect_download() as started:
         await bob.get_by_role("button", name="post-mortem.md").click()
-    post_mortem = Path(await (await started.value).path()).read_text()
+    post_mortem = await asyncio.to_thread((await (await started.value).path()).read_text)
     assert all(text in post_mortem for text in ("Ann", "Bob", "fencing=on", "w1 kept charging"))
     return ann, post_mortem
 
@@ -121,6 +123,6 @@ async def test_team_completes_drill_on_real_processes(browser: Browser, tmp_path
         await wait_for_state(ann, "ended")
     assert code == 0
     assert json.loads(output)
-    (saved,) = tmp_path.glob("**/drills/*.json")
-    actors = {(each["actor"], each["action"]["verb"]) for each in json.loads(saved.read_text())["log"]["actions"]}
+    (saved,), _ = load_all(tmp_path / "state" / "faultline" / "drills")
+    actors = {(record.actor, record.action.verb) for record in saved.log.actions}
     assert actors >= {("Bob", "take"), ("Bob", "pin"), ("Bob", "set"), ("Ann", "severity"), ("Ann", "over")}

@@ -24,6 +24,10 @@ from tui.web.drill.view import OBSERVER
 from tui.web.messages import CloseCode
 
 
+def read_all_files(directory: Path) -> bytes:
+    return b"".join(path.read_bytes() for path in directory.rglob("*") if path.is_file())
+
+
 def open_prompt(drill: SteppedDrill) -> tuple[HostPrompt, list[str]]:
     printed: list[str] = []
     return HostPrompt(drill.shared, drill.site, printed.append), printed
@@ -147,7 +151,7 @@ async def test_interrupted_drill_resumes_with_its_team_and_new_links(tmp_path: P
         assert await bob.wait_for_close() == CloseCode.ENDED
         assert await first.process.wait() == INTERRUPTED
         await first.process.communicate()
-    stored = b"".join(path.read_bytes() for path in tmp_path.rglob("*") if path.is_file())
+    stored = read_all_files(tmp_path)
     assert b"before the interruption" in stored
     assert not any(urlsplit(url).fragment.encode() in stored for url in first.links.values())
     async with run_host(tmp_path, "--join") as second, connect(second.links["Ann"]) as ann:

@@ -65,7 +65,7 @@ sys.addaudithook(_audit)
 
 @contextmanager
 def recording_host_access() -> Iterator[list[str]]:
-    """Collect the processes that are started or signalled, and the files that are opened, except modules and checkpoints."""
+    """Collect the processes started or signalled and the files opened, except modules and checkpoints."""
     _host_access.append([])
     try:
         yield _host_access[-1]

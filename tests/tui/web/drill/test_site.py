@@ -122,6 +122,16 @@ async def test_instructor_watches_pauses_and_hints(drill: SteppedDrill) -> None:
     assert not drill.session.is_held
 
 
+async def test_only_the_instructor_sees_the_result_of_an_injection(drill: SteppedDrill, tmp_path: Path) -> None:
+    await drill.start()
+    drill.shared.instruct(INSTRUCTOR, "inject crash nobody", lambda result: None)
+    ((_, on_result, _),) = drill.session.driver._queued_injections
+    on_result(f"failed: cannot read {tmp_path}/nobody.pid")
+    drill.shared.run.update_view()
+    assert [event.text for event in drill.shared.team_view(INSTRUCTOR).activity] == ["failed: cannot read nobody.pid"]
+    assert drill.shared.team_view(BOB).activity == ()
+
+
 @pytest.mark.parametrize("member", MEMBERS, ids=lambda member: member.role)
 async def test_only_the_instructor_receives_the_answer(drill: SteppedDrill, member: Member, tmp_path: Path) -> None:
     async with join(drill, member) as client:

@@ -45,11 +45,10 @@ class _MatchCache:
     def get(self, view: DrillView, ui: UiState) -> SearchResult:
         state = ui.of(DrillState)
         is_search = is_searching_all_batches(ui)
-        filters = ui.filter, is_search, state.batch, state.process_filter
-        sources: tuple[object, ...] = (view.search, view.batches)
-        if not is_search:
-            batch = view.shown_batch(state.batch)
-            sources = (batch.number, batch.observation) if batch is not None else (None, None)
+        filters: tuple[object, ...] = ui.filter, is_search, state.batch, state.process_filter
+        batches = view.batches[-2:] if is_search else tuple(filter(None, [view.shown_batch(state.batch)]))
+        filters += tuple((batch.number, batch.state) for batch in batches)
+        sources = (view.search if is_search else None, *(batch.observation for batch in batches))
         cached_sources, result = self._results.pop(filters, ((), None))
         if result is None or not all(map(operator.is_, sources, cached_sources)):
             result = _search_all(view, ui.filter) if is_search else _filter_batch(view, ui)
