@@ -82,7 +82,10 @@ def _leader_rows(leaders: list[dict[str, Any]], *, with_times: bool = False) -> 
 
 def _warning_rows(warnings: list[dict[str, Any]]) -> list[Row]:
     rows = [
-        ("warning", f"{each['node']} at {each['at_ms'] / 1000:.1f} s: {each['text'].removeprefix(each['node'] + ' ')}")
+        (
+            "warning",
+            f"{each['node'] or 'lab'} at {each['at_ms'] / 1000:.1f} s: {each['text'].removeprefix(each['node'] + ' ')}",
+        )
         for each in warnings[:_WARNINGS_SHOWN_MAX]
     ]
     hidden = len(warnings) - len(rows)

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 
 from msgspec.structs import replace
 
+from cluster.commands import Roster, resolve
 from cluster.core.errors import UsageError
+from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.server_names import name_servers
 from tui.modes.lab.copy_text import format_events, format_selected_row
-from tui.modes.lab.panes.fault_preview import build_partition_command, preview_command, target_nodes
+from tui.modes.lab.panes.fault_preview import preview_command, target_nodes
 from tui.modes.lab.panes.log_lines import filtered_groups, key_after_move
 from tui.modes.lab.reducer import LogLineSelected
 from tui.modes.own.controller import OwnController
@@ -45,10 +48,7 @@ class ServersController(OwnController):
         """Preview a partition of the marked servers, or else of a minority that includes the leader."""
         roster = self._roster
         try:
-            if self._state.marked or len(roster.voters) >= _VOTERS_FOR_MINORITY:
-                sides = build_partition_command(self._store.ui, roster).removeprefix("partition ")
-            else:
-                sides = f"{roster.leader or self._state.cursor} | rest"
+            sides = f"{','.join(sorted_by_number(self._choose_side(roster)))} | rest"
             preview = preview_command(f"partition {sides}", roster, self._dialect)
         except UsageError as error:
             self._dashboard.show_toast(name_servers(self._store.view, str(error)), bad=True)
@@ -56,6 +56,13 @@ class ServersController(OwnController):
         command = f"{verb} {sides}"
         label = f"{command}   enter apply · e edit · esc cancel"
         self._store.dispatch(r.PromptOpened(Prompt("cut", label, command, preview)))
+
+    def _choose_side(self, roster: Roster) -> Sequence[NodeId]:
+        if self._state.marked:
+            return self._state.marked
+        if len(roster.voters) >= _VOTERS_FOR_MINORITY:
+            return resolve(("minority",), roster)
+        return (roster.leader or self._state.cursor,)
 
     def _handle_menu_key(self, prompt: Prompt, key: str, character: str) -> None:
         if any(choice.key == key for choice in DEGRADE_MENU):
