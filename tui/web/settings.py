@@ -108,19 +108,25 @@ class ShareSettings(NamedTuple):
 
         The port is ignored, because a tunnel or a proxy may change it.
         """
-        match = _HOST_HEADER.fullmatch(header)
-        if match is None:
-            return False
-        host = match["host"].lower()
-        is_public_host = self.public_url is not None and host == self.public_url.host
-        return is_public_host or is_loopback(host) or host == self._bind_host
+        host = _host_name(header)
+        return self._is_direct(host) or (self.public_url is not None and host == self.public_url.host)
 
     def allows_origin(self, origin: str, host_header: str) -> bool:
-        """Return whether an `Origin` header names this server's own page. Check `host_header` first."""
-        is_public_origin = self.public_url is not None and origin.lower() == self.public_url.origin
-        return is_public_origin or origin.lower() == f"{self.scheme}://{host_header.lower()}"
+        """Return whether an `Origin` header names this server's page, at its public URL or reached directly."""
+        if self.public_url is not None and origin.lower() == self.public_url.origin:
+            return True
+        return self._is_direct(_host_name(host_header)) and origin.lower() == f"{self.scheme}://{host_header.lower()}"
+
+    def _is_direct(self, host: str) -> bool:
+        return is_loopback(host) or host == self._bind_host
 
     @property
     def _bind_host(self) -> str:
         address = ipaddress.ip_address(self.bind)
         return f"[{address}]" if address.version == 6 else str(address)
+
+
+def _host_name(header: str) -> str:
+    """Return the host of a `Host` header in lower case, or "" if the header is malformed."""
+    match = _HOST_HEADER.fullmatch(header)
+    return match["host"].lower() if match else ""

@@ -1,0 +1,107 @@
+"""`--share` on each command in a real terminal: the mirror, the secrecy of the token, and cleanup."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+import shutil
+import signal
+import socket
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import psutil
+import pytest
+
+from tests.architecture.source import CHECKOUT
+from tests.e2e.terminal import Terminal
+from tests.tui.web.client import connect
+from tui.web.messages import CloseCode
+
+pytestmark = [
+    pytest.mark.exhaustive,
+    pytest.mark.processes,
+    pytest.mark.terminal,
+    pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed: apt-get install tmux"),
+]
+
+LINK = r"│ (http://127\.0\.0\.1:\d+/#[0-9a-f]{32})"
+
+
+@pytest.fixture
+def terminal(runtime: Path) -> Iterator[Terminal]:
+    with closing(Terminal(runtime, 120, 36)) as opened:
+        yield opened
+
+
+def start_shared(terminal: Terminal, runtime: Path, *arguments: str) -> str:
+    """Start a command with `--share`, with all its files in `runtime`. Return the link from its dialog."""
+    terminal.start(*arguments, "--share", redirected=f"2>{runtime}/errors", XDG_STATE_HOME=str(runtime))
+    return re.findall(LINK, terminal.until(LINK))[0]
+
+
+async def watch_until_quit(terminal: Terminal, url: str, text: str) -> None:
+    async with connect(url) as client:
+        await client.wait_for_text(text)
+        terminal.press("Enter")
+        terminal.until(gone=LINK)
+        terminal.press("C-q")
+        assert await client.wait_for_close() == CloseCode.ENDED
+    assert not any(urlsplit(url).fragment in message for message in client.received)
+    assert url in terminal.wait_for_exit()  # it was also printed
+
+
+@pytest.mark.parametrize(
+    ("arguments", "text"),
+    [
+        (("demo", "--only", "stale-lock-holder"), "DEMO"),
+        (("debug", "4", "--calm", "--steps", "200"), "seed 4"),
+        (("own", str(CHECKOUT / "cluster/examples/echo.py"), "-w", "echo", "-n", "1"), "n0"),
+    ],
+    ids=["demo", "debug", "own"],
+)
+async def test_command_is_mirrored(terminal: Terminal, runtime: Path, arguments: tuple[str, ...], text: str) -> None:
+    await watch_until_quit(terminal, start_shared(terminal, runtime, *arguments), text)
+
+
+def files_containing(folder: Path, text: str) -> list[Path]:
+    return [path for path in folder.rglob("*") if path.is_file() and text.encode() in path.read_bytes()]
+
+
+async def test_lab_and_its_replay_are_mirrored_and_store_no_token(terminal: Terminal, runtime: Path) -> None:
+    recording = str(runtime / "run.flt")
+    url = start_shared(terminal, runtime, "live", "-n", "1", "--record", recording)
+    token = urlsplit(url).fragment
+    terminal.until("1/1 QUORUM")
+    terminal.press("y")
+    for process in psutil.Process(terminal.shell).children(recursive=True):
+        assert token not in repr((process.cmdline(), process.environ()))
+    await watch_until_quit(terminal, url, "1/1 QUORUM")
+    assert files_containing(runtime, token) == []
+    await watch_until_quit(terminal, start_shared(terminal, runtime, "replay", recording), "REPLAY")
+
+
+async def test_kill_leaves_no_listener_or_child(terminal: Terminal, runtime: Path) -> None:
+    url = start_shared(terminal, runtime, "live", "-n", "1")
+    port = urlsplit(url).port
+    async with connect(url) as client:
+        await client.wait_for_text("1/1 QUORUM")
+        (dashboard,) = psutil.Process(terminal.shell).children()
+        children = dashboard.children(recursive=True)
+        assert children
+        assert not [each for child in children for each in child.net_connections() if each.laddr.port == port]
+        os.kill(dashboard.pid, signal.SIGKILL)
+        assert await client.wait_for_close() != CloseCode.ENDED
+    await asyncio.to_thread(terminal.wait_for, lambda: not any(map(is_running, children)))
+    with pytest.raises(ConnectionRefusedError):
+        socket.create_connection(("127.0.0.1", port))
+
+
+def is_running(process: psutil.Process) -> bool:
+    try:
+        return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
+        return False

@@ -1,0 +1,105 @@
+"""The mirror of a running dashboard, and the host's links dialog."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+from textual.pilot import Pilot
+
+from tests.tui.fake_session import FakeSession
+from tests.tui.running_app import painted, text_of, toasts
+from tests.tui.sample_raft_gossip import healthy
+from tests.tui.web.client import Client, connect
+from tests.tui.web.sample_screen import SampleScreen
+from tui.app import DashboardOptions, FaultlineApp
+from tui.state import UiState
+from tui.terminal.snapshot import render_text
+from tui.web.host.mode import MirrorMode
+from tui.web.limits import Limits
+from tui.web.links import Link, LinkTable
+from tui.web.messages import CloseCode
+from tui.web.server import serve
+from tui.web.settings import ShareSettings
+from tui.widgets.rows import RowPane
+
+
+class Host(NamedTuple):
+    app: FaultlineApp
+    pilot: Pilot[None]
+    links: LinkTable
+    link: Link
+
+    async def press(self, *keys: str) -> None:
+        for key in keys:
+            await self.pilot.press(key)
+            await painted(self.pilot)
+
+    async def wait_until_mirrored(self, client: Client) -> None:
+        await painted(self.pilot)
+        await client.wait_until(lambda: [line.rstrip() for line in client.lines] == render_text(self.app).splitlines())
+
+
+@asynccontextmanager
+async def shared_dashboard(state_dir: Path | None = None) -> AsyncIterator[Host]:
+    async with serve(ShareSettings(), Limits(pending_s=600, ping_interval_s=600)) as links:
+        mode = MirrorMode(links)
+        options = DashboardOptions([mode], state_dir=state_dir)
+        app = FaultlineApp(FakeSession(), healthy(), UiState(), dashboard_options=options)
+        async with app.run_test(size=(80, 24), notifications=True) as pilot:
+            await painted(pilot)
+            yield Host(app, pilot, links, mode.link)
+
+
+async def test_mirror_follows_screens_dialogs_and_size() -> None:
+    async with shared_dashboard() as host, connect(host.link.url) as client:
+        await client.wait_for_text("NODES")
+        for key in ("escape", "2", "question_mark", "escape"):
+            await host.press(key)
+            await host.wait_until_mirrored(client)
+        await host.pilot.resize_terminal(100, 30)
+        await host.wait_until_mirrored(client)
+        assert len(client.lines) == 30
+
+
+@pytest.mark.parametrize("key", ["y", "ctrl+c"], ids=["copied", "below the quit dialog"])
+async def test_token_is_never_mirrored_or_saved(key: str, tmp_path: Path) -> None:
+    async with shared_dashboard(tmp_path) as host, connect(host.link.url) as client:
+        await client.wait_for_text("NODES")
+        assert host.link.url in text_of(host.app, "overlay")
+        host.app.screen.query_one(RowPane).post_message(RowPane.Selected(host.link.token))
+        await painted(host.pilot)
+        await host.press(key)
+        assert host.app.clipboard == (host.link.url if key == "y" else host.link.token)
+        await host.pilot.resize_terminal(110, 31)  # the mirror is sent again in full
+        await client.wait_until(lambda: len(client.lines) == 31)
+        saved = await asyncio.to_thread(lambda: [path.read_text() for path in tmp_path.iterdir()])
+        assert not any(host.link.token[:8] in text for text in (*client.received, *toasts(host.app), *saved))
+        assert not any("Browser links" in message for message in client.received)
+
+
+async def test_dialog_counts_viewers_and_revokes_after_confirmation() -> None:
+    async with shared_dashboard() as host, connect(host.link.url) as client:
+        old_url = host.link.url
+        await client.wait_for_text("ctrl+l 1 viewer ")
+        await host.press("escape", "ctrl+l", "x", "r", "x")
+        assert host.link.url == old_url
+        assert "1 connected" in text_of(host.app, "overlay")
+        await host.press("x")
+        assert await client.wait_for_close() == CloseCode.REVOKED
+        assert "http" not in text_of(host.app, "overlay")
+        await host.press("r")
+        assert host.link.url not in ("", old_url)
+        assert host.link.url in text_of(host.app, "overlay")
+
+
+async def test_dialog_scrolls_to_the_selected_link() -> None:
+    async with shared_dashboard() as host:
+        *_, last = [host.links.add(f"responder {number}", SampleScreen().connect) for number in range(12)]
+        await host.press("up", "y")
+        assert last.url in text_of(host.app, "overlay")
+        assert host.app.clipboard == last.url
