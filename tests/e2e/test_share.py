@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import re
+import shlex
 import shutil
 import signal
 import socket
@@ -18,6 +19,8 @@ import pytest
 
 from tests.architecture.source import CHECKOUT
 from tests.e2e.terminal import Terminal
+from tests.e2e.test_lowest_versions import BASE, EXTRAS, Installation, pin_lower_bounds, wheel  # noqa: F401
+from tests.tui.web.browser import open_browser, wait_for_state, wait_for_text
 from tests.tui.web.client import connect
 from tui.web.messages import CloseCode
 
@@ -39,7 +42,7 @@ def terminal(runtime: Path) -> Iterator[Terminal]:
 
 def start_shared(terminal: Terminal, runtime: Path, *arguments: str) -> str:
     """Start a command with `--share`, with all its files in `runtime`. Return the link from its dialog."""
-    terminal.start(*arguments, "--share", redirected=f"2>{runtime}/errors", XDG_STATE_HOME=str(runtime))
+    terminal.start(*arguments, "--share", redirected=f"2>{runtime}/errors", XDG_STATE_HOME=f"{runtime}/state")
     return re.findall(LINK, terminal.until(LINK))[0]
 
 
@@ -57,7 +60,7 @@ async def watch_until_quit(terminal: Terminal, url: str, text: str) -> None:
 @pytest.mark.parametrize(
     ("arguments", "text"),
     [
-        (("demo", "--only", "stale-lock-holder"), "DEMO"),
+        (("demo", "--only", "stale-lock-holder"), "1 of 1"),
         (("debug", "4", "--calm", "--steps", "200"), "seed 4"),
         (("own", str(CHECKOUT / "cluster/examples/echo.py"), "-w", "echo", "-n", "1"), "n0"),
     ],
@@ -105,3 +108,21 @@ def is_running(process: psutil.Process) -> bool:
         return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
     except psutil.NoSuchProcess:
         return False
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(1_200)
+async def test_installed_wheel_serves_the_page(wheel: Path, terminal: Terminal, runtime: Path) -> None:  # noqa: F811
+    """Install the wheel with the lowest allowed dependencies. This needs a package index and Chromium."""
+    installation = Installation(runtime)
+    installation.pip("install", "--no-compile", f"{wheel}[web]", *pin_lower_bounds([*BASE, *EXTRAS["web"]]))
+    settings = [f"{name}={value}" for name, value in installation.settings.items()]
+    command = ["env", "-u", "PYTHONPATH", f"XDG_RUNTIME_DIR={runtime}", *settings, str(installation.script)]
+    terminal.type_line(f"cd {runtime}; clear; {shlex.join(command)} live -n 1 --share; echo over $?")
+    async with open_browser() as browser:
+        page = await browser.open(re.findall(LINK, terminal.until(LINK))[0])
+        await wait_for_text(page, "1/1 QUORUM")
+        terminal.press("C-q")
+        await wait_for_state(page, "ended")
+    assert browser.problems == []
+    terminal.wait_for_exit()

@@ -65,6 +65,8 @@ def _lay_out(modes: ModeSet, ui: UiState, width: int) -> tuple[Row, dict[str, ra
     """Lay out the current mode's keys. Return the row, and the columns of each action."""
     mode = modes.current(ui)
     footer = mode.footer(ui)
+    for added in (other.footer(ui) for other in modes.modes if not other.screens):
+        footer = footer._replace(groups=(*footer.groups, *added.groups), labels={**footer.labels, **added.labels})
     scopes = mode.scopes(ui)
     keys = []
     for position, group in enumerate(footer.groups):

@@ -111,7 +111,7 @@ class Mode(Generic[ControllerT_co]):
         return SHELL_SCOPES | {self.name}
 
     def footer(self, ui: UiState) -> Footer:
-        """Return the key row."""
+        """Return the key row. The keys of a mode without screens are appended to the row of every other mode."""
         return Footer((GENERAL_KEYS,))
 
     def help(self, ui: UiState) -> ModeHelp:

@@ -148,24 +148,23 @@ async def test_interactive_page_sends_input_and_downloads(browser: Browser) -> N
 
 
 @asynccontextmanager
-async def run_nginx(folder: Path, server: str, listening: socket.socket) -> AsyncIterator[None]:
-    """Run nginx with one `server` block. It inherits `listening`, so it can be used at once."""
+async def run_nginx(folder: Path, server: str) -> AsyncIterator[None]:
+    """Run nginx with one `server` block, as a single process with all its files in `folder`."""
     temporary = "".join(f"{kind}_temp_path {folder};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
     (folder / "nginx.conf").write_text(
-        f"daemon off; master_process off; pid {folder}/nginx.pid; events {{}} "
+        f"daemon off; master_process off; pid {folder}/nginx.pid; error_log stderr notice; events {{}} "
         f"http {{ access_log {folder}/access.log; {temporary} {server} }}"
     )
-    listening.setblocking(False)
     process = await asyncio.create_subprocess_exec(
-        *(NGINX, "-p", folder, "-e", folder / "error.log", "-c", folder / "nginx.conf"),
-        env={"NGINX": f"{listening.fileno()};"},
-        pass_fds=[listening.fileno()],
+        NGINX, "-p", folder, "-e", "stderr", "-c", folder / "nginx.conf", stderr=asyncio.subprocess.PIPE
     )
     try:
+        await process.stderr.readuntil(b"nginx/")  # it logs its version once it is listening
         yield
     finally:
-        process.terminate()
-        await process.wait()
+        if process.returncode is None:
+            process.terminate()
+        await process.communicate()
 
 
 @pytest.mark.skipif(NGINX is None, reason="needs nginx")
@@ -173,30 +172,29 @@ async def run_nginx(folder: Path, server: str, listening: socket.socket) -> Asyn
 async def test_documented_nginx_configuration_works_and_logs_no_token(
     upstream_path: str, browser: Browser, certificate: tuple[Path, Path], tmp_path: Path
 ) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as proxy_socket:
-        with socket.create_server(("127.0.0.1", 0)) as probe:
-            port = probe.getsockname()[1]
-        proxy_address = f"127.0.0.1:{proxy_socket.getsockname()[1]}"
-        server = re.findall(r"```nginx\n(.*?)```", (CHECKOUT / "docs" / "sharing.md").read_text(), re.DOTALL)[0]
-        for documented, local in {
-            "listen 443": f"listen {proxy_address}",
-            "127.0.0.1:8700": f"127.0.0.1:{port}{upstream_path}",
-            "/etc/ssl/lab.pem": str(certificate[0]),
-            "/etc/ssl/lab.key": str(certificate[1]),
-        }.items():
-            assert documented in server
-            server = server.replace(documented, local)
-        settings = ShareSettings(port=port, public_url=parse_public_url(f"https://{proxy_address}/faultline"))
-        async with serve(settings, PATIENT) as links, run_nginx(tmp_path, server, proxy_socket):
-            screen = SampleScreen(page=Page(downloads=("a.md",)))
-            link = links.add("viewers", screen.connect, downloads={"a.md": lambda: b"report"})
-            token = link.token
-            page = await browser.open(link.url.replace("/#", "#"))  # without the trailing slash
-            await wait_for_text(page, "first screen")
-            async with page.expect_download():
-                await page.get_by_role("button").click()
-            link.revoke()
-            await wait_for_state(page, "revoked")
+    with socket.create_server(("127.0.0.1", 0)) as first, socket.create_server(("127.0.0.1", 0)) as second:
+        port = first.getsockname()[1]
+        proxy_address = f"127.0.0.1:{second.getsockname()[1]}"
+    server = re.findall(r"```nginx\n(.*?)```", (CHECKOUT / "docs" / "sharing.md").read_text(), re.DOTALL)[0]
+    for documented, local in {
+        "listen 443": f"listen {proxy_address}",
+        "127.0.0.1:8700": f"127.0.0.1:{port}{upstream_path}",
+        "/etc/ssl/lab.pem": str(certificate[0]),
+        "/etc/ssl/lab.key": str(certificate[1]),
+    }.items():
+        assert documented in server
+        server = server.replace(documented, local)
+    settings = ShareSettings(port=port, public_url=parse_public_url(f"https://{proxy_address}/faultline"))
+    async with serve(settings, PATIENT) as links, run_nginx(tmp_path, server):
+        screen = SampleScreen(page=Page(downloads=("a.md",)))
+        link = links.add("viewers", screen.connect, downloads={"a.md": lambda: b"report"})
+        token = link.token
+        page = await browser.open(link.url.replace("/#", "#"))  # without the trailing slash
+        await wait_for_text(page, "first screen")
+        async with page.expect_download():
+            await page.get_by_role("button").click()
+        link.revoke()
+        await wait_for_state(page, "revoked")
     log = (tmp_path / "access.log").read_text()
     assert "/faultline/download/a.md" in log
     assert token not in log
