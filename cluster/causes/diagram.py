@@ -3,7 +3,7 @@
 Related messages, such as one broadcast, share a row even if others arrived in between. Consecutive rows of routine
 traffic are collapsed into one row, called a *fold*. A message is *routine* if its kind is unimportant or it arrives too
 late to matter, and it has no visible effect on its receiver. Routine messages of a *background* kind, such as gossip,
-appear only inside folds (see `explainer.Traffic`).
+appear only inside folds (see `explainer.Prominence`).
 
 A *step* is one numbered event of the run, and a *turn* is one node's handling of one input.
 

@@ -313,7 +313,7 @@ def _merge_into_regions(lines: Sequence[int], width: int) -> Iterator[Region]:
             first = index + 1
 
 
-# ASCII forms of the glyphs in borders and key hints. `plain` translates the others.
+# ASCII forms of the glyphs in borders and key hints. `translate_if_ascii` handles the others.
 _BORDER_ASCII_TRANSLATION = str.maketrans("╭╮╰╯╌⇧↑←→", "++++-^^<>")
 
 

@@ -20,7 +20,7 @@ def find_leader(view: ClusterView) -> NodeId | None:
 
 
 def node_state(view: ClusterView, node: NodeId) -> str:
-    """Return a key of `node_glyphs.SHAPES`. A running node that is not known to lead is a "follower"."""
+    """Return a key of `node_glyphs.NODE_GLYPHS`. A running node that is not known to lead is a "follower"."""
     process = view.nodes[node].process
     if process in _PROCESS_STATES and not (process == "paused" and view.frozen):
         return _PROCESS_STATES[process]
