@@ -19,8 +19,8 @@ _CLAUSE_END = re.compile(r"[:,;] | \(")
 _SPACE_WITHIN_NUMBER = re.compile(r"(?<=\d) (?=\d{3}\b)")  # 4 000 on two lines would be read as 4
 # One ASCII character for each glyph that a pane may draw, so that widths are preserved.
 ASCII_TRANSLATION = str.maketrans(
-    "—┃│╷┆┄─━╍▶╳╱░▒▓█▉▊▋▌▍▎▏▸•·…–−←→↑↓⇧“”×±≥µφ✓★●▲◆‖✖○◌◉◐»∴∷↕▾◷▤⋮◀╎✗┼",
-    '-||.:--=->X/:%%########>*..--<>^v^""x~>upy*o^!=x.?@+>::%vcd:<:X+',
+    "—┃│╷┆┄─━╍▶╳╱░▒▓█▉▊▋▌▍▎▏▸•·…–−←→↑↓⇧“”’×±≥µφ✓★●▲◆‖✖○◌◉◐»∴∷↕▾◷▤⋮◀╎✗┼",
+    '-||.:--=->X/:%%########>*..--<>^v^""\'x~>upy*o^!=x.?@+>::%vcd:<:X+',
 )
 
 
