@@ -194,7 +194,8 @@ class HostPrompt:
             return
         responders = [each for each in self._shared.team.members if each.is_responder]
         connected = sum(self._shared.count_connections(each) > 0 for each in responders)
-        text = f"{member.name} {'joined' if is_connected else 'left'} ({connected} of {len(responders)} responders connected)."
+        event = "joined" if is_connected else "left"
+        text = f"{member.name} {event} ({connected} of {len(responders)} responders connected)."
         is_ready = connected == len(responders) and not self._shared.has_started
         self._write(f"{text} Type `start` to begin." if is_ready else text)
 

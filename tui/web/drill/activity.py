@@ -47,7 +47,8 @@ def list_ground_truth(spec: IncidentSpec, log: DrillLog, view: DrillView) -> tup
         declared = f"declared SEV{view.severity}" if view.severity else "none declared"
         answers.append(("severity", f"SEV{spec.drill.severity} ({declared})"))
     if log.rubric.fixes:
-        answers.append(("fix", ", ".join(min(log.rubric.fixes, key=len))))
+        smallest_fix = min(log.rubric.fixes, key=len)
+        answers.append(("fix", ", ".join(smallest_fix)))
     if view.detail_question:
         details = tuple(dict.fromkeys(detail for batch in log.batches for detail in batch.truth.details))
         accepted = format_details(details) if details else "known after the first affected batch"

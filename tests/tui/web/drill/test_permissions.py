@@ -247,7 +247,7 @@ async def test_new_action_is_denied_until_it_is_listed(drill: SteppedDrill, monk
     monkeypatch.setattr(TeamMode, "actions", (*TeamMode.actions, new))
     await drill.run_to_page()
     press(open_console(drill, ANN), "X")
-    monkeypatch.setitem(permissions.ALLOWED_ACTIONS, ANN.role, permissions.ALLOWED_ACTIONS[ANN.role] | {"new"})  # type: ignore[call-overload]
+    monkeypatch.setitem(permissions.ALLOWED_ACTIONS, ANN.role, permissions.ALLOWED_ACTIONS[ANN.role] | {"new"})
     with pytest.raises(KeyError, match="new"):  # the key now reaches the controller, which has no handler for it
         press(open_console(drill, ANN), "X")
 
@@ -256,7 +256,7 @@ async def test_drill_rejects_what_a_wrong_allow_list_lets_through(
     drill: SteppedDrill, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     everything = frozenset(action.name for action in ALL_ACTIONS if action.scope != "instructor")
-    monkeypatch.setitem(permissions.ALLOWED_ACTIONS, OBSERVER.role, everything)  # type: ignore[call-overload]
+    monkeypatch.setitem(permissions.ALLOWED_ACTIONS, OBSERVER.role, everything)
     await page_and_pin(drill)
     console = open_console(drill, OBSERVER)
     with recording_host_access() as host_access:

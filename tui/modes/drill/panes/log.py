@@ -8,7 +8,6 @@ and line number, such as `4:ledger/payd:12`.
 
 from __future__ import annotations
 
-import operator
 import re
 from bisect import bisect
 from collections.abc import Sequence
@@ -45,12 +44,14 @@ class _MatchCache:
     def get(self, view: DrillView, ui: UiState) -> SearchResult:
         state = ui.of(DrillState)
         is_search = is_searching_all_batches(ui)
-        filters: tuple[object, ...] = ui.filter, is_search, state.batch, state.process_filter
+        filters = ui.filter, is_search, state.batch, state.process_filter
         batches = view.batches[-2:] if is_search else tuple(filter(None, [view.shown_batch(state.batch)]))
-        filters += tuple((batch.number, batch.state) for batch in batches)
-        sources = (view.search if is_search else None, *(batch.observation for batch in batches))
+        sources = (
+            view.search if is_search else None,
+            *(part for batch in batches for part in (batch.number, batch.state, batch.observation)),
+        )
         cached_sources, result = self._results.pop(filters, ((), None))
-        if result is None or not all(map(operator.is_, sources, cached_sources)):
+        if result is None or [*map(id, sources)] != [*map(id, cached_sources)]:
             result = _search_all(view, ui.filter) if is_search else _filter_batch(view, ui)
         self._results[filters] = sources, result
         if len(self._results) > CACHED_FILTERS_MAX:

@@ -207,6 +207,8 @@ async def _reading(terminal: Terminal) -> AsyncIterator[None]:
     """Read the terminal's output during the block, because a full terminal buffer would block the server."""
     loop = asyncio.get_running_loop()
 
+    timer: asyncio.TimerHandle
+
     def read() -> None:
         nonlocal timer
         terminal.read_for(0)
