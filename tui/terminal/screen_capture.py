@@ -54,6 +54,6 @@ def capture_screen(app: App[Any]) -> Capture | None:
             chops = compositor._render_chops(compositor.size.region, lambda y: True)
     finally:
         visible_screen_stack.reset(token)
-    lines = [[segment for strip in chop.values() if strip is not None for segment in strip] for chop in chops]
+    lines = [[segment for strip in filter(None, chop.values()) for segment in strip] for chop in chops]
     colours = app.theme_variables
     return Capture(compositor.size.width, lines, Color.parse(colours["foreground"]), Color.parse(colours["background"]))
