@@ -244,7 +244,9 @@ class _OutlineBuilder:
     def _follow_leaders(self, number: int, at_us: Micros) -> None:
         """Start a new leader span if the leader changed or was lost."""
         leader_terms = self._view.leader_terms
-        term = leader_terms[-1].term if leader_terms and not leader_terms[-1].ended_us else 0
+        has_leader = bool(leader_terms) and not leader_terms[-1].ended_us
+        # Term 0 means "no leader" in a span, so the leaders of a system without terms are numbered instead.
+        term = (leader_terms[-1].term or self._view.leader_terms_total) if has_leader else 0
         if self._view.closed:
             if self._lost_leader is not None and len(self._leader_spans) > 1:
                 self._leader_spans.pop()  # the leader stopped as part of the shutdown
@@ -303,7 +305,9 @@ class _OutlineBuilder:
 
 
 def _leader_text(before: ClusterView, view: ClusterView, event: e.RoleReported) -> str:
-    return f"{event.node} wins term {event.term}" if event.role == "leader" else ""
+    if event.role != "leader":
+        return ""
+    return f"{event.node} wins term {event.term}" if event.term else f"{event.node} becomes leader"
 
 
 def _fault_began_text(before: ClusterView, view: ClusterView, event: e.FaultBegan) -> str:

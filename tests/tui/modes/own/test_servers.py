@@ -7,9 +7,10 @@ from contextlib import asynccontextmanager
 import pytest
 
 from cluster.commands import parse
-from cluster.telemetry.chapters import Chapter, Outline, Position
+from cluster.telemetry.chapters import Chapter, Outline, Position, build_outline
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import EMPTY
+from tests.cluster.causes.own.sample_lab import SampleLab
 from tests.tui.fake_session import FakeSession
 from tests.tui.modes.own.sample_servers import sample_servers, split_brain
 from tests.tui.modes.own.test_app import User
@@ -93,6 +94,16 @@ def test_replay_chapters_name_the_servers():
     named = with_named_chapters(lab.view, position).outline
     assert named.chapters[0].text == "etcd2 wins term 3"
     assert with_named_chapters(lab.view, position).outline is named
+
+
+def test_replay_shows_no_leaderless_period_between_leaders_without_terms():
+    lab = SampleLab()
+    lab.elect("n1", 0)
+    lab.tick(5_000_000)
+    lab.elect("n2", 0)
+    outline = build_outline(enumerate(lab.events))
+    assert [span.term for span in outline.leader_spans] == [0, 1, 2]
+    assert "term" not in outline.chapters[-1].text
 
 
 def test_only_whole_node_ids_are_replaced_by_names():
