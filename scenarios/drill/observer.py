@@ -2,14 +2,18 @@
 
 The result is a `BatchObservation`: log lines, process states and metrics. Each batch of a drill is one run.
 
-Invariant: link proxies, failpoints and other traces of fault injection are hidden.
+Invariant: link proxies, failpoints and other traces of fault injection are hidden, as are the directories of
+host paths, because a team drill sends the log to browsers.
 """
 
 from __future__ import annotations
 
+import os
 import re
+import tempfile
 from collections import Counter
 from collections.abc import Iterator
+from functools import cache
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
@@ -186,7 +190,25 @@ def _format_fields(record: SourceRecord) -> str:
     shown = {name: value for name, value in record.line.items() if name not in hidden}
     shown |= payload if isinstance(payload, dict) else {}
     fields = {name: value for name, value in shown.items() if not isinstance(value, dict) and not name.endswith("_ns")}
-    return re.sub(r"\s+", " ", " ".join(f"{name}={_truncate(format_value(value))}" for name, value in fields.items()))
+    return re.sub(
+        r"\s+",
+        " ",
+        " ".join(f"{name}={_truncate(_hide_host_paths(format_value(value)))}" for name, value in fields.items()),
+    )
+
+
+def _hide_host_paths(value: str) -> str:
+    """Reduce each host path in a field's value to its file name. URL paths and keys such as `/config/db` are kept."""
+    return _host_directories().sub("", value) if "/" in value else value
+
+
+@cache
+def _host_directories() -> re.Pattern[str]:
+    """Return a pattern for the directories of a path in the home or temporary directory, or of a run's own files."""
+    roots = {"/tmp", tempfile.gettempdir(), os.path.expanduser("~")}
+    known = "|".join(re.escape(root.rstrip("/")) for root in roots if root.strip("/"))
+    segments = r"(?:[^\s/]+/)*"
+    return re.compile(rf"(?<![\w./:-])(?:(?:{known})/{segments}|/{segments}(?=[^\s/]+\.(?:sock|jsonl|py)\b))")
 
 
 def _truncate(value: str) -> str:
