@@ -1,6 +1,6 @@
 """Keeps the logs of a drill's completed batches (runs of the service's workload), so that they can be searched.
 
-Invariant: each batch's log is kept compressed, and a search decodes one batch at a time.
+Invariant: each batch's log is kept compressed. A search decodes one batch at a time, and only its matching lines.
 """
 
 from __future__ import annotations
@@ -10,12 +10,22 @@ from collections.abc import Callable, Sequence
 
 import msgspec
 
+from scenarios.drill import search
 from scenarios.drill.log import BatchResult
-from scenarios.drill.observations import BatchObservation
+from scenarios.drill.observations import BatchObservation, ObservedLine, normalize_phrase
 from scenarios.drill.search import SearchResult
 from scenarios.drill.session import DrillSession
 
 _FASTEST_COMPRESSION = 1
+_LINE_DECODER = msgspec.msgpack.Decoder(ObservedLine)
+
+
+class _EncodedLog(msgspec.Struct):
+    """The fields of a stored `BatchObservation` that a search needs, with its lines still encoded."""
+
+    lines: tuple[msgspec.Raw, ...] = ()
+    setup_ns: int = 0
+    setup_s: float = 0.0
 
 
 class LogArchive:
@@ -24,6 +34,7 @@ class LogArchive:
     def __init__(self, load: Callable[[BatchResult], BatchObservation]) -> None:
         self._load = load
         self._compressed: dict[tuple[int, float], bytes] = {}
+        self._indexes: dict[tuple[int, float], bytes] = {}  # compressed results of `_search_texts`
 
     def add(self, batch: BatchResult, observation: BatchObservation) -> None:
         """Keep a batch's log, so that a search does not have to read its files."""
@@ -32,16 +43,37 @@ class LogArchive:
 
     def read(self, batch: BatchResult) -> BatchObservation:
         """Return a batch's observation with all its log lines."""
+        return msgspec.msgpack.decode(self._decompress(batch), type=BatchObservation)
+
+    def _decompress(self, batch: BatchResult) -> bytes:
         if _key(batch) not in self._compressed:
             self.add(batch, self._load(batch))
-        return msgspec.msgpack.decode(zlib.decompress(self._compressed[_key(batch)]), type=BatchObservation)
+        return zlib.decompress(self._compressed[_key(batch)])
 
     def search(self, batches: Sequence[BatchResult], phrase: str) -> SearchResult:
         """Find the lines that contain `phrase`. If a batch ran twice, search only its second run."""
-        result = SearchResult(phrase)
+        return self.extend_search(SearchResult(phrase), batches)
+
+    def extend_search(self, result: SearchResult, batches: Sequence[BatchResult]) -> SearchResult:
+        """Return `result` with the matches in further batches."""
+        phrase = normalize_phrase(result.phrase).encode(errors="replace")
         for batch in batches:
-            result = result.with_batch(batch.number, self.read(batch))
+            if not phrase:  # an empty phrase has its own rule for periodic lines
+                result = result.with_batch(batch.number, self.read(batch))
+                continue
+            found = [index for index, text in enumerate(self._search_texts(batch)) if phrase in text]
+            log = msgspec.msgpack.decode(self._decompress(batch), type=_EncodedLog) if found else _EncodedLog()
+            newest = [_LINE_DECODER.decode(log.lines[index]) for index in found[-search.MATCHES_MAX :]]
+            clock = BatchObservation(setup_ns=log.setup_ns, setup_s=log.setup_s)
+            result = result.with_matches(batch.number, clock, newest, len(found))
         return result
+
+    def _search_texts(self, batch: BatchResult) -> list[bytes]:
+        """Return the search text of each line of a batch. The first search of the batch builds them."""
+        if _key(batch) not in self._indexes:
+            texts = [line.search_text.encode(errors="replace") for line in self.read(batch).lines]
+            self._indexes[_key(batch)] = zlib.compress(msgspec.msgpack.encode(texts), _FASTEST_COMPRESSION)
+        return msgspec.msgpack.decode(zlib.decompress(self._indexes[_key(batch)]), type=list[bytes])
 
 
 def archive_logs(session: DrillSession) -> LogArchive:

@@ -8,6 +8,7 @@ descriptions of them never appear.
 
 from __future__ import annotations
 
+from functools import cached_property
 from typing import Literal
 
 import msgspec
@@ -21,7 +22,7 @@ LATENCY = "p99 latency"
 Level = Literal["DEBUG", "INFO", "WARN", "ERROR"]
 
 
-class ObservedLine(msgspec.Struct, frozen=True):
+class ObservedLine(msgspec.Struct, frozen=True, dict=True):
     """One log line.
 
     Attributes:
@@ -61,14 +62,20 @@ class ObservedLine(msgspec.Struct, frozen=True):
         """The text, followed by the request ID if there is one."""
         return f"{self.text} req={self.request_id}" if self.request_id else self.text
 
-    def contains(self, phrase: str) -> bool:
-        """Return whether a lowercase phrase occurs in the line as displayed, in `PROCESS TEXT`, or in its `kind`."""
+    @cached_property
+    def search_text(self) -> str:
+        """The lowercase text that a search covers: the line as displayed, `PROCESS TEXT`, and its `kind`."""
         message = self.message
-        return phrase in f"{self.level} {self.origin} {message}\n{self.process} {message}\n{self.kind}".lower()
+        return f"{self.level} {self.origin} {message}\n{self.process} {message}\n{self.kind}".lower()
 
     def mentions(self, phrase: str) -> bool:
         """Return whether a phrase occurs in the message or the `kind`, ignoring case, the level and the origin."""
         return phrase.lower() in f"{self.message}\n{self.kind}".lower()
+
+
+def normalize_phrase(phrase: str) -> str:
+    """Return a search phrase in lower case, without surrounding quotes, slashes and spaces."""
+    return phrase.strip("/\"'“” ").lower()
 
 
 class LogEntry(msgspec.Struct, frozen=True):
@@ -197,10 +204,12 @@ class BatchObservation(msgspec.Struct, frozen=True):
 
         Without any filter, periodic lines are left out.
         """
-        phrase = phrase.strip("/\"'“” ").lower()
+        phrase = normalize_phrase(phrase)
         if not phrase and not process:
             return tuple(line for line in self.lines if not line.is_periodic)
-        return tuple(line for line in self.lines if (not process or process == line.process) and line.contains(phrase))
+        return tuple(
+            line for line in self.lines if (not process or process == line.process) and phrase in line.search_text
+        )
 
     def entries(self, batch: int, phrase: str = "", process: str = "") -> tuple[LogEntry, ...]:
         """Return the `matching` lines as entries of the batch with the number `batch`."""

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import msgspec
 
-from scenarios.drill.observations import BatchObservation, LogEntry
+from scenarios.drill.observations import BatchObservation, LogEntry, ObservedLine
 
 MATCHES_MAX = 2_000
 
@@ -25,7 +27,14 @@ class SearchResult(msgspec.Struct, frozen=True):
 
     def with_batch(self, number: int, observation: BatchObservation) -> SearchResult:
         """Return the result extended by a later batch, which replaces an earlier run with the same number."""
-        matches = observation.entries(number, self.phrase)
+        lines = observation.matching(self.phrase)
+        return self.with_matches(number, observation, lines[-MATCHES_MAX:], len(lines))
+
+    def with_matches(
+        self, number: int, observation: BatchObservation, newest: Sequence[ObservedLine], count: int
+    ) -> SearchResult:
+        """Like `with_batch`, for a batch with `count` matches, of which `newest` holds up to `MATCHES_MAX`."""
+        matches = (LogEntry(number, observation.at_s(line), line) for line in newest)
         earlier = self.earlier_entries if number in self.counts else self.entries
-        counts = self.counts | {number: len(matches)}
+        counts = self.counts | {number: count}
         return SearchResult(self.phrase, (*earlier, *matches)[-MATCHES_MAX:], counts, earlier)

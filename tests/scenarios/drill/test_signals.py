@@ -165,3 +165,26 @@ def test_search_keeps_the_newest_matches_and_reads_each_batch_once(monkeypatch: 
     found = archive.search(batches, "CHARGED")
     assert [entry.reference for entry in found.entries] == ["1:ledger/payd:2", "2:ledger/payd:1", "2:ledger/payd:2"]
     assert (found.counts, loaded) == ({1: 2, 2: 2}, [0.0, 20.0, 26.0])
+
+
+@pytest.mark.parametrize("phrase", ["charged", '"ZOË"', "payd charged", "absent", "/"])
+def test_archive_finds_what_a_search_of_the_observation_finds(phrase: str) -> None:
+    observation = replace(observe(records("ledger/payd", charge(1100, name="Zoë"), charge(1200))), setup_s=20.0)
+    found = LogArchive(lambda batch: observation).search([result(1, 20.0)], phrase)
+    assert found.entries == observation.entries(1, phrase)
+    assert found.counts == {1: len(found.entries)}
+
+
+@pytest.mark.parametrize(
+    ("logged", "shown"),
+    [
+        ("cannot connect to /tmp/faultline-0/7b18/payd.sock: refused", "cannot connect to payd.sock: refused"),
+        ("cannot open '/data/runs/stale-lock-holder/payd.jsonl'", "cannot open 'payd.jsonl'"),
+        ("/tmp/a/b/wal", "wal"),
+        ("GET /orders/17 from http://shop/tmp/a/b.py", "GET /orders/17 from http://shop/tmp/a/b.py"),
+        ("/config/db order-1/tmp/goods", "/config/db order-1/tmp/goods"),
+    ],
+)
+def test_log_hides_the_directories_of_host_paths(logged: str, shown: str) -> None:
+    (line,) = observe(records("ledger/payd", charge(1100, error=logged))).lines
+    assert line.text == f"charged error={shown}"

@@ -6,6 +6,7 @@ search, and the older batch (one run of the service's workload) whose log the co
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
 
 from msgspec.structs import replace
@@ -18,10 +19,13 @@ from tui.modes.drill.view import Batch, DrillView
 class DrillHandle:
     """Implements the `Drill` protocol for one console. The owner calls `refresh` to pass on the drill's changes."""
 
+    SEARCH_DELAY_S = 0.0  # how long a search waits for further typing
+
     def __init__(self, drill: DrillRun) -> None:
         self._drill = drill
         self._search_phrase = ""  # the latest that was requested
         self._search_result = SearchResult()
+        self._searched = 0  # the number of batch runs that `_search_result` covers
         self._requested_batch = 0
         self._older_batch: Batch | None = None
         self.on_change: Callable[[DrillView], None] = lambda view: None
@@ -52,9 +56,14 @@ class DrillHandle:
     async def search(self, phrase: str) -> None:
         """Search the completed batches. A search that a newer one supersedes while it waits is skipped."""
         self._search_phrase = phrase
+        await asyncio.sleep(self.SEARCH_DELAY_S)
         async with self._drill.archive_lock:
             if phrase == self._search_phrase:
-                self._search_result = await self._drill.search(phrase)
+                batches = [*self._drill.session.batches]
+                is_repeated = phrase == self._search_result.phrase  # then only the new batches need searching
+                result = self._search_result if is_repeated else SearchResult(phrase)
+                self._search_result = await self._drill.search(result, batches[self._searched if is_repeated else 0 :])
+                self._searched = len(batches)
                 self.refresh()
 
     def execute(self, line: str) -> str:

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import AbstractAsyncContextManager, nullcontext
 from functools import partial
 from pathlib import Path
@@ -265,9 +265,9 @@ class DrillRun:
             return None
         return replace(_batch_view(result), observation=await asyncio.to_thread(self._archive.read, result))
 
-    async def search(self, phrase: str) -> SearchResult:
-        """Search the completed batches in a thread."""
-        return await asyncio.to_thread(self._archive.search, [*self._session.batches], phrase)
+    async def search(self, result: SearchResult, batches: Sequence[BatchResult]) -> SearchResult:
+        """Extend a search result by completed batches, in a thread."""
+        return await asyncio.to_thread(self._archive.extend_search, result, batches)
 
     def write_post_mortem(self) -> str:
         """Write the post-mortem to the current directory and return the file name.

@@ -144,8 +144,9 @@ def measure_team_drill(progress: Progress, incident: str, batches: int) -> TeamR
     with tempfile.TemporaryDirectory(prefix="faultline-bench-") as directory:
         try:
             return asyncio.run(_measure(Path(directory), incident, batches))
-        except (TimeoutError, aiohttp.ClientError) as error:
-            raise EnvironmentFailed(f"the team drill did not complete: {str(error) or 'timeout'}") from error
+        except* (TimeoutError, aiohttp.ClientError) as errors:
+            cause = str(errors.exceptions[0]) or "timeout"
+            raise EnvironmentFailed(f"the team drill did not complete: {cause}") from errors
 
 
 async def _measure(home: Path, incident: str, batches: int) -> TeamResults:

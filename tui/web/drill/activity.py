@@ -10,11 +10,10 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from scenarios.drill.debrief import format_details
-from scenarios.drill.instructor import build_briefing
 from scenarios.drill.log import DrillLog, describe_batch
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.view import DrillView
-from tui.web.drill.view import Activity
+from tui.web.drill.view import Activity, Fact
 
 
 def list_activity(log: DrillLog, *, is_for_instructor: bool) -> list[Activity]:
@@ -36,27 +35,25 @@ def list_activity(log: DrillLog, *, is_for_instructor: bool) -> list[Activity]:
     return events
 
 
-def list_ground_truth(spec: IncidentSpec, log: DrillLog, view: DrillView) -> tuple[tuple[str, str], ...]:
-    """Return labelled facts about the incident, and how the team's answers so far compare with them."""
-    title, *briefing = build_briefing(spec)
-    facts = [("incident", title)]
-    facts += [(label, text) for label, _, text in (line.partition(": ") for line in briefing)]
-    first_affected = next((batch.number for batch in log.plan.batches if batch.affected), None)
-    answers = [("starts in", f"batch {first_affected}")] if first_affected is not None else []
-    if spec.drill.severity is not None:
-        declared = f"declared SEV{view.severity}" if view.severity else "none declared"
-        answers.append(("severity", f"SEV{spec.drill.severity} ({declared})"))
-    if log.rubric.fixes:
-        smallest_fix = min(log.rubric.fixes, key=len)
-        answers.append(("fix", ", ".join(smallest_fix)))
-    if view.detail_question:
-        details = tuple(dict.fromkeys(detail for batch in log.batches for detail in batch.truth.details))
-        accepted = format_details(details) if details else "known after the first affected batch"
-        answers += [
-            ("detail question", view.detail_question),
-            ("detail answer", f"{accepted} (team: {view.detail or 'no answer'})"),
-        ]
-    verdict = "correct" if view.diagnosis == log.plan.root_cause else f"incorrect: {view.diagnosis}"
-    answers.append(("team diagnosis", verdict if view.diagnosis else "none yet"))
-    hints = [fact for fact in facts if fact[0] == "suggested hint"]
-    return (*(fact for fact in facts if fact not in hints), *answers, *hints)
+def list_ground_truth(spec: IncidentSpec, log: DrillLog, view: DrillView) -> tuple[Fact, ...]:
+    """Return the facts about the incident, and how the team's answers so far compare with them."""
+    is_correct = view.diagnosis == log.plan.root_cause
+    verdict = "correct" if is_correct else f"incorrect: {view.diagnosis}" if view.diagnosis else "none yet"
+    first_affected = next((f"batch {batch.number}" for batch in log.plan.batches if batch.affected), "")
+    declared = f"SEV{view.severity}" if view.severity else "none"
+    details = tuple(dict.fromkeys(detail for batch in log.batches for detail in batch.truth.details))
+    accepted = format_details(details) if details else "known after the first affected batch"
+    smallest_fix: tuple[str, ...] = min(log.rubric.fixes, key=len, default=())
+    facts = (
+        Fact("Incident", f"{spec.slug}: {spec.scenario.title}"),
+        Fact("Root cause", log.plan.root_cause, "good"),
+        Fact("Team diagnosis", verdict, "good" if is_correct else "warn"),
+        Fact("Fix", ", ".join(smallest_fix)),
+        Fact("Key signal", " ".join(spec.drill.key_evidence.split())),
+        Fact("Starts in", first_affected),
+        Fact("Severity", f"SEV{spec.drill.severity} (team: {declared})" if spec.drill.severity else ""),
+        Fact("Detail question", view.detail_question),
+        Fact("Detail answer", f"{accepted} (team: {view.detail or 'none'})" if view.detail_question else ""),
+        *(Fact("Suggested hint", hint) for hint in spec.drill.hints),
+    )
+    return tuple(fact for fact in facts if fact.text)

@@ -63,6 +63,7 @@ class BrowserConsole:
         self._toast_timer: asyncio.TimerHandle | None = None
         self._synced_revision = -1
         self._handle = MemberHandle(shared, member)
+        self._handle.on_loaded = self.request_frame
         mode = TeamMode(self._handle)
         self.modes = ModeSet([mode], allowed=ALLOWED_ACTIONS[member.role])
         self._all_modes = ModeSet([mode])  # only to explain why a key does nothing
@@ -199,11 +200,7 @@ class BrowserConsole:
         self.on_bell()
 
     def run_in_background(self, work: Coroutine[Any, Any, None], name: str, /) -> None:
-        async def run_and_redraw() -> None:
-            await work
-            self.on_change()
-
-        self._spawn(run_and_redraw())
+        self._spawn(work)
 
     def open(self, what: str, *arguments: object) -> None:
         if what == "help":

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from msgspec.structs import replace
 
 from scenarios.drill.actions import VERBS
@@ -13,11 +15,18 @@ from tui.web.drill.shared import SharedDrill
 
 
 class MemberHandle(DrillHandle):
-    """Performs commands in the name of `member`. It can neither start a drill nor write a file."""
+    """Performs commands in the name of `member`. It can neither start a drill nor write a file.
+
+    Attributes:
+        on_loaded: Called after a search or the loading of a batch, which change only this console's view.
+    """
+
+    SEARCH_DELAY_S = 0.3  # the consoles share one search thread
 
     def __init__(self, shared: SharedDrill, member: Member) -> None:
         self.shared = shared
         self.member = member
+        self.on_loaded: Callable[[], None] = lambda: None
         super().__init__(shared.run)
 
     def _shared_view(self) -> DrillView:
@@ -31,6 +40,14 @@ class MemberHandle(DrillHandle):
         if verb in VERBS:  # before parsing, so that the error names the role rather than a missing argument
             self.shared.team.authorize(self.member, verb)
         return self.shared.execute(self.member, line)
+
+    async def search(self, phrase: str) -> None:
+        await super().search(phrase)
+        self.on_loaded()
+
+    async def load_batch(self, batch: int) -> None:
+        await super().load_batch(batch)
+        self.on_loaded()
 
     async def run(self) -> None:
         raise NotPermitted("only the host can run another drill")

@@ -152,16 +152,12 @@ def team_text(view: TeamView, width: int) -> list[Row]:
 
 def ground_truth_text(view: TeamView, width: int) -> list[Row]:
     """Return the facts about the incident. Only an instructor's view has any."""
-    label_cells = max((len(label) for label, _ in view.ground_truth), default=0) + 2
+    label_cells = max((len(fact.label) for fact in view.ground_truth), default=0) + 2
     return [
         row
-        for label, text in view.ground_truth
+        for fact in view.ground_truth
         for row in wrap_to_rows(
-            text,
-            width - 1,
-            "good" if label == "root cause" else "text",
-            f" {label.capitalize():<{label_cells}}",
-            lines_max=PARAGRAPH_LINES_MAX,
+            fact.text, width - 1, fact.style, f" {fact.label:<{label_cells}}", lines_max=PARAGRAPH_LINES_MAX
         )
     ]
 

@@ -34,24 +34,29 @@ async def serve_team_drill(
     """
     running: set[asyncio.Task[None]] = set()
 
-    def finish(task: asyncio.Task[None]) -> None:
-        running.discard(task)
-        if not task.cancelled() and isinstance(error := task.exception(), Exception):
+    async def report_errors(work: Coroutine[Any, Any, None]) -> None:
+        try:
+            await work
+        except Exception as error:  # noqa: BLE001 (one failure must not disconnect the team)
             on_error(error)
 
     def spawn(work: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.create_task(work)
+        if is_closing:
+            work.close()
+            return
+        task = tasks.create_task(report_errors(work))
         running.add(task)
-        task.add_done_callback(finish)
+        task.add_done_callback(running.discard)
+        task.add_done_callback(lambda _: work.close())  # a task that is cancelled at once never starts `work`
 
-    async with serve(settings, on_error=on_error) as table:
+    is_closing = False
+    async with serve(settings, on_error=on_error) as table, asyncio.TaskGroup() as tasks:
         site = DrillSite(shared, table, styles, spawn)
         spawn(site.redraw_on_change())
         spawn(shared.run_when_started())
         try:
             yield site
         finally:
-            while running:
-                for task in running:
-                    task.cancel()
-                await asyncio.wait(set(running))
+            is_closing = True
+            for task in running:
+                task.cancel()

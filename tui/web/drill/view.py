@@ -34,6 +34,14 @@ class Activity(msgspec.Struct, frozen=True):
     style: str = "text"
 
 
+class Fact(msgspec.Struct, frozen=True):
+    """One labelled line of the ground truth."""
+
+    label: str
+    text: str
+    style: str = "text"
+
+
 class TeamView(ModeView, frozen=True):
     """What one participant may know about the team and the drill.
 
@@ -41,7 +49,7 @@ class TeamView(ModeView, frozen=True):
         member: The participant for whom the view was built.
         observers: The number of connected observers.
         activity: The events, oldest first.
-        ground_truth: Labelled facts about the incident. Empty unless `member` is the instructor.
+        ground_truth: The facts about the incident. Empty unless `member` is the instructor.
     """
 
     member: Member = OBSERVER
@@ -50,7 +58,7 @@ class TeamView(ModeView, frozen=True):
     participants: tuple[Participant, ...] = ()
     observers: int = 0
     activity: tuple[Activity, ...] = ()
-    ground_truth: tuple[tuple[str, str], ...] = ()
+    ground_truth: tuple[Fact, ...] = ()
 
     @property
     def responders(self) -> tuple[Participant, ...]:

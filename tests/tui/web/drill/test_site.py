@@ -13,6 +13,7 @@ from scenarios.drill.history import load_all
 from scenarios.drill.team import Member
 from tests.tui.web.client import Client, connect, download
 from tests.tui.web.drill.stepped import ANN, BOB, INSTRUCTOR, MEMBERS, SPEC, SteppedDrill
+from tui.modes.drill.handle import DrillHandle
 from tui.web.drill.console import BrowserConsole
 from tui.web.drill.site import OBSERVERS_MAX, POST_MORTEM_FILE, TIMELINE_FILE
 from tui.web.drill.view import OBSERVER
@@ -223,3 +224,15 @@ async def test_observers_are_limited_and_released(drill: SteppedDrill) -> None:
             assert f"{OBSERVERS_MAX} observers" in ann.text
     await drill.wait_until(lambda: not drill.shared.count_connections(OBSERVER))
     assert drill.site._observers == []
+
+
+async def test_open_search_is_extended_by_new_batches(drill: SteppedDrill) -> None:
+    await drill.run_to_page()
+    handle = DrillHandle(drill.shared.run)
+    for phrase in ("charged", "charged", "lock lost"):
+        await drill.complete_batches(1)
+        await handle.search(phrase)
+        fresh = DrillHandle(drill.shared.run)
+        await fresh.search(phrase)
+        assert handle.view.search == fresh.view.search
+        assert len(handle.view.search.counts) == len(drill.session.batches)
