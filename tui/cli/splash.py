@@ -17,7 +17,7 @@ from typing import Self
 from cluster.telemetry.events import Event
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.panes import pulse, title
+from tui.modes.lab.panes import summary_bar, title
 from tui.state import Row, UiState
 
 ENTER_ALT_SCREEN = "\x1b[?1049h\x1b[?25l\x1b[2J"
@@ -90,7 +90,7 @@ class Splash:
             return  # events can still arrive during shutdown
         with suppress(OSError):  # the terminal is gone; the dashboard will notice and exit
             width = os.get_terminal_size(self._terminal.fileno()).columns
-            rows = [*title.rows(self._view, self._ui, width, 1), *pulse.rows(self._view, self._ui, width, 1)]
+            rows = [*title.rows(self._view, self._ui, width, 1), *summary_bar.rows(self._view, self._ui, width, 1)]
             text = "".join([f"\x1b[{y}H{self._render_row(row)}\x1b[K" for y, row in enumerate(rows, 1)])
             if text != self._drawn:
                 self._drawn = text

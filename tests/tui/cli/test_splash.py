@@ -12,7 +12,7 @@ import pytest
 from cluster.telemetry.events import ProcessChanged
 from tests.tui.sample_raft_gossip import healthy
 from tui.cli.splash import ENTER_ALT_SCREEN, LEAVE_ALT_SCREEN, Splash
-from tui.modes.lab.panes import pulse, title
+from tui.modes.lab.panes import summary_bar, title
 from tui.state import UiState
 from tui.tools.bench.screen import Screen
 
@@ -36,7 +36,9 @@ def shown(text: str) -> list[str]:
 
 
 def drawn(ui: UiState) -> list[str]:
-    return ["".join(text for text, _ in select.rows(healthy(), ui, 80, 1)[0]).rstrip() for select in (title, pulse)]
+    return [
+        "".join(text for text, _ in select.rows(healthy(), ui, 80, 1)[0]).rstrip() for select in (title, summary_bar)
+    ]
 
 
 @pytest.mark.parametrize("ui", [UiState(), UiState(ascii=True)])

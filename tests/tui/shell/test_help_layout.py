@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from tests.tui.builders import MODES
 from tests.tui.row_text import joined_text, line_with, lines
 from tui.modes.lab.panes.faults.fault_list import FAULT_GLYPHS
-from tui.modes.lab.panes.gossip.wave import CELL_GLYPHS
+from tui.modes.lab.panes.gossip.rumour_rounds import CELL_GLYPHS
 from tui.shell import help_layout as help_pane
 from tui.shell.help_entries import help_entries
 from tui.state import Row, UiState

@@ -28,8 +28,8 @@ from cluster.causes.diagram import FAULT, FOLD, DiagramRow, is_violation_row
 from cluster.core.errors import FaultlineError
 from tui.modes.debugger import commands
 from tui.modes.debugger.copy_text import format_selected_message
-from tui.modes.debugger.panes import related, selection, shown_nodes
-from tui.modes.debugger.panes.aligned import compared_branches
+from tui.modes.debugger.panes import causality, selection, shown_nodes
+from tui.modes.debugger.panes.branch_alignment import compared_branches
 from tui.modes.debugger.panes.diagram import row_index_at_line
 from tui.modes.debugger.panes.reasons import explain_missing_causes
 from tui.modes.debugger.search import SearchController
@@ -277,7 +277,7 @@ class DebuggerController(Controller):
         view = self._view
         ui = self._store.ui
         if self._dashboard.focused_pane() == "reasons":
-            if count := len(related.why_entries(view, ui)) or len(view.output_lines):
+            if count := len(causality.why_entries(view, ui)) or len(view.output_lines):
                 self._store.dispatch(
                     r.StateChanged(replace(self._state, reason=min(max(0, self._state.reason + by), count - 1)))
                 )
@@ -354,7 +354,7 @@ class DebuggerController(Controller):
         row = selection.selected_row(view, ui)
         why_focused = self._dashboard.focused_pane() == "reasons"
         if why_focused and (view.command or row is None or row.kind != FOLD):
-            if reasons := related.why_entries(view, ui):
+            if reasons := causality.why_entries(view, ui):
                 reason = reasons[min(self._state.reason, len(reasons) - 1)]
                 self._focus_pane(DIAGRAM_PANE)
                 self.go_to(reason.step, reason.message)
@@ -391,13 +391,13 @@ class DebuggerController(Controller):
         """
         row = selection.selected_row(self._view, self._store.ui)
         if row is not None and row.kind == FOLD:
-            cause = related.find_cause_inside_fold(self._view, self._store.ui)
+            cause = causality.find_cause_inside_fold(self._view, self._store.ui)
             if cause is None:
                 self.show_notice("this row is collapsed: press enter to expand it, select a message, then press c")
             else:
                 self.go_to(cause.step, cause.message)
             return
-        older = related.find_direct_cause(self._view, self._store.ui)
+        older = causality.find_direct_cause(self._view, self._store.ui)
         if older is None:
             self.show_notice("no earlier cause: this event came from a timer, client, fault or startup")
         else:
@@ -408,7 +408,7 @@ class DebuggerController(Controller):
         view = self._view
         ui = self._store.ui
         row = selection.selected_row(self._view, self._store.ui)
-        effect_rows = related.effect_row_indexes(view, ui) - {selection.selected_index(view, ui)}
+        effect_rows = causality.effect_row_indexes(view, ui) - {selection.selected_index(view, ui)}
         if effect_rows:
             self._update_selection(row=min(effect_rows), message=0)
         elif row is not None and row.kind == FOLD:
@@ -436,7 +436,7 @@ class DebuggerController(Controller):
             self.run_command("why violation")
         else:
             self._run.clear_output()
-            if not related.why_entries(self._view, self._store.ui):
+            if not causality.why_entries(self._view, self._store.ui):
                 self.show_notice(explain_missing_causes(self._view, self._store.ui))
                 return
         self._focus_pane(WHY_PANE)

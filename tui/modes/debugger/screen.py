@@ -6,9 +6,9 @@ from textual.app import ComposeResult
 from textual.containers import Horizontal
 
 from cluster.telemetry.chapters import Position
-from tui.modes.debugger.panes.aligned import compared_branches
+from tui.modes.debugger.panes.branch_alignment import compared_branches
+from tui.modes.debugger.panes.causality import why_entries
 from tui.modes.debugger.panes.reasons import WHY_PANE as WHY
-from tui.modes.debugger.panes.related import why_entries
 from tui.modes.debugger.view import Branch, DebugView
 from tui.shell.mode import View
 from tui.shell.painter import Pane

@@ -32,7 +32,7 @@ class IncidentsMode(Mode["IncidentController"]):
         "differences": "tui.modes.incidents.panes.differences",
         "canonical": "tui.modes.incidents.panes.fixed",
         "incident_narrator": "tui.modes.incidents.panes.narrator",
-        "incident_pulse": "tui.modes.incidents.panes.pulse",
+        "incident_pulse": "tui.modes.incidents.panes.summary_bar",
         "toggles": "tui.modes.incidents.panes.settings",
         "incident_timeline": "tui.modes.incidents.panes.timeline",
         "incident_title": "tui.modes.incidents.panes.title",

@@ -6,7 +6,7 @@ from cluster.commands import display_command
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes import inspector
 from tui.modes.lab.panes.faults import fault_list
-from tui.modes.lab.panes.folding import LineGroup
+from tui.modes.lab.panes.log_groups import LineGroup
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
 from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.state import UiState

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tui.modes.lab.panes.faults.fault_list import FAULT_GLYPHS
 from tui.modes.lab.panes.gossip import lag
-from tui.modes.lab.panes.gossip.wave import CELL_GLYPHS
+from tui.modes.lab.panes.gossip.rumour_rounds import CELL_GLYPHS
 from tui.state import UiState
 from tui.widgets.drawing.node_glyphs import NODE_GLYPHS
 from tui.widgets.legend import NODE_STATE_MEANINGS, Legend, Symbol, symbols_from_table

@@ -13,7 +13,7 @@ from cluster.core.types import Micros
 from cluster.telemetry.events import Event
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY, ClusterView
-from tui.modes.lab.panes.gossip.beliefs import count_live_sets
+from tui.modes.lab.panes.gossip.liveness import count_live_sets
 from tui.widgets.drawing.node_glyphs import display_states
 
 Condition = Callable[[ClusterView], bool]

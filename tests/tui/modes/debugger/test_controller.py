@@ -16,7 +16,7 @@ from cluster.telemetry.view import EMPTY
 from tests.tui.builders import MODES, build_context, ui_state
 from tests.tui.debug_runs import new_debug_run
 from tui.modes.debugger.mode import DebuggerMode
-from tui.modes.debugger.panes import aligned, narrator, selection
+from tui.modes.debugger.panes import branch_alignment, narrator, selection
 from tui.modes.debugger.panes.narrator import explain_row
 from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.screen import TimeScreen
@@ -282,10 +282,10 @@ def test_comparison_aligns_branches_and_shows_differences(driver: Driver) -> Non
     assert driver.notices[0].startswith("no branch to compare with")
     driver.press("n", "d", "v")
     view, ui = driver.store.get(DebugView), driver.store.ui
-    both = aligned.compared_branches(view, ui)
+    both = branch_alignment.compared_branches(view, ui)
     assert both is not None
     assert [branch.name for branch in both] == ["a", "b"]
-    lines = aligned.align_rows(*both, ())
+    lines = branch_alignment.align_rows(*both, ())
     assert [one for one, _ in lines if one is not None] == list(both[0].rows)
     assert [other for _, other in lines if other is not None] == list(both[1].rows)
     assert sum(None in line for line in lines) < 5  # all other rows are paired
@@ -293,15 +293,15 @@ def test_comparison_aligns_branches_and_shows_differences(driver: Driver) -> Non
     driver.press("down")
     assert driver.store.get(DebugView).output_lines  # the output covers both branches, so it stays
     driver.press("v")
-    assert aligned.compared_branches(driver.store.get(DebugView), driver.store.ui) is None
+    assert branch_alignment.compared_branches(driver.store.get(DebugView), driver.store.ui) is None
 
 
 def test_escape_closes_output_then_comparison(driver: Driver) -> None:
     driver.press("n", "d", "v", "escape")
     assert driver.store.get(DebugView).command == ""
-    assert aligned.compared_branches(driver.store.get(DebugView), driver.store.ui) is not None
+    assert branch_alignment.compared_branches(driver.store.get(DebugView), driver.store.ui) is not None
     driver.press("escape")
-    assert aligned.compared_branches(driver.store.get(DebugView), driver.store.ui) is None
+    assert branch_alignment.compared_branches(driver.store.get(DebugView), driver.store.ui) is None
 
 
 def test_failing_run_opens_at_violation_and_blame_jumps_to_culprit_step() -> None:

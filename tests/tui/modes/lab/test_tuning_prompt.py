@@ -11,7 +11,7 @@ from tests.tui.sample_heartbeats import MS, at, report, tuned, view_of
 from tests.tui.sample_raft_gossip import cut, healthy, spread
 from tui.modes.lab.panes import narrator
 from tui.modes.lab.panes.detector.pair import selected_pair
-from tui.modes.lab.panes.gossip.wave import group_by_round
+from tui.modes.lab.panes.gossip.rumour_rounds import group_by_round
 from tui.modes.lab.reducer import describe_undo
 from tui.modes.lab.state import LabState
 

@@ -26,7 +26,7 @@ from cluster.causes.trace import RunTrace
 from cluster.core.types import SECOND, NodeId
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.turns import SentMessage, Turn
-from tui.modes.debugger.panes import aligned, labels, lifelines, related, selection, shown_nodes
+from tui.modes.debugger.panes import branch_alignment, causality, labels, lifelines, selection, shown_nodes
 from tui.modes.debugger.panes.arrows import LineBuffer
 from tui.modes.debugger.panes.lifelines import ColumnLayout
 from tui.modes.debugger.view import Branch, DebugView
@@ -44,7 +44,7 @@ _PRE_VOTE_LABEL = "starts a pre-vote"  # short label, without the term
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the heading and the rows around the selection. In a comparison, render the older branch."""
-    branches = aligned.compared_branches(view, ui)
+    branches = branch_alignment.compared_branches(view, ui)
     if branches is not None:
         return render_comparison_side(view, ui, branches, 0, width, height)
     branch = view.branch
@@ -57,8 +57,8 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     )
     marks = {
         selected_index: "here",
-        **dict.fromkeys(related.effect_row_indexes(view, ui), "effect"),
-        **dict.fromkeys(related.cause_row_indexes(view, ui), "cause"),
+        **dict.fromkeys(causality.effect_row_indexes(view, ui), "effect"),
+        **dict.fromkeys(causality.cause_row_indexes(view, ui), "cause"),
     }
     marks[selected_index] = "here"
     shown = window_around(len(visible), selected_index, height - 1)
@@ -88,7 +88,7 @@ def render_all_rows(branch: Branch, width: int) -> list[Row]:
 def row_index_at_line(view: DebugView, ui: UiState, height: int, line: int) -> int | None:
     """Return the index of the row at a line of the pane. Return None if there is none, or in a comparison."""
     shown = window_around(len(selection.visible_rows(view, ui)), selection.selected_index(view, ui), height - 1)
-    return shown[line - 1] if 0 < line <= len(shown) and aligned.compared_branches(view, ui) is None else None
+    return shown[line - 1] if 0 < line <= len(shown) and branch_alignment.compared_branches(view, ui) is None else None
 
 
 def render_comparison_side(
@@ -99,7 +99,7 @@ def render_comparison_side(
     row = selection.selected_row(view, ui)
     if row is None:
         return fit([(("starting the run …", "dim"),)], width, height, ascii=ui.ascii)
-    pairs = aligned.align_rows(*branches, selection.debugger_state(ui).expanded_folds)
+    pairs = branch_alignment.align_rows(*branches, selection.debugger_state(ui).expanded_folds)
     selected_side = branches.index(view.branch)
     selected_index = next((index for index, pair in enumerate(pairs) if pair[selected_side] is row), 0)
     layout = shown_nodes.lay_out_visible_nodes(

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from tui.modes.debugger.panes import aligned, diagram
+from tui.modes.debugger.panes import branch_alignment, diagram
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    both = aligned.compared_branches(view, ui)
+    both = branch_alignment.compared_branches(view, ui)
     return diagram.render_comparison_side(view, ui, both, 1, width, height) if both is not None else []

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.causes.diagram import FOLD, is_first_start, is_violation_row
-from tui.modes.debugger.panes import related, selection
+from tui.modes.debugger.panes import causality, selection
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, window_around, wrap_to_rows
@@ -57,7 +57,7 @@ def explain_missing_causes(view: DebugView, ui: UiState) -> str:
 
 def _cause_entries(view: DebugView, ui: UiState) -> list[tuple[str, str]]:
     """Return the step label and the text of each cause."""
-    return [(f"{reason.step:>{_STEP_COLUMN_WIDTH - 2}} ", reason.text) for reason in related.why_entries(view, ui)]
+    return [(f"{reason.step:>{_STEP_COLUMN_WIDTH - 2}} ", reason.text) for reason in causality.why_entries(view, ui)]
 
 
 def _output_entries(view: DebugView) -> list[tuple[str, str]]:

@@ -10,7 +10,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from scenarios.watch.differences import FinalTexts
-from tui.modes.incidents.panes.texts import common_affix_lengths, flag_differing_characters, highlight_differences
+from tui.modes.incidents.panes.editor_texts import (
+    common_affix_lengths,
+    flag_differing_characters,
+    highlight_differences,
+)
 from tui.state import Span
 from tui.widgets.drawing.spans import ELLIPSIS, join_names
 

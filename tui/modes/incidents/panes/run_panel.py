@@ -19,7 +19,7 @@ from __future__ import annotations
 from scenarios.spec.view import Column
 from scenarios.watch.differences import format_cell, rank_of_cell
 from scenarios.watch.run_view import RunView
-from tui.modes.incidents.panes import cells, curves, ring, scrolling, strips, texts, tiles
+from tui.modes.incidents.panes import curves, editor_texts, node_grid, ring, scrolling, strips, tiles
 from tui.modes.incidents.panes.run_status import describe_run_state, has_manual_actions, process_glyph
 from tui.modes.incidents.panes.servers import describe_activity, render_racks
 from tui.modes.incidents.panes.values import (
@@ -33,7 +33,7 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import duration, fit, group_digits, pad, width_of, wrap_to_rows
 
 COLUMN_GAP = 2
-CHART_HEIGHT_RESERVED = 3  # rows that the grid diagram (the `cells` module) leaves for each chart, if possible
+CHART_HEIGHT_RESERVED = 3  # rows that the grid diagram (see `node_grid`) leaves for each chart, if possible
 OMITTED_COUNT_WIDTH = 4  # "  +2"
 NAME_WIDTH_MAX = 24
 RACK_WIDTH_MIN = 15  # minimum width of one rack in the server rack diagram; less would truncate the server states
@@ -113,13 +113,13 @@ def render_diagram(
         return ring.render_ring(run, ui, width, height)
     if view.racks and (width - 1) // len(view.racks) >= RACK_WIDTH_MIN:
         return render_racks(run, ui, width, height)
-    if view.texts and width >= texts.MIN_WIDTH and height > texts.MIN_LINES * max(1, len(run.rows)):
-        return texts.render_editors(run, ui, width, height - bool(view.note))
+    if view.texts and width >= editor_texts.MIN_WIDTH and height > editor_texts.MIN_LINES * max(1, len(run.rows)):
+        return editor_texts.render_editors(run, ui, width, height - bool(view.note))
     for reserved_lines in (
         (bool(view.note) + CHART_HEIGHT_RESERVED * len(view.curve), bool(view.note), 0) if view.cells else ()
     ):
-        if cells.find_grid_layout(cells.sorted_row_names(all_runs), width, height - reserved_lines) is not None:
-            return cells.render_grid(run, all_runs, ui, width, height - reserved_lines)
+        if node_grid.find_grid_layout(node_grid.sorted_row_names(all_runs), width, height - reserved_lines) is not None:
+            return node_grid.render_grid(run, all_runs, ui, width, height - reserved_lines)
     if view.tiles and width >= tiles.MIN_WIDTH * len(view.column) and height >= tiles.MIN_HEIGHT:
         return tiles.render_tiles(run, all_runs, ui, width, height - (bool(view.note) and height > tiles.MIN_HEIGHT))
     if view.column and view.column[-1].strip:

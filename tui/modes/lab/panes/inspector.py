@@ -19,7 +19,7 @@ from cluster.telemetry.view import ClusterView, LogLine, NodeView, display_tag
 from tui.modes.lab.connectivity import fault_remaining_us, has_quorum_contact, is_partitioned, side_letter
 from tui.modes.lab.panes.causes import explain_disk_problem
 from tui.modes.lab.panes.events import KIND_STYLES
-from tui.modes.lab.panes.folding import group_lines
+from tui.modes.lab.panes.log_groups import group_lines
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states, node_glyph, state_name

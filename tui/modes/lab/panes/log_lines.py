@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 
 from cluster.core.types import Micros
 from cluster.telemetry.view import ClusterView, LogLine, display_tag
-from tui.modes.lab.panes.folding import LARGE_CLUSTER_MIN, LineGroup, group_lines
+from tui.modes.lab.panes.log_groups import LARGE_CLUSTER_MIN, LineGroup, group_lines
 from tui.modes.lab.state import LabState
 from tui.state import UiState
 from tui.widgets.drawing.spans import format_clock

@@ -20,7 +20,7 @@ from tui.modes.lab.panes import why
 from tui.modes.lab.panes.causes import explain_disk_problem, explain_stopped_process
 from tui.modes.lab.panes.detector.description import describe_chart
 from tui.modes.lab.panes.detector.pair import NodePair, default_observer, most_notable_pair
-from tui.modes.lab.panes.folding import LARGE_CLUSTER_MIN, LineGroup, group_lines
+from tui.modes.lab.panes.log_groups import LARGE_CLUSTER_MIN, LineGroup, group_lines
 from tui.modes.lab.panes.narrator import sentence_and_hint
 from tui.widgets.drawing.node_glyphs import display_states, state_name
 from tui.widgets.drawing.spans import count, duration, join_names

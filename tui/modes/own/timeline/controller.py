@@ -16,7 +16,7 @@ from cluster.causes.own.claims import Origin
 from cluster.causes.participants import is_node
 from cluster.telemetry.observed import ObservedMessage
 from tui.modes.debugger.controller import DebuggedRun, DebuggerController
-from tui.modes.debugger.panes import reasons, related, selection
+from tui.modes.debugger.panes import causality, reasons, selection
 from tui.modes.debugger.timeline_tab import TimelineTab
 from tui.modes.own.state import InterceptionState
 from tui.modes.own.timeline import commands
@@ -66,7 +66,7 @@ class OwnTimelineController(DebuggerController):
 
     def _go_to_cause(self) -> None:
         """Select the selected row's direct cause. If that is a timer or a client, which has no row, show a notice."""
-        cause = related.find_direct_cause(self._view, self._store.ui)
+        cause = causality.find_direct_cause(self._view, self._store.ui)
         if cause is not None and isinstance(cause.claim, Handled) and isinstance(cause.claim.input, Origin):
             self.show_notice(cause.text)
         else:

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from scenarios.watch.run_view import ObservedFault
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.row_text import lines
-from tui.modes.incidents.panes import pulse
+from tui.modes.incidents.panes import summary_bar
 from tui.modes.incidents.panes.fault_text import (
     describe_active_fault,
     describe_faults,
@@ -108,7 +108,7 @@ def test_descriptions_that_do_not_fit_are_counted() -> None:
 
 def test_finished_pair_lists_its_common_faults() -> None:
     def row(view: object) -> str:
-        return lines(pulse.rows(view, UiState(screen="run"), 80, 1))[0]  # type: ignore[arg-type]
+        return lines(summary_bar.rows(view, UiState(screen="run"), 80, 1))[0]  # type: ignore[arg-type]
 
     assert row(OVER) == " ▒ in both runs: paused w1 for 2.5 s, inside the window"
     struck = (

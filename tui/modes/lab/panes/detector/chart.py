@@ -23,7 +23,7 @@ from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, explain_mis
 from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
 from tui.modes.lab.panes.detector.plot import Plot, TimeAxis, compute_columns
 from tui.modes.lab.panes.detector.silences import PairHistory, build_history
-from tui.modes.lab.panes.pulse import format_phi
+from tui.modes.lab.panes.summary_bar import format_phi
 from tui.modes.lab.state import CHART_SPANS_S, LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.canvas import Canvas

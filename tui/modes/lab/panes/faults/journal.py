@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from cluster.commands import display_command
 from cluster.telemetry.view import ClusterView, display_tag
 from tui.modes.lab.panes.events import KIND_STYLES
-from tui.modes.lab.panes.folding import LineGroup
+from tui.modes.lab.panes.log_groups import LineGroup
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index, server_name_width
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import clip, count, fit, format_clock, format_number, join_names, width_of, wrap_to_rows

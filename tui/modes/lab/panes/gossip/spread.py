@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from cluster.telemetry.roster import observers
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.panes.gossip.beliefs import count_live_sets
 from tui.modes.lab.panes.gossip.lag import WARN_HEARTBEATS, find_largest_lag
-from tui.modes.lab.panes.gossip.wave import RumourSpread, group_by_round
+from tui.modes.lab.panes.gossip.liveness import count_live_sets
+from tui.modes.lab.panes.gossip.rumour_rounds import RumourSpread, group_by_round
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, draw_bar, duration, fit, join_names, wrap_to_rows
 

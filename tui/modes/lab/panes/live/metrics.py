@@ -18,7 +18,7 @@ from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.view import ClusterView, FaultView, Sample
 from cluster.telemetry.violation_text import describe_check
 from tui.modes.lab.connectivity import fault_remaining_us
-from tui.modes.lab.panes.pulse import format_phi
+from tui.modes.lab.panes.summary_bar import format_phi
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
 from tui.widgets.drawing.spans import clip, count, duration, fit, pack_into_lines, wrap_to_rows

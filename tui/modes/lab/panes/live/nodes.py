@@ -15,7 +15,7 @@ from cluster.telemetry.memoize import memoize_last_per_node
 from cluster.telemetry.quorum import current_leader, quorum_statuses, voters_of
 from cluster.telemetry.view import ClusterView, FaultView, NodeView
 from tui.modes.lab.connectivity import fault_remaining_us, is_partitioned, side_letter, sorted_by_side
-from tui.modes.lab.panes.pulse import QUORUM_STYLES, format_phi, side_style
+from tui.modes.lab.panes.summary_bar import QUORUM_STYLES, format_phi, side_style
 from tui.modes.lab.panes.suspicion import NO_EVIDENCE, current_reports, reported_phi_tenths
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState

@@ -23,7 +23,7 @@ from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.memoize import memoize_last_per_node
 from cluster.telemetry.view import ClusterView, VerdictView
 from tui.modes.lab.connectivity import report_age_us, sorted_by_side
-from tui.modes.lab.panes.pulse import format_phi
+from tui.modes.lab.panes.summary_bar import format_phi
 from tui.modes.lab.panes.suspicion import convicted_peers, current_reports, peers_near_conviction, reported_phi_tenths
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState

@@ -13,7 +13,7 @@ from cluster.telemetry.partition_sides import dropped_between_sides
 from cluster.telemetry.quorum import NO_QUORUM, blocked_links, quorum_size, quorum_statuses, voters_of
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned, side_letter
-from tui.modes.lab.panes.pulse import QUORUM_STYLES, side_style
+from tui.modes.lab.panes.summary_bar import QUORUM_STYLES, side_style
 from tui.modes.lab.state import LabState
 from tui.state import Row, UiState
 from tui.widgets.drawing.canvas import Canvas, Point

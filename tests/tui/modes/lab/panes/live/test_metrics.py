@@ -10,7 +10,7 @@ from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import ClusterView
 from tests.tui.row_text import joined_text, lines
 from tests.tui.sample_views import NOW, healthy, split_brain
-from tui.modes.lab.panes import pulse
+from tui.modes.lab.panes import summary_bar
 from tui.modes.lab.panes.live import metrics
 from tui.state import UiState
 
@@ -27,7 +27,7 @@ def test_passing_checks_use_whole_words(width: int) -> None:
 def test_check_count_agrees_with_the_pulse_line(width: int, height: int) -> None:
     view = _judged()
     total = f"{len(view.checks)}/{len(view.checks)} checks"
-    assert total in joined_text(pulse.rows(view, UiState(), 120, 1))
+    assert total in joined_text(summary_bar.rows(view, UiState(), 120, 1))
     _, found, breakdown = joined_text(metrics.rows(view, UiState(), width, height)).partition(total)
     assert found
     assert breakdown in (" pass", f" pass: {len(view.checks) - 2} invariants, linearizable, 1541 writes kept")

@@ -8,7 +8,7 @@ from cluster.telemetry.fold import fold
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
 from tests.tui.row_text import line_with, lines, style_of
-from tui.modes.lab.panes.raft import lanes
+from tui.modes.lab.panes.raft import logs
 from tui.state import UiState
 from tui.widgets.log_cells import first_overwritten_index, render_entries, term_at
 
@@ -66,7 +66,7 @@ def test_leaders_log_has_no_conflict_with_itself_or_older_leader() -> None:
 
 
 def test_side_separator_shows_quorum_status() -> None:
-    rows = lanes.rows(sample.split_brain(), UiState(), 118, 20)
+    rows = logs.rows(sample.split_brain(), UiState(), 118, 20)
     text = lines(rows)
     seam = next(place for place, line in enumerate(text) if "B: 2 of 9 voters running, needs 5" in line)
     assert all(line[2] == "A" for line in text[2:seam])
@@ -78,7 +78,7 @@ def test_side_separator_shows_quorum_status() -> None:
 
 
 def test_columns_are_indexes() -> None:
-    rows = lines(lanes.rows(sample.split_brain(), UiState(), 118, 20))
+    rows = lines(logs.rows(sample.split_brain(), UiState(), 118, 20))
     column = rows[0].index("1160") + 3  # the last digit stands over its entry
     assert rows[1][column] == "╷"
     leader = next(line for line in rows if " n3 " in line)
@@ -89,23 +89,23 @@ def test_a_new_entry_does_not_move_the_lanes() -> None:
     view = sample.healthy()
     state = view.nodes["n3"].state
     assert state is not None
-    before = lines(lanes.rows(view, UiState(), 118, 20))[0]
+    before = lines(logs.rows(view, UiState(), 118, 20))[0]
     grown = fold(view, sample.replace(state, last_index=1205, at_us=view.now_us + 1))
-    assert lines(lanes.rows(grown, UiState(), 118, 20))[0] == before
+    assert lines(logs.rows(grown, UiState(), 118, 20))[0] == before
 
 
 def test_scrolling_goes_back_in_the_log() -> None:
     view = sample.healthy()
-    scrolled = lanes.rows(view, UiState(scroll=200), 118, 20)
+    scrolled = logs.rows(view, UiState(scroll=200), 118, 20)
     assert "┃" not in line_with(scrolled, " n1 ")
     assert "6" in line_with(scrolled, " n1 ")
-    to_the_end = lanes.rows(view, UiState(scroll=10**6), 118, 20)
+    to_the_end = logs.rows(view, UiState(scroll=10**6), 118, 20)
     assert to_the_end[0][1][0].split()[0] == "10"
 
 
 def test_lanes_follow_sort_order() -> None:
     def named(order: str) -> list[str]:
-        rows = lines(lanes.rows(sample.split_brain(), ui_state(order=order), 118, 20))
+        rows = lines(logs.rows(sample.split_brain(), ui_state(order=order), 118, 20))
         return [
             line[4:7].strip() for line in rows if line[2:3] in "AB" and "┃" in line[:90] and "entry from" not in line
         ]
@@ -118,13 +118,13 @@ def test_lanes_follow_sort_order() -> None:
 
 def test_selected_lane_is_visible_and_hidden_lanes_are_counted() -> None:
     view = sample.fifty(50)
-    rows = lanes.rows(view, ui_state(cursor="n41"), 118, 12)
+    rows = logs.rows(view, ui_state(cursor="n41"), 118, 12)
     assert line_with(rows, "n41").startswith("▸")
     assert "41 voters not shown" in lines(rows)[-1]
 
 
 def test_stopped_processes_show_duration() -> None:
-    rows = lanes.rows(sample.no_leader(), UiState(), 118, 20)
+    rows = logs.rows(sample.no_leader(), UiState(), 118, 20)
     assert "down 2.4 s" in line_with(rows, " n3 ")
     assert "paused 2.4 s" in line_with(rows, " n5 ")
     assert "campaigning" in line_with(rows, " n2 ")
@@ -136,5 +136,5 @@ def test_lane_before_window_shows_tail_and_conflicts() -> None:
     state = view.nodes["n3"].state
     assert state is not None
     grown = fold(view, sample.replace(state, last_index=1_500, commit=1_500))
-    text = line_with(lanes.rows(grown, UiState(), 118, 20), "n4 ")
+    text = line_with(logs.rows(grown, UiState(), 118, 20), "n4 ")
     assert "← 777┃!!!!! ends at 1166" in text

@@ -4,7 +4,7 @@ import pytest
 
 from tests.tui import sample_views as views
 from tests.tui.row_text import lines
-from tui.modes.lab.panes.pulse import rows
+from tui.modes.lab.panes.summary_bar import rows
 from tui.state import UiState
 
 

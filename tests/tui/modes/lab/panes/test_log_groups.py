@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cluster.telemetry.view import LANDMARKS, LogLine
-from tui.modes.lab.panes.folding import GROUP_GAP_MAX_US, LineGroup, group_lines
+from tui.modes.lab.panes.log_groups import GROUP_GAP_MAX_US, LineGroup, group_lines
 
 MS = 1_000
 GRANT = "grants n3 its pre-vote for term 2: its log ends at 83 (term 1), mine at 83"

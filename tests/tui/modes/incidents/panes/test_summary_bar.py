@@ -10,13 +10,13 @@ from scenarios.watch.run_view import RunView
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.incident_views import run_of, started, view_of, with_late_setting
 from tests.tui.row_text import lines
-from tui.modes.incidents.panes import pulse
+from tui.modes.incidents.panes import summary_bar
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 
 
 def told(view: IncidentView) -> str:
-    return lines(pulse.rows(view, UiState(screen="run"), 80, 1))[0]
+    return lines(summary_bar.rows(view, UiState(screen="run"), 80, 1))[0]
 
 
 def test_many_processes_are_counted_by_glyph() -> None:

@@ -9,7 +9,7 @@ import pytest
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
 from tests.tui.row_text import joined_text, line_with, lines
-from tui.modes.lab.panes.gossip import wave
+from tui.modes.lab.panes.gossip import rumour_rounds
 from tui.modes.lab.panes.gossip.epidemic import expected_spread, min_push_rounds
 from tui.state import UiState
 
@@ -31,7 +31,7 @@ def test_push_only_bound_grows_by_one_plus_fanout(nodes: int, fanout: int, round
 
 
 def test_round_shows_new_and_informed_nodes() -> None:
-    rows = lines(wave.rows(sample.stopped_wave(), UiState(), 118, 16))
+    rows = lines(rumour_rounds.rows(sample.stopped_wave(), UiState(), 118, 16))
     rounds = [line for line in rows if line[:4].strip().isdigit()]
     assert [line.split()[0] for line in rounds] == ["0", "1", "2", "3", "4", "5"]
     assert [line[: line.index("/")].split()[-1] for line in rounds] == ["1", "3", "6", "7", "7", "7"]
@@ -42,28 +42,31 @@ def test_round_shows_new_and_informed_nodes() -> None:
 
 
 def test_unreachable_nodes_are_shown_with_reason() -> None:
-    rows = wave.rows(sample.stopped_wave(), UiState(), 118, 16)
+    rows = rumour_rounds.rows(sample.stopped_wave(), UiState(), 118, 16)
     last = line_with(rows, "   5 ")
     assert (last.count("╳"), last.count("‖"), last.count("✖")) == (3, 1, 1)
     assert "n4, n9 and n10 (partitioned, side B); n11 (paused); n12 (down)." in joined_text(rows)
 
 
 def test_a_finished_wave_is_measured_against_the_model() -> None:
-    text = joined_text(wave.rows(sample.full_wave(), UiState(), 118, 16))
+    text = joined_text(rumour_rounds.rows(sample.full_wave(), UiState(), 118, 16))
     assert (
         "all 50 nodes in 3 rounds (264 ms); expected 3 rounds. Push-only gossip would need at least 3 rounds." in text
     )
 
 
 def test_fifty_nodes_fit_into_eighty_columns_one_cell_each() -> None:
-    rows = lines(wave.rows(sample.full_wave(), UiState(), 80, 16))
-    assert sum(line_with(wave.rows(sample.full_wave(), UiState(), 80, 16), "   0 ").count(sign) for sign in "◉·") == 50
+    rows = lines(rumour_rounds.rows(sample.full_wave(), UiState(), 80, 16))
+    assert (
+        sum(line_with(rumour_rounds.rows(sample.full_wave(), UiState(), 80, 16), "   0 ").count(sign) for sign in "◉·")
+        == 50
+    )
     assert any("50/50" in line for line in rows)
 
 
 def test_pooled_column_is_informed_only_if_all_its_nodes_are() -> None:
     view = sample.full_wave()
-    rows = wave.rows(view, UiState(), 40, 16)
+    rows = rumour_rounds.rows(view, UiState(), 40, 16)
     line = line_with(rows, "   2 ")
     told = {"n3", *(f"n{number}" for number in range(1, 27))} - {"n26"}
     shown = line[7:].split("  ")[0]
@@ -73,19 +76,23 @@ def test_pooled_column_is_informed_only_if_all_its_nodes_are() -> None:
 
 def test_idle_rounds_are_omitted_in_short_pane() -> None:
     view = sample.spread(sample.healthy(), {1: [("n1", "n3")], 40: [("n2", "n1")]})
-    rounds = [line.split()[0] for line in lines(wave.rows(view, UiState(), 80, 9)) if line[:4].strip().isdigit()]
+    rounds = [
+        line.split()[0] for line in lines(rumour_rounds.rows(view, UiState(), 80, 9)) if line[:4].strip().isdigit()
+    ]
     assert rounds == ["0", "1", "40"]
 
 
 def test_rumors_are_selected_newest_first() -> None:
     view = sample.spread(sample.spread(sample.healthy(), {}, text="older"), {}, origin="n1", text="newer")
-    assert "“newer” from n1" in joined_text(wave.rows(view, UiState(), 80, 12))
-    assert "“older” from n3" in joined_text(wave.rows(view, ui_state(rumour=1), 80, 12))
-    assert "2 of 2" in joined_text(wave.rows(view, ui_state(rumour=9), 80, 12))
+    assert "“newer” from n1" in joined_text(rumour_rounds.rows(view, UiState(), 80, 12))
+    assert "“older” from n3" in joined_text(rumour_rounds.rows(view, ui_state(rumour=1), 80, 12))
+    assert "2 of 2" in joined_text(rumour_rounds.rows(view, ui_state(rumour=9), 80, 12))
 
 
 def test_without_a_rumour_it_says_how_to_start_one() -> None:
-    text = joined_text(wave.rows(sample.healthy(), UiState(), 120, 12))
+    text = joined_text(rumour_rounds.rows(sample.healthy(), UiState(), 120, 12))
     assert text.startswith("No rumor yet: press n to start one.")
     assert "Every 100 ms each node gossips with 3 peers" in text
-    assert joined_text(wave.rows(sample.healthy(50), UiState(), 78, 12)).endswith("all 50 nodes in about 3 rounds.")
+    assert joined_text(rumour_rounds.rows(sample.healthy(50), UiState(), 78, 12)).endswith(
+        "all 50 nodes in about 3 rounds."
+    )
