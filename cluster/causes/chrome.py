@@ -137,22 +137,22 @@ def _leader_term_events(turns: list[Turn], slices: list[_SliceBounds], trace: Ru
     ] = {}  # node -> the term that it leads (0 if none), and the slice so far
     for turn, bounds in zip(turns, slices, strict=True):
         term = _term_as_leader(trace, turn)
-        led, span = spans.get(turn.node, (0, bounds))
-        if led == term:
-            spans[turn.node] = (led, _SliceBounds(span.begin_us, bounds.end_us))
+        term_led, span = spans.get(turn.node, (0, bounds))
+        if term_led == term:
+            spans[turn.node] = (term_led, _SliceBounds(span.begin_us, bounds.end_us))
             continue
-        if led:
+        if term_led:
             yield _slice_event(
                 _track_id(turn.node),
                 span.begin_us,
                 span.end_us if turn.input_kind == START else bounds.begin_us,
-                f"leader of term {led}",
+                f"leader of term {term_led}",
                 "leader",
             )
         spans[turn.node] = (term, bounds)
-    for node, (led, span) in spans.items():
-        if led:
-            yield _slice_event(_track_id(node), span.begin_us, span.end_us, f"leader of term {led}", "leader")
+    for node, (term_led, span) in spans.items():
+        if term_led:
+            yield _slice_event(_track_id(node), span.begin_us, span.end_us, f"leader of term {term_led}", "leader")
 
 
 def _term_as_leader(trace: RunTrace, turn: Turn) -> int:
@@ -195,7 +195,7 @@ def _loss_events(turns: list[Turn], trace: RunTrace) -> Iterator[ChromeEvent]:
             ):
                 node = sent.sender if end.lost.location == "sender" else sent.receiver
                 lost.setdefault((node, end.lost.at_us, describe_loss(end.lost)), []).append(sent)
-    for (node, at_us, why), messages in lost.items():
+    for (node, at_us, cause), messages in lost.items():
         kinds = {sent.kind for sent in messages}
         receivers = sort_participants({sent.receiver for sent in messages})
         what = (
@@ -203,7 +203,7 @@ def _loss_events(turns: list[Turn], trace: RunTrace) -> Iterator[ChromeEvent]:
             if len(messages) == len(receivers) and len(kinds) == 1
             else f"{len(messages)} messages"
         )
-        mark = {"ph": "i", "s": "t", "cat": "message", "name": f"{what} lost: {why}"}
+        mark = {"ph": "i", "s": "t", "cat": "message", "name": f"{what} lost: {cause}"}
         args = {"messages": [f"m{sent.number}, {sent.kind} from {sent.sender}" for sent in messages]}
         yield {**mark, "ts": float(at_us), "pid": _PROCESS_ID, "tid": _track_id(node), "args": args}
 

@@ -76,8 +76,8 @@ def _describe_event(trace: RunTrace, turn: Turn) -> str:
         ):
             lost_by_cause.setdefault((message.kind, describe_loss(end.lost)), []).append(message)
     text = describe_turn(trace, turn)
-    for (kind, why), sent in lost_by_cause.items():
+    for (kind, cause), sent in lost_by_cause.items():
         receivers = ", ".join([lost.receiver for lost in sent])
         ids = ", ".join([f"m{lost.number}" for lost in sent])
-        text += f"; {kind} to {receivers} lost ({ids}): {why}"
+        text += f"; {kind} to {receivers} lost ({ids}): {cause}"
     return f"{turn.step} {turn.at_us / SECOND:.6f} {text}"

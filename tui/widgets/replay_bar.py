@@ -31,10 +31,10 @@ def render_timeline(position: Position, ui: UiState, width: int) -> list[Row]:
     Digits are Raft terms, `▒` is a period without a leader, `┼` is a chapter or a search match, and `✖` is a violation.
     """
     playing, paused = ">=" if ui.ascii else "▶‖"
-    lead = f" {paused if ui.paused else playing} {ui.speed:g}{'x' if ui.ascii else '×'} "
+    prefix = f" {paused if ui.paused else playing} {ui.speed:g}{'x' if ui.ascii else '×'} "
     times = f" {_format_position(position.at_us)} / {_format_position(position.length_us)} "
-    cells = max(1, width - len(lead) - len(times))
-    return [((lead, "key"), *_timeline_spans(position, cells, ascii=ui.ascii), (times, "text"))]
+    bar_width = max(1, width - len(prefix) - len(times))
+    return [((prefix, "key"), *_timeline_spans(position, bar_width, ascii=ui.ascii), (times, "text"))]
 
 
 def _timeline_spans(position: Position, width: int, *, ascii: bool) -> list[Span]:
@@ -84,12 +84,12 @@ def _marks_by_column(
         )
         if free is not None:
             marked[free] = (glyph, style)
-    for led, after in pairwise((*outline.leader_spans, None)):
-        if led is not None and not led.term:
+    for leader_span, after in pairwise((*outline.leader_spans, None)):
+        if leader_span is not None and not leader_span.term:
             until_us = after.at_us if after is not None else length_us
-            for cell in range(_column_at(led.at_us, length_us, width), _column_at(until_us, length_us, width)):
+            for cell in range(_column_at(leader_span.at_us, length_us, width), _column_at(until_us, length_us, width)):
                 marked.setdefault(cell, (no_leader_glyph, "bad"))
-            begins = _column_at(led.at_us, length_us, width)
+            begins = _column_at(leader_span.at_us, length_us, width)
             if not any(
                 marked.get(cell) == (no_leader_glyph, "bad") for cell in range(begins, begins + _MARK_SHIFT_MAX + 1)
             ):
@@ -109,11 +109,11 @@ def render_chapter_summary(position: Position, ui: UiState, width: int) -> list[
     spans.append(
         (_join_fitting(current_statements, width - width_of(spans)) or "; ".join(current_statements[:1]), "text")
     )
-    free_cells = width - width_of(spans) - width_of(_NEXT_CHAPTER_KEY_HINT)
+    free_width = width - width_of(spans) - width_of(_NEXT_CHAPTER_KEY_HINT)
     if position.outline.is_uneventful:
         spans.append(("   no faults were injected", "dim"))
     elif position.chapter < len(chapters) and (
-        following := _join_fitting(chapters[position.chapter].descriptions, free_cells)
+        following := _join_fitting(chapters[position.chapter].descriptions, free_width)
     ):
         spans += [*_NEXT_CHAPTER_KEY_HINT, (following, "dim")]
     return [clip(spans, width)]

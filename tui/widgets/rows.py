@@ -152,14 +152,14 @@ class RowPane(Widget):
         edge = ("│", style)
         width = self.outer_size.width
         available = self.content_height
-        cells = self.content_width
+        content_width = self.content_width
         if width < 2 or self.outer_size.height < 2:
             return rows
         rows += [BLANK_ROW] * (available - len(rows))
         key = (width, style)
         cache = self._framed_rows if key == self._frame_key else {}
         self._framed_rows = {
-            row: cache.get(row) or (edge, *fill_to_width(make_row_printable(row), cells), edge) for row in rows
+            row: cache.get(row) or (edge, *fill_to_width(make_row_printable(row), content_width), edge) for row in rows
         }
         self._frame_key = key
         body = [self._framed_rows[row] for row in rows]
@@ -223,14 +223,14 @@ class RowPane(Widget):
         return self._selection.columns_on_line(y) if self._selection is not None else (0, 0)
 
     def render_line(self, y: int) -> Strip:
-        sheet = self._theme_styles
+        theme_styles = self._theme_styles
         width = self.outer_size.width
         if y >= len(self._rows):
-            return Strip.blank(width, sheet.base)
+            return Strip.blank(width, theme_styles.base)
         row = self._rows[y] if not self.ascii_only else tuple((_to_ascii(text), name) for text, name in self._rows[y])
-        segments = [Segment(text, sheet.style_for_span(text, name)) for text, name in row]
+        segments = [Segment(text, theme_styles.style_for_span(text, name)) for text, name in row]
         is_padded = self.framed and 0 < y < len(self._rows) - 1  # already padded to the full width
-        strip = Strip(segments, width) if is_padded else Strip(segments).adjust_cell_length(width, sheet.base)
+        strip = Strip(segments, width) if is_padded else Strip(segments).adjust_cell_length(width, theme_styles.base)
         start, end = self._selected_columns(y)
         if start == end:
             return strip

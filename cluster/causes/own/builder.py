@@ -144,12 +144,12 @@ class TraceBuilder:
         self._add_turn(record.changed_us, sent.receiver, sent.kind, delivered, record.id)
 
     def _add_loss(self, record: MessageRecord) -> None:
-        why = _LOSS_CAUSES.get(record.reason, "overflow")
-        fault = record.fault if why in ("cut", "loss") else 0
-        if why == "down":
+        cause = _LOSS_CAUSES.get(record.reason, "overflow")
+        fault = record.fault if cause in ("cut", "loss") else 0
+        if cause == "down":
             fault = self._find_fault_id("crash", record.dest)
         where = "sender" if record.changed_us == record.sent_us else "receiver"
-        self.trace.add(LostMessage(record.id, *self._next_step(record.changed_us), where, why, fault))
+        self.trace.add(LostMessage(record.id, *self._next_step(record.changed_us), where, cause, fault))
 
     def _register_participant(self, name: str) -> str:
         participant = name if name in self._nodes or name in OTHER_PARTICIPANTS else CLIENTS

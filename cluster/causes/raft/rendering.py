@@ -263,8 +263,8 @@ def _entry_replicated(claim: claims.EntryReplicated) -> str:
 
 @render.register
 def _entry_rejected(claim: claims.EntryRejected) -> str:
-    why = _REJECTION_TEXTS[claim.rejection].format(prev_index=claim.prev_index)
-    return f"{claim.node} rejects entry {claim.index} in m{claim.message}: {why}"
+    reason = _REJECTION_TEXTS[claim.rejection].format(prev_index=claim.prev_index)
+    return f"{claim.node} rejects entry {claim.index} in m{claim.message}: {reason}"
 
 
 @render.register

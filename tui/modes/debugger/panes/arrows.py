@@ -47,12 +47,12 @@ class LineBuffer:
             self.put(x, "┼", "line")
         self.put(end_x - step, "▶" if step > 0 else "◀", style)
         gap = min([abs(x - start_x) for x in (*lifelines_between, end_x)]) - 1
-        room = gap - (not lifelines_between)  # leave room for the arrowhead
+        label_width = gap - (not lifelines_between)  # leave room for the arrowhead
         *long, short = labels
         name = (
-            first_fitting((f" {label} " for label in long), room - 1)
-            or first_fitting((*long, f" {short} "), room - 1)
-            or first_fitting((short,), room)
+            first_fitting((f" {label} " for label in long), label_width - 1)
+            or first_fitting((*long, f" {short} "), label_width - 1)
+            or first_fitting((short,), label_width)
         )
         if name:
             first = start_x + step * (2 if name[0] == " " else 1)

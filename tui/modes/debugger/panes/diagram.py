@@ -194,10 +194,10 @@ def _draw_fault(line: LineBuffer, trace: RunTrace, row: DiagramRow, width: int) 
     line.put(_GUTTER_WIDTH, "━" * (width - _GUTTER_WIDTH), "cut" if begins else "line")
     style = "bad" if is_violation_row(row) else "warn" if begins else "text"
     label = f" {labels.describe_external_events(row.events)} "
-    room = width - _GUTTER_WIDTH - 3
-    if len(label) > room and trace.protocols.is_observed:  # the evidence lists values, and half of one misleads
-        label = f"{label[: room - 2].rpartition(' ')[0]} … "
-    line.put(_GUTTER_WIDTH + 2, label[:room], style)
+    text_width = width - _GUTTER_WIDTH - 3
+    if len(label) > text_width and trace.protocols.is_observed:  # the evidence lists values, and half of one misleads
+        label = f"{label[: text_width - 2].rpartition(' ')[0]} … "
+    line.put(_GUTTER_WIDTH + 2, label[:text_width], style)
 
 
 def _draw_fold(line: LineBuffer, trace: RunTrace, row: DiagramRow, layout: ColumnLayout, width: int) -> None:

@@ -92,12 +92,12 @@ def lay_out_columns(
     """
     left = left_x + _LEFT_MARGIN
     right = _RIGHT_MARGIN if width >= _NARROW_PANE_WIDTH else _RIGHT_MARGIN_NARROW
-    room = max(1, width - left - right)
-    columns_max = max(1, room // COLUMN_GAP_MIN + 1)
+    usable_width = max(1, width - left - right)
+    columns_max = max(1, usable_width // COLUMN_GAP_MIN + 1)
     return _place_columns(
         tuple(nodes),
         left,
-        room,
+        usable_width,
         columns_max,
         priority_nodes if len(nodes) > columns_max else frozenset(),
         hidden_count,

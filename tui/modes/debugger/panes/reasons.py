@@ -25,13 +25,13 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     selected = min(selection.debugger_state(ui).reason, len(entries) - 1)
     lines: list[Row] = [((view.command, "accent"),)] if view.command else []
     focus = 0
-    for index, (lead, text) in enumerate(entries):
+    for index, (prefix, text) in enumerate(entries):
         marked = index == selected and ui.pane == WHY_PANE
         unmarked_max = _OUTPUT_LINES_MAX if view.command else _CAUSE_LINES_MAX
         lines_max = _SELECTED_LINES_MAX if marked else unmarked_max
         first = len(lines)
         lines += wrap_to_rows(
-            text, width, "title" if marked else "text", f"{'▸' if marked else ' '}{lead}", lines_max=lines_max
+            text, width, "title" if marked else "text", f"{'▸' if marked else ' '}{prefix}", lines_max=lines_max
         )
         if index == selected > 0:
             focus = min(len(lines) - 1, first + height // 2 - 1)  # show the whole entry, or at least its start

@@ -21,9 +21,9 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     branch = view.branch
     at_us = selection.selected_time_us(view, ui)
     times = f" {at_us / 1e6:.3f} of {branch.length_us / 1e6:.1f} s "
-    cells = max(1, width - len(times) - 1)
-    line = list(_draw_bar(branch, cells, ui.filter))
-    line[_column_at(at_us, branch.length_us, cells)] = ("●", "marked")
+    bar_width = max(1, width - len(times) - 1)
+    line = list(_draw_bar(branch, bar_width, ui.filter))
+    line[_column_at(at_us, branch.length_us, bar_width)] = ("●", "marked")
     return fit([((" ", ""), *line, (times, "text"))], width, height, ascii=ui.ascii)
 
 

@@ -36,12 +36,12 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         *([] if state.is_timeline_tab and width < _PROGRAM_NAME_WIDTH_MIN else [[(count(node_count, "node"), "dim")]]),
     ]
     tabs = tab_spans(ui, width) if state.is_timeline_tab else []
-    room = width - width_of(tabs) - bool(tabs)
+    free_width = width - width_of(tabs) - bool(tabs)
     if not tabs or width >= _PROGRAM_NAME_WIDTH_MIN:
         parts.insert(0, [("faultline", "title")])
     spans: list[Span] = [(" ╱╱ ", "accent"), *parts[0]]
     for part in parts[1:]:
-        if width_of([*spans, *part]) + 3 <= room:
+        if width_of([*spans, *part]) + 3 <= free_width:
             spans += [(" │ ", "line"), *part]
     if tabs:
         spans += [(" " * max(1, width - width_of(spans) - width_of(tabs)), ""), *tabs]

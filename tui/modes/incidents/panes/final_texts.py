@@ -28,8 +28,8 @@ def render_final_texts(final_texts: FinalTexts, width: int, label_width: int) ->
     broken = _editor_labels_by_text(final_texts.broken)
     fixed = _editor_labels_by_text(final_texts.fixed)
     names = [*final_texts.typed, *broken.values(), *fixed.values()]
-    name_cells = max(map(len, names), default=0) + COLUMN_GAP
-    max_width = width - label_width - name_cells - 1
+    name_width = max(map(len, names), default=0) + COLUMN_GAP
+    max_width = width - label_width - name_width - 1
     offsets = _excerpt_offsets(broken, fixed, max_width // CONTEXT_DIVISOR)
     reference = next(iter(fixed), "")
     excerpts = {
@@ -38,7 +38,7 @@ def render_final_texts(final_texts: FinalTexts, width: int, label_width: int) ->
         "fixed": [(name, _render_excerpt(text, offsets[text], max_width, reference)) for text, name in fixed.items()],
     }
     return [
-        [(f"  {'' if number else label:<{label_width - 2}}", "heading"), (f"{name:<{name_cells}}", "title"), *excerpt]
+        [(f"  {'' if number else label:<{label_width - 2}}", "heading"), (f"{name:<{name_width}}", "title"), *excerpt]
         for label, lines in excerpts.items()
         for number, (name, excerpt) in enumerate(lines)
     ]

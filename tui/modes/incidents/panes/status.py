@@ -40,6 +40,6 @@ def incident_status_rows(view: IncidentView, ui: UiState, width: int) -> list[Ro
     if not ui.armed:
         spans += [("   ", ""), ("disarmed (! to arm)", "warn")]
     if ui.status:
-        room = width - width_of(spans) - len(LAST_LABEL)
-        spans += [(LAST_LABEL, "dim"), (ui.status.fitted(room), "text")]
+        free_width = width - width_of(spans) - len(LAST_LABEL)
+        spans += [(LAST_LABEL, "dim"), (ui.status.fitted(free_width), "text")]
     return [clip(tuple(spans), width)]

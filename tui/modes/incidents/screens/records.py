@@ -18,8 +18,8 @@ class RecordsScreen(Overlay):
     TITLE_TEXT = "RAW RECORDS"
     LETS_KEYS_THROUGH = True
 
-    def __init__(self, sheet: ThemeStyles, painter: Painter, records: list[tuple[str, str]]) -> None:
-        super().__init__(sheet, painter)
+    def __init__(self, theme_styles: ThemeStyles, painter: Painter, records: list[tuple[str, str]]) -> None:
+        super().__init__(theme_styles, painter)
         self._records = records
 
     def text(self, view: View, ui: UiState, width: int) -> list[Row]:

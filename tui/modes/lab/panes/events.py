@@ -58,10 +58,10 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if not lines:
         return fit([[(f" no events match {ui.filter!r}" if ui.filter else " no events yet", "dim")]], width, height)
     zero_us = view.lab.at_us if view.lab else 0
-    node_cells = max(7 if len(view.nodes) >= LARGE_CLUSTER_MIN else 6, server_name_width(view) + 1)
+    node_width = max(7 if len(view.nodes) >= LARGE_CLUSTER_MIN else 6, server_name_width(view) + 1)
     selected = selected_index(lines, ui)
     entries = {
-        index: _render_event(lines[index], zero_us, width, node_cells, is_selected=index == selected and not ui.follow)
+        index: _render_event(lines[index], zero_us, width, node_width, is_selected=index == selected and not ui.follow)
         for index in window_around(len(lines), selected, height)
     }
     # Wrapped events need extra rows. Drop the events farthest from the selected one to make room.

@@ -131,9 +131,9 @@ def _render_process_rows(view: ClusterView, node: NodeView, width: int) -> list[
     since = f" for {duration(max(0, view.now_us - node.since_us))}" if node.since_us else ""
     pid = f", pid {node.pid}" if node.pid and node.process in ("up", "paused") else ""
     incarnation = f", incarnation {node.epoch}" if node.epoch > 1 else ""
-    why = f": {node.reason}" if node.reason and node.process != "up" else ""
+    reason = f": {node.reason}" if node.reason and node.process != "up" else ""
     lines = _render_labelled_rows(
-        "process", f"{status}{since}{pid}{incarnation}{why}", width, "good" if node.process == "up" else "warn"
+        "process", f"{status}{since}{pid}{incarnation}{reason}", width, "good" if node.process == "up" else "warn"
     )
     if node.node in voters_of(view) and node.process == "up":
         reached = reachable_voters(view, blocked_links(view), node.node)

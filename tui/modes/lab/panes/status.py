@@ -37,13 +37,13 @@ def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
         spans += [("   filter ", "dim"), (ui.filter, "accent")]
     if recent := describe_recent_leader_change(view):
         spans.append(("   just now ", "dim"))
-        free_cells = width - sum(len(text) for text, _ in spans)
+        free_width = width - sum(len(text) for text, _ in spans)
         return [
             clip(
                 (
                     *spans,
                     (
-                        recent if len(recent) <= free_cells else describe_recent_leader_change(view, brief=True),
+                        recent if len(recent) <= free_width else describe_recent_leader_change(view, brief=True),
                         "accent",
                     ),
                 ),

@@ -21,13 +21,13 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     left = [(" ", ""), ("╱╱ " if not ui.ascii else "// ", "accent")]
     right = tab_spans(ui, width)
     separator = " │ " if not ui.ascii else " | "
-    free_cells = width - width_of(right) - 1 + len(separator)  # the first part has no separator
+    free_width = width - width_of(right) - 1 + len(separator)  # the first part has no separator
     parts = _build_parts(view, ui)
     essential = [part for part in parts if part.priority <= ESSENTIAL_PRIORITY_MAX]
-    needed_cells = sum(len(separator) + width_of(part.variants[0]) for part in essential)
-    if free_cells - width_of(left) < needed_cells < free_cells:
+    needed_width = sum(len(separator) + width_of(part.variants[0]) for part in essential)
+    if free_width - width_of(left) < needed_width < free_width:
         left = left[:1]  # leave out the logo, if every essential part then fits in its long form
-    shown = _fit_parts(parts, free_cells - width_of(left), len(separator))
+    shown = _fit_parts(parts, free_width - width_of(left), len(separator))
     for number, (_, spans) in enumerate(sorted(shown, key=lambda part: part[0])):
         left += [(separator, "line"), *spans] if number else spans
     gap = max(1, width - width_of(left) - width_of(right))

@@ -111,9 +111,9 @@ class LiveScreen(LabScreen):
 
 def _phi_pane_width(node_count: int, screen_width: int) -> int:
     """Return the width of the φ pane: numbers if they fit, else two cells per node, or one beyond 16 nodes."""
-    max_cells = max(PHI_WIDTH_MIN, screen_width * 3 // 10)
+    max_width = max(PHI_WIDTH_MIN, screen_width * 3 // 10)
     widths = (6 * node_count + 8, 4 * node_count + 8, 2 * node_count + 12) if node_count <= 16 else (node_count + 10,)
-    return max(PHI_WIDTH_MIN, next((width for width in widths if width <= max_cells), max_cells))
+    return max(PHI_WIDTH_MIN, next((width for width in widths if width <= max_width), max_width))
 
 
 def _node_table_height(node_count: int) -> int:

@@ -298,10 +298,10 @@ def _render_settings(ui: UiState, tuning: Tuning, width: int) -> Row:
     key: list[Span] = [] if ui.observer else [(" s", "key"), (" tune: ", "dim")]
     spans: list[Span] = []
     # A narrow row omits the detector, which the lanes already mark, then the key, and then the last settings.
-    for lead, names in ((key, fields), (key, fields[1:]), ([], fields[1:]), ([], fields[1:-1]), ([], fields[1:-2])):
-        spans = [*lead]
+    for prefix, names in ((key, fields), (key, fields[1:]), ([], fields[1:]), ([], fields[1:-1]), ([], fields[1:-2])):
+        spans = [*prefix]
         for field in names:
-            spans += [(f"{'  ' if len(spans) > len(lead) else ' '}{field} ", "dim"), (tuning.text(field), "text")]
+            spans += [(f"{'  ' if len(spans) > len(prefix) else ' '}{field} ", "dim"), (tuning.text(field), "text")]
         if width_of(spans) <= width:
             break
     return tuple(spans)

@@ -76,19 +76,19 @@ def _with_cursor(entry: Sequence[Row]) -> list[Row]:
 
 def _render_entry(group: LineGroup, lab_start_us: int, width: int, node_width: int) -> list[Row]:
     style = KIND_STYLES.get(group.kind, "dim")
-    lead = f"{format_clock(group.first_us, lab_start_us)} {group.reporters_label or '–':<{node_width}} "
+    prefix = f"{format_clock(group.first_us, lab_start_us)} {group.reporters_label or '–':<{node_width}} "
     edge = (" ", "")
     kind = f"{display_tag(group.kind):<8}"
     full_text = group.text + group.repeat_suffix
-    available = width - 1 - len(lead) - len(kind)
+    available = width - 1 - len(prefix) - len(kind)
     if available < 20:
-        return [clip((edge, (lead, "dim"), (kind, style), (full_text, "")), width)]
+        return [clip((edge, (prefix, "dim"), (kind, style), (full_text, "")), width)]
     names = _describe_other_reporters(group)
     if len(full_text) + len(names) <= available:  # name the other nodes only if that needs no extra row
         full_text += names
     text = wrap_to_rows(full_text, available, "bad" if style == "bad" else "", lines_max=LINES_PER_ENTRY_MAX)
-    first: Row = (edge, (lead, "dim"), (kind, style), text[0][1])
-    blank = " " * (1 + len(lead) + len(kind))
+    first: Row = (edge, (prefix, "dim"), (kind, style), text[0][1])
+    blank = " " * (1 + len(prefix) + len(kind))
     return [first, *(((blank, ""), row[1]) for row in text[1:])]
 
 

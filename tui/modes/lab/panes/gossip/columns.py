@@ -41,14 +41,14 @@ def lay_out_columns(
     for node in nodes:
         groups.setdefault(view.nodes[node].side, []).append(node)
     sides = tuple(tuple(groups[side]) for side in sorted(groups))
-    for cells in range(COLUMN_WIDTH_MAX, min_column_width - 1, -1):
-        layout = ColumnLayout(sides, cells)
+    for column_width in range(COLUMN_WIDTH_MAX, min_column_width - 1, -1):
+        layout = ColumnLayout(sides, column_width)
         if layout.width <= max_width:
             return layout
-    pool = 2
-    while ColumnLayout(sides, min_column_width, pool).width > max_width and pool < len(nodes):
-        pool += 1
-    return ColumnLayout(sides, min_column_width, pool)
+    nodes_per_column = 2
+    while ColumnLayout(sides, min_column_width, nodes_per_column).width > max_width and nodes_per_column < len(nodes):
+        nodes_per_column += 1
+    return ColumnLayout(sides, min_column_width, nodes_per_column)
 
 
 def nodes_by_column(layout: ColumnLayout) -> list[list[tuple[NodeId, ...]]]:

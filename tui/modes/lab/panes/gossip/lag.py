@@ -85,23 +85,25 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if footer_height:  # give the footer any rows that pooling has freed
         footer_height = max(footer_height, min(FOOTER_ROWS_MAX, free_rows - len(groups)))
     pooled_by = (max(len(group) for group in groups), layout.nodes_per_column)
-    foot = _render_footer(view, table, layout, pooled_by, width, footer_height)
+    footer = _render_footer(view, table, layout, pooled_by, width, footer_height)
     body: list[list[Span]] = []
     for index, group in enumerate(groups):
         if separator_rows and index and view.nodes[group[0]].side != view.nodes[groups[index - 1][0]].side:
             body.append([(" " * label + "┄" * layout.width, "warn")])
         body.append(_render_observer_row(view, ui, table, group, layout, label))
-    return fit([*head, *body, *foot], width, height, ascii=ui.ascii)
+    return fit([*head, *body, *footer], width, height, ascii=ui.ascii)
 
 
 def _observers_by_row(layout: ColumnLayout, free_rows: int) -> list[tuple[NodeId, ...]]:
     """Return the observers of each row. A row never spans two sides."""
-    pool = 1
+    observers_per_row = 1
     while True:
-        groups = [side[i : i + pool] for side in layout.sides for i in range(0, len(side), pool)]
-        if len(groups) <= free_rows or pool >= max(len(side) for side in layout.sides):
+        groups = [
+            side[i : i + observers_per_row] for side in layout.sides for i in range(0, len(side), observers_per_row)
+        ]
+        if len(groups) <= free_rows or observers_per_row >= max(len(side) for side in layout.sides):
             return groups
-        pool += 1
+        observers_per_row += 1
 
 
 def _lag_by_observer(view: ClusterView) -> LagTable:

@@ -77,8 +77,8 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     ]
     lines += fit_paragraphs(sentences, free_rows, "  … more: press z to zoom")
     if unsuspected:
-        lead = "  marked up by all nodes: " if width >= 48 else "  not suspected: "
-        lines.append(((lead, "good"), (join_names(unsuspected, max(3, (width - 24) // 5)), "")))
+        prefix = "  marked up by all nodes: " if width >= 48 else "  not suspected: "
+        lines.append(((prefix, "good"), (join_names(unsuspected, max(3, (width - 24) // 5)), "")))
     return fit(lines, width, height, ascii=ui.ascii)
 
 
@@ -109,9 +109,11 @@ def _describe_group(view: ClusterView, ui: UiState, group: list[PeerOpinions], w
             f"seen alive by {join_names(first.seen_alive_by, max(3, width // 16)) if len(group) == 1 else 'the others'}"
         )
     state = display_states(view)[first.subject] if len(group) == 1 else ""
-    lead = ("▸" if ui.of(LabState).cursor in subjects else " ") + (f"{node_glyph(state, ui.ascii)} " if state else "  ")
+    prefix = ("▸" if ui.of(LabState).cursor in subjects else " ") + (
+        f"{node_glyph(state, ui.ascii)} " if state else "  "
+    )
     text = f"{names} ({_describe_actual_state(view, first.subject)}): {', '.join(parts)}"
-    return wrap_to_rows(text, width, _style_of_opinions(view, first), prefix=lead, prefix_style=state or "title")
+    return wrap_to_rows(text, width, _style_of_opinions(view, first), prefix=prefix, prefix_style=state or "title")
 
 
 def _render_heading(view: ClusterView, opinions: list[PeerOpinions], width: int) -> list[Row]:

@@ -69,18 +69,18 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the selected rumor's spread, or a hint on how to start a rumor."""
     if view.lab is None or not view.rumours:
         return fit(_render_no_rumour_hint(view, ui, width), width, height, ascii=ui.ascii)
-    wave = group_by_round(view, view.rumours[-1 - min(max(0, ui.of(LabState).rumour), len(view.rumours) - 1)])
+    spread = group_by_round(view, view.rumours[-1 - min(max(0, ui.of(LabState).rumour), len(view.rumours) - 1)])
     nodes = sorted_by_side(view, view.nodes)
     # Reserve room for the list of senders before widening the columns.
     tail = 56 if width >= 140 else 20 if width >= 70 else 8
     layout = lay_out_columns(view, nodes, max(4, width - ROUND_LABEL_WIDTH - tail))
-    head = [_render_title(view, ui, wave, width)] if height >= 5 else []
-    head += _render_header(layout, wave, width) if height >= 4 else []
-    foot = _render_summary(view, wave, width) if height >= 4 else []
-    foot += [_render_legend(ui)] if height >= 10 else []
-    shown = _rounds_to_draw(wave, height - len(head) - len(foot))
-    body = [_render_round(view, ui, wave, layout, number, width) for number in shown]
-    return fit([*head, *body, *foot], width, height, ascii=ui.ascii)
+    head = [_render_title(view, ui, spread, width)] if height >= 5 else []
+    head += _render_header(layout, spread, width) if height >= 4 else []
+    footer = _render_summary(view, spread, width) if height >= 4 else []
+    footer += [_render_legend(ui)] if height >= 10 else []
+    shown = _rounds_to_draw(spread, height - len(head) - len(footer))
+    body = [_render_round(view, ui, spread, layout, number, width) for number in shown]
+    return fit([*head, *body, *footer], width, height, ascii=ui.ascii)
 
 
 def _render_no_rumour_hint(view: ClusterView, ui: UiState, width: int) -> list[Row]:
@@ -173,14 +173,14 @@ def _render_round(
     )
 
 
-def _state_in_round(view: ClusterView, spread: RumourSpread, name: NodeId, round_number: int, end_us: Micros) -> str:
+def _state_in_round(view: ClusterView, spread: RumourSpread, node_id: NodeId, round_number: int, end_us: Micros) -> str:
     """Return a node's state (a key of `CELL_GLYPHS`) in round `round_number`, which ends at `end_us`."""
-    if name == spread.rumour.origin:
+    if node_id == spread.rumour.origin:
         return "origin"
-    learned = spread.receipts.get(name)
+    learned = spread.receipts.get(node_id)
     if learned is not None and learned[0] <= round_number:
         return "new" if learned[0] == round_number else "knows"
-    node = view.nodes[name]
+    node = view.nodes[node_id]
     origin = view.nodes.get(spread.rumour.origin)
     if node.process in ("paused", "down") and node.since_us <= end_us:
         return "dead" if node.process == "down" else "paused"
@@ -197,16 +197,16 @@ def _render_progress_bar(
     nodes = len(view.nodes)
     curve = expected_spread(nodes, spread.fanout)
     expected_count = curve[min(round_number, len(curve) - 1)]
-    cells = min(20, max_width - 2)
-    text = draw_bar(informed_count / nodes, cells, ascii=ui.ascii)
-    mark = min(cells - 1, round(expected_count / nodes * cells))
+    bar_width = min(20, max_width - 2)
+    text = draw_bar(informed_count / nodes, bar_width, ascii=ui.ascii)
+    mark = min(bar_width - 1, round(expected_count / nodes * bar_width))
     style = "good" if informed_count >= int(expected_count) else "warn"
     spans: list[Span] = [("  ", ""), (text[:mark], style)]
     # The mark is drawn over the bar too, to show how far the spread is ahead of the curve.
     spans.append(("|" if ui.ascii else "┆", "axis"))
     spans.append((text[mark + 1 :], style))
-    if max_width - cells >= 12:
-        spans.append(("  " + _describe_transfers(spread, round_number, max_width - cells - 4), "dim"))
+    if max_width - bar_width >= 12:
+        spans.append(("  " + _describe_transfers(spread, round_number, max_width - bar_width - 4), "dim"))
     return spans
 
 

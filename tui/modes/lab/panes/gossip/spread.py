@@ -54,10 +54,10 @@ def _render_lag_row(view: ClusterView) -> Row:
     return _render_labelled_row("heartbeats", (f"{observer}'s view of {subject} is {age} old", "warn"))
 
 
-def _render_rumour_rows(view: ClusterView, ui: UiState, wave: RumourSpread, width: int, height: int) -> list[Row]:
-    rumor = wave.rumour
+def _render_rumour_rows(view: ClusterView, ui: UiState, spread: RumourSpread, width: int, height: int) -> list[Row]:
+    rumor = spread.rumour
     total = len(view.nodes)
-    missing = [node for node in view.nodes if node not in wave.receipts]
+    missing = [node for node in view.nodes if node not in spread.receipts]
     reached = f"{total - len(missing)}/{total} nodes"
     if not missing:
         reached += f" in {duration(max(report.at_us for report in rumor.learned) - rumor.began_us)}"
@@ -67,22 +67,22 @@ def _render_rumour_rows(view: ClusterView, ui: UiState, wave: RumourSpread, widt
         if missing
         else []
     )
-    numbers = sorted({number for number, _ in wave.receipts.values()})
+    numbers = sorted({number for number, _ in spread.receipts.values()})
     free_rows = height - len(lines) - len(footer)
-    cells = max(BAR_WIDTH_MIN, min(BAR_WIDTH_MAX, width - ROUND_TEXT_WIDTH))
+    bar_width = max(BAR_WIDTH_MIN, min(BAR_WIDTH_MAX, width - ROUND_TEXT_WIDTH))
     lines += [
-        _render_round(view, ui, wave, number, cells, width)
+        _render_round(view, ui, spread, number, bar_width, width)
         for number in (numbers[-free_rows:] if free_rows > 0 else [])
     ]
     return lines + footer
 
 
 def _render_round(
-    view: ClusterView, ui: UiState, wave: RumourSpread, round_number: int, bar_width: int, width: int
+    view: ClusterView, ui: UiState, spread: RumourSpread, round_number: int, bar_width: int, width: int
 ) -> Row:
     total = len(view.nodes)
-    reached = sum(arrival <= round_number for arrival, _ in wave.receipts.values())
-    new = [node for node, (arrival, _) in wave.receipts.items() if arrival == round_number]
+    reached = sum(arrival <= round_number for arrival, _ in spread.receipts.values())
+    new = [node for node, (arrival, _) in spread.receipts.items() if arrival == round_number]
     progress = f" {reached}/{total} "
     names = " ".join(new)
     if LABEL_WIDTH + bar_width + len(progress) + len(names) > width:

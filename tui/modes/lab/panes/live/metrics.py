@@ -42,8 +42,8 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _render_sparklines(view: ClusterView, ui: UiState, width: int) -> list[Row]:
-    cells = max(4, width - LABEL_WIDTH - VALUE_WIDTH - 2)
-    series = view.series[-cells:]
+    sparkline_width = max(4, width - LABEL_WIDTH - VALUE_WIDTH - 2)
+    series = view.series[-sparkline_width:]
     if not series:
         return [((" waiting for the first sample", "dim"),)]
     last = series[-1]
@@ -51,21 +51,29 @@ def _render_sparklines(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     phi_label = "phi max" if ui.ascii else "φ max"
     phi_full_scale = max(1.25 * tenths, 1.0)
     return [
-        _render_sparkline(ui, "writes/s", series, lambda s: s.commit_per_s, f"{last.commit_per_s:.0f}", cells, "good"),
-        _render_sparkline(ui, "ops/s", series, lambda s: s.ops_per_s, f"{last.ops_per_s:.0f}", cells, "accent"),
-        _render_leader_line(view, ui, series, cells),
+        _render_sparkline(
+            ui, "writes/s", series, lambda s: s.commit_per_s, f"{last.commit_per_s:.0f}", sparkline_width, "good"
+        ),
+        _render_sparkline(
+            ui, "ops/s", series, lambda s: s.ops_per_s, f"{last.ops_per_s:.0f}", sparkline_width, "accent"
+        ),
+        _render_leader_line(view, ui, series, sparkline_width),
         _render_sparkline(
             ui,
             phi_label,
             series,
             lambda s: s.phi_max_tenths,
             format_phi(last.phi_max_tenths),
-            cells,
+            sparkline_width,
             "warn",
             phi_full_scale,
         ),
-        _render_sparkline(ui, "drops/s", series, lambda s: s.dropped_per_s, f"{last.dropped_per_s:.0f}", cells, "bad"),
-        _render_sparkline(ui, "gossip/s", series, lambda s: s.gossip_per_s, f"{last.gossip_per_s:.0f}", cells, "dim"),
+        _render_sparkline(
+            ui, "drops/s", series, lambda s: s.dropped_per_s, f"{last.dropped_per_s:.0f}", sparkline_width, "bad"
+        ),
+        _render_sparkline(
+            ui, "gossip/s", series, lambda s: s.gossip_per_s, f"{last.gossip_per_s:.0f}", sparkline_width, "dim"
+        ),
     ]
 
 
@@ -125,13 +133,13 @@ def _render_fault_row(view: ClusterView, fault: FaultView, width: int) -> Row:
     time_text = f"{duration(left_us)} left" if began.until_us else f"for {duration(view.now_us - began.at_us)}"
     if began.until_us and len(number + text + time_text) + 1 > width:
         time_text = duration(left_us)
-    text_cells = max(8, width - len(number) - len(time_text) - 1)
-    if began.until_us and len(text) > text_cells:
+    text_width = max(8, width - len(number) - len(time_text) - 1)
+    if began.until_us and len(text) > text_width:
         text = re.sub(r" for \S+$", "", text)  # the remaining time is shown next to it
-    text = text if len(text) <= text_cells else text[: text_cells - 1] + "…"
+    text = text if len(text) <= text_width else text[: text_width - 1] + "…"
     return (
         (number, "dim"),
-        (text.ljust(text_cells), "warn"),
+        (text.ljust(text_width), "warn"),
         (f" {time_text}", "bad" if began.until_us and left_us < EXPIRES_SOON_US else "dim"),
     )
 

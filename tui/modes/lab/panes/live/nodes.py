@@ -222,16 +222,16 @@ def _column_values(node: NodeView, inputs: _RowInputs) -> dict[str, Span]:
         if inputs.phi_tenths >= inputs.threshold_tenths / 2
         else ""
     )
-    cells = {
+    values = {
         "φ": (format_phi(inputs.phi_tenths), phi_style),
         "side": (side_letter(node.side), side_style(node.side)),
     }
     if state is None:
-        return cells | dict.fromkeys(("term", "commit", "lag", "rtt", "cpu"), ("-", "faint"))
+        return values | dict.fromkeys(("term", "commit", "lag", "rtt", "cpu"), ("-", "faint"))
     if state.role == "observer":
-        return cells | dict.fromkeys(("term", "commit", "lag"), ("", "")) | _rtt_and_cpu_values(node)
+        return values | dict.fromkeys(("term", "commit", "lag"), ("", "")) | _rtt_and_cpu_values(node)
     return (
-        cells
+        values
         | {
             "term": (str(state.term), ""),
             "commit": (str(state.commit), ""),
@@ -259,7 +259,7 @@ def _render_node_row(node: NodeView, inputs: _RowInputs, columns: tuple[tuple[st
     pointer = (">" if inputs.ascii else "▸") if inputs.is_selected else " "
     mark = ("+" if inputs.ascii else "•") if inputs.is_marked else " "
     dimmed = node.process != "up"
-    cells = _column_values(node, inputs)
+    values = _column_values(node, inputs)
     glyph = node_glyph(inputs.display_state, inputs.ascii)
     full_name = state_name(node, inputs.display_state)
     role = (
@@ -274,7 +274,7 @@ def _render_node_row(node: NodeView, inputs: _RowInputs, columns: tuple[tuple[st
         (role.ljust(ROLE_NAME_WIDTH if inputs.spell_roles else ROLE_LETTER_WIDTH), inputs.display_state),
     ]
     for name, cells_wide in columns:
-        text, style = cells[name]
+        text, style = values[name]
         spans.append((text.rjust(cells_wide), "faint" if dimmed and style in ("", "dim") else style))
     spans.append(("  ", ""))
     return clip([*spans, *_fit_parts(inputs.fault_column, width - width_of(spans))], width)

@@ -48,11 +48,11 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         return fit([[(" no nodes yet", "dim")]], width, height)
     below = min(6, max(2, height - 2 - len(order)))
     matrix_height = height - below
-    cells = min(NUMBER_WIDTH_MAX, (width - LABEL_WIDTH - max(0, len(view.sides) - 1)) // len(order))
+    column_width = min(NUMBER_WIDTH_MAX, (width - LABEL_WIDTH - max(0, len(view.sides) - 1)) // len(order))
     one_row_each = len(order) <= FULL_MATRIX_NODES_MAX and len(order) + 1 <= matrix_height
-    numeric = one_row_each and cells >= NUMBER_WIDTH_MIN
+    numeric = one_row_each and column_width >= NUMBER_WIDTH_MIN
     if numeric:
-        body = _render_number_matrix(view, ui, order, cells, spaced=2 * len(order) + 1 + FOOTER_ROWS <= height)
+        body = _render_number_matrix(view, ui, order, column_width, spaced=2 * len(order) + 1 + FOOTER_ROWS <= height)
     elif one_row_each and LABEL_WIDTH + 2 * len(order) + len(view.sides) <= width:
         body = _render_shaded_matrix(view, ui, order)
     else:
@@ -186,9 +186,9 @@ def _render_half_block_matrix(
     """Draw φ as half blocks, two observers per row, merging neighbouring nodes if necessary."""
     free_columns = width - LABEL_WIDTH
     free_lines = max(1, height - 2)
-    pool = max(-(-len(nodes) // max(1, free_columns)), -(-len(nodes) // (2 * free_lines)), 1)
-    grid = _merge_rows(level_matrix(view, nodes, pool), pool)
-    pool_heads = nodes[::pool]
+    nodes_per_cell = max(-(-len(nodes) // max(1, free_columns)), -(-len(nodes) // (2 * free_lines)), 1)
+    grid = _merge_rows(level_matrix(view, nodes, nodes_per_cell), nodes_per_cell)
+    pool_heads = nodes[::nodes_per_cell]
     blank = " " * LABEL_WIDTH
     tens = "".join(node[1:].rjust(2)[0] for node in pool_heads)
     body: list[Row] = [((blank + tens, "axis"),)] if any(len(node) > 2 for node in pool_heads) else []
@@ -197,8 +197,8 @@ def _render_half_block_matrix(
         upper = grid[y]
         lower = grid[y + 1] if y + 1 < len(grid) else (SELF,) * len(upper)
         body.append(((f"{pool_heads[y]:>{LABEL_WIDTH - 1}} ", "axis"), *_render_half_block_row(upper, lower, ui)))
-    if pool > 1:
-        body.append(((f" each cell: max of {pool}×{pool}", "dim"),))
+    if nodes_per_cell > 1:
+        body.append(((f" each cell: max of {nodes_per_cell}×{nodes_per_cell}", "dim"),))
     return body
 
 

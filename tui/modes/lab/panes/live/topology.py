@@ -151,15 +151,15 @@ def _render_side_captions(view: ClusterView, sides: Sequence[tuple[NodeId, ...]]
         right = _left_edge(number + 1, sides, width)
         letter = f"{side_letter(number)} " if is_partitioned(view) else ""
         head = f"{letter}{quorum.count}/{len(voters_of(view))} "
-        why = f"needs {quorum_size(view)}" if status == NO_QUORUM else quorum.reason
+        reason = f"needs {quorum_size(view)}" if status == NO_QUORUM else quorum.reason
         if (
             len(shown) > 2 and len(head) + len(status) > right - left
         ):  # the summary row and the node table name the status
             canvas.put(left, 0, head if len(head) <= right - left + 1 else letter, style)
             free = right
             continue
-        if why and len(head) + len(status) + len(why) + 5 <= right - left:
-            status += f", {why}"
+        if reason and len(head) + len(status) + len(reason) + 5 <= right - left:
+            status += f", {reason}"
         # A narrow side may begin under its neighbour, where that has left room.
         left = max(free, min(left, right - len(head) - len(status)))
         canvas.put(left, 0, head[: right - left], side_style(number))

@@ -90,13 +90,13 @@ def _render_timeline(view: ClusterView, gaps: list[LeaderlessPeriod], width: int
     tail = "▶ now" if not view.closed else " end"
     if ascii:
         tail = "> now"
-    cells = max(1, width - len(head) - len(tail))
+    bar_width = max(1, width - len(head) - len(tail))
     span = _visible_duration_us(view)
     first = view.now_us - span
-    cell_spans: list[tuple[str, str]] = [(" ", "")] * cells
+    cell_spans: list[tuple[str, str]] = [(" ", "")] * bar_width
 
     def column(at_us: Micros) -> int:
-        return min(cells, max(0, (at_us - first) * cells // span))
+        return min(bar_width, max(0, (at_us - first) * bar_width // span))
 
     for leader_term in view.leader_terms:
         end = leader_term.ended_us or view.now_us
@@ -106,7 +106,7 @@ def _render_timeline(view: ClusterView, gaps: list[LeaderlessPeriod], width: int
                 leader_term,
                 cell_spans,
                 column(leader_term.began_us),
-                column(end) if leader_term.ended_us else cells,
+                column(end) if leader_term.ended_us else bar_width,
                 ascii=ascii,
             )
     for gap in gaps:
@@ -117,7 +117,10 @@ def _render_timeline(view: ClusterView, gaps: list[LeaderlessPeriod], width: int
         end = leader_term.ended_us or view.now_us
         if end > first:
             _paint_label(
-                leader_term, cell_spans, column(leader_term.began_us), column(end) if leader_term.ended_us else cells
+                leader_term,
+                cell_spans,
+                column(leader_term.began_us),
+                column(end) if leader_term.ended_us else bar_width,
             )
     return [(head, "axis"), *merge_spans(cell_spans), (tail, "axis")]
 

@@ -70,14 +70,14 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 def _lay_out(view: ClusterView, ui: UiState, voters: Sequence[NodeId], width: int) -> _Layout:
     left = 2 + (2 if is_partitioned(view) else 0) + max(len(v) for v in voters) + 3
     columns = tuple((name, cells) for name, cells, min_width in STATUS_COLUMNS if width >= min_width)
-    cells = max(1, width - left - (2 if columns else 0) - sum(cells for _, cells in columns))
+    entry_count = max(1, width - left - (2 if columns else 0) - sum(cells for _, cells in columns))
     states = [view.nodes[v].state for v in voters]
     newest = max((state.last_index for state in states if state is not None), default=0)
-    last = max(newest - ui.scroll, min(newest, cells - 1))
-    needed = last + 2 - cells  # one cell more for the commit mark
+    last = max(newest - ui.scroll, min(newest, entry_count - 1))
+    needed = last + 2 - entry_count  # one cell more for the commit mark
     first = 1 if needed <= 1 else -(-(needed - 1) // AXIS_TICK_ENTRIES) * AXIS_TICK_ENTRIES + 1
     return _Layout(
-        left, cells, first, columns, display_states(view), current_leader(view), _progress_by_voter(view, voters)
+        left, entry_count, first, columns, display_states(view), current_leader(view), _progress_by_voter(view, voters)
     )
 
 

@@ -44,10 +44,10 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def _render_table(view: ClusterView, ui: UiState, leader: NodeState, width: int, height: int) -> list[list[Span]]:
     peers = sorted(leader.progress, key=lambda peer: node_number(peer.node))
-    cells = min(BAR_WIDTH_MAX, max(0, width - FIXED_WIDTH - CAUSE_WIDTH))
+    bar_width = min(BAR_WIDTH_MAX, max(0, width - FIXED_WIDTH - CAUSE_WIDTH))
     lines: list[list[Span]] = [_render_title(view, leader, width)]
     if height >= 4:
-        bar_head = f" {'lag'.ljust(cells)}" if cells >= 6 else ""
+        bar_head = f" {'lag'.ljust(bar_width)}" if bar_width >= 6 else ""
         next_head, state_head = (f"{'next':>8}", f"{'state':<10}") if width >= FULL_TABLE_WIDTH_MIN else ("", "")
         lines.append(
             [(f"     {'':3}{'match':>8}{next_head}{'lag':>6}  {'last ack':<10}{state_head}{bar_head} cause", "axis")]
@@ -65,9 +65,9 @@ def _render_table(view: ClusterView, ui: UiState, leader: NodeState, width: int,
         if width >= FULL_TABLE_WIDTH_MIN:
             spans.insert(-2, (f"{peer.next_index:>8}", ""))
             spans.append((f"{peer.state:<10}", "warn" if peer.state == "probe" else "dim"))
-        if cells >= 6:
+        if bar_width >= 6:
             lag = _lag_in_entries(leader, peer) or 0
-            spans.append((" " + draw_bar(lag / scale, cells, ascii=ui.ascii), "warn" if lag > 0 else "dim"))
+            spans.append((" " + draw_bar(lag / scale, bar_width, ascii=ui.ascii), "warn" if lag > 0 else "dim"))
         spans.append((" " + explain_follower_lag(view, links, leader, peer), "dim"))
         lines.append(spans)
     return lines
