@@ -142,7 +142,7 @@ class DebuggableRun(Protocol):
         ...
 
     def find_message(self, message_id: int) -> TracedMessage | None:
-        """Return a message with its delivery or loss, or None if `message_id` is not a message id."""
+        """Return a message with its delivery or loss, or None if no message has this id."""
         ...
 
     def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:

@@ -60,7 +60,7 @@ class Gap(msgspec.Struct, frozen=True, gc=False):
     until_step: int | None
 
     def overlaps(self, since_step: int, until_step: int) -> bool:
-        """Check whether the gap may hide turns after step `since_step`, up to step `until_step`."""
+        """Check whether the gap may hide turns after `since_step`, up to `until_step`."""
         has_begun = self.after_step < until_step or self.cause is GapCause.BEFORE_TRACE
         return has_begun and (self.until_step is None or self.until_step > since_step)
 
@@ -208,7 +208,7 @@ class RunTrace:
         return self._turns_of_node.keys()
 
     def process_state(self, node: NodeId, step: int) -> str:
-        """Return a process's state after step `step`: "up", "paused", "down", or "starting" before any event."""
+        """Return a process's state after `step`: "up", "paused", "down", or "starting" before any event."""
         states = self._processes.get(node, [])
         position = bisect_right(states, step, key=itemgetter(0))
         return states[position - 1][1] if position else "starting"
@@ -238,7 +238,7 @@ class RunTrace:
     # ---- gaps ---------------------------------------------------------------------------------------------------
 
     def find_gap(self, node: NodeId, since_step: int, until_step: int) -> Gap | None:
-        """Return the newest gap that may hide turns of `node` after step `since_step`, up to step `until_step`."""
+        """Return the newest gap that may hide turns of `node` after `since_step`, up to `until_step`."""
         if self._began_mid_run and node not in self._turns_of_node:
             return Gap(node, GapCause.BEFORE_TRACE, 0, None)
         return next((gap for gap in reversed(self._gaps.get(node, ())) if gap.overlaps(since_step, until_step)), None)
@@ -330,7 +330,7 @@ class RunTrace:
         return self._value_set_by(self._recorded_change_before(turn, field), field)
 
     def int_value(self, node: NodeId, field: str, step: int) -> int:
-        """Return the value of a numeric field after step `step`."""
+        """Return the value of a numeric field after `step`."""
         return int(self.value(node, field, step) or 0)
 
     def changes_on_all_nodes(self, field: str) -> list[Turn]:
@@ -338,7 +338,7 @@ class RunTrace:
         return [turn for (_, changed), turns in self._changes.items() if changed == field for turn in turns]
 
     def value(self, node: NodeId, field: str, step: int) -> Value:
-        """Return the value of a node's field after step `step`."""
+        """Return the value of a node's field after `step`."""
         return self._value_set_by(self.last_change(node, field, step), field)
 
     def _value_set_by(self, turn: Turn | None, field: str) -> Value:

@@ -122,7 +122,7 @@ def describe_message_outcome(trace: RunTrace, message_id: int) -> Claim:
 
 
 def explain_message(trace: RunTrace, message_id: int) -> list[Claim]:
-    """Describe what happened to a message, then why it was sent. Return nothing if `message_id` is not a message id."""
+    """Describe what happened to a message, then why it was sent. Return nothing if no message has this id."""
     delivery = trace.find_message(message_id)
     sender = trace.sending_turn(message_id)
     if delivery is None or sender is None:

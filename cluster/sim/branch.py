@@ -121,10 +121,7 @@ class Branch:
         return build_outcome(self._stepped_run)
 
     def find_message(self, message_id: int) -> TracedMessage | None:
-        """Simulate until a message is received or lost, and return it.
-
-        Return None if `message_id` is not a message id.
-        """
+        """Simulate until a message is received or lost, and return it. Return None if no message has this id."""
         while not self.over and not self._has_outcome(message_id):
             self._stepped_run.advance(_STEPS_PER_SEARCH_CHECK)
         return self.trace.find_message(message_id)

@@ -1,4 +1,7 @@
-"""Renders the claims about user-supplied nodes."""
+"""Renders the claims about user-supplied nodes (the lines of a `why` answer) as English text.
+
+Importing this module registers its functions with `causes.rendering`. A turn is one node's handling of one input.
+"""
 
 from __future__ import annotations
 

@@ -43,7 +43,7 @@ BROADCAST_SPAN_US: Final[Micros] = 5 * MS
 _LOG_INTERVAL_US: Final[Micros] = 100 * MS
 _AFTER_ALL_MESSAGES: Final = (
     1 << 62
-)  # used as the message ID in an `_SortKey`, to sort an event after all messages with the same time
+)  # used as the message ID in a `_SortKey`, to sort an event after all messages with the same time
 
 # The sort key of a queued entry: (time, message ID, 0 for sending or 1 for a later state). The ID orders the messages
 # of one router iteration.

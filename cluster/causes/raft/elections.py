@@ -96,10 +96,9 @@ def _is_response(sent: SentMessage, trace: RunTrace, turn: Turn) -> bool:
 def _earlier_votes(
     trace: RunTrace, winning_turn: Turn, starting_turn: Turn | Gap | None, *, is_pre_vote: bool
 ) -> list[Claim]:
-    """List the votes (with `is_pre_vote`, the pre-votes) granted before the deciding one, newest first, marking
-    duplicates.
+    """List the votes or pre-votes that were granted before the deciding one, newest first, marking duplicates.
 
-    `starting_turn` is the turn that started the election, and `winning_turn` the turn that received the deciding vote.
+    `starting_turn` started the election, and `winning_turn` received the deciding vote.
     """
     if not isinstance(starting_turn, Turn):
         return []

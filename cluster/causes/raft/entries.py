@@ -129,10 +129,10 @@ def count_quorum(
     *,
     at_any_time: bool,
 ) -> Quorum | None:
-    """Count the voters that hold an entry synced after step `until_step` or, with `at_any_time`, at any time up to
-    then.
+    """Count the voters that have an entry on disk after `until_step`.
 
-    Return None if the configuration or the entry's term is unknown.
+    With `at_any_time`, also count those that had it earlier. Return None if the configuration or the entry's term is
+    unknown.
     """
     if configuration is None or not term:
         return None

@@ -4,7 +4,7 @@ The screen shows a run (a simulation, a recording or a live cluster) in three pa
 - The sequence diagram. A *step* is one numbered event, and a *fold* is a row of collapsed routine messages.
 - MESSAGE, with the details of the selected row.
 - WHY, with the causes of the selected row. A command's output replaces the causes until it is cleared. In the code,
-  this pane is "reasons", one of its entries is a `reason`, and a command's output is an `answer`.
+  this pane is "reasons", and one of its entries is a `Reason`.
 
 A *branch* is an alternative continuation of a simulated run; action names call it a "future". A *notice* is a message
 below the diagram. The screen's name is "time".
@@ -65,7 +65,10 @@ class CommandDestination(Protocol):
 
 
 class DebuggedRun(Protocol):
-    """The run that the controller drives. `advance` advances it (see `run.DebugRun`)."""
+    """The run that the controller shows: a `run.DebugRun` or a `live_run.LiveDebugRun`.
+
+    `advance` runs as a background task. It simulates the run, or follows the live cluster.
+    """
 
     view: DebugView
     on_change: Callable[[DebugView], None]  # called after every change of `view`
@@ -450,8 +453,7 @@ class DebuggerController(Controller):
         return commands.usage_hints(text, is_live=self._view.is_live)
 
     def run_command(self, line: str, *, focus_output: bool = False) -> None:
-        """Run the debugger command `line` at the selected step, in the background. With `focus_output`, focus its
-        output.
+        """Run the debugger command `line` at the selected step, in the background.
 
         `drop` and `delay` default to the selected message.
         """

@@ -1,4 +1,8 @@
-"""The keys and footer of the debugger mode."""
+"""The keys and footer of the debugger mode.
+
+A *branch* is an alternative continuation of a simulated run. Action names call it a "future", and call resuming a live
+cluster "go-on". A *scope* is a set of keys that are active together.
+"""
 
 from __future__ import annotations
 

@@ -16,7 +16,7 @@ SCOPES = SHELL_SCOPES | {"lab", "cluster"}
 # The "detector" scope has the keys that exist only on the Phi screen.
 DETECTOR_SCOPES = SCOPES | {"detector"}
 
-# In a command template (`text`), {T} stands for the target nodes.
+# In a command template (`command`), {T} stands for the target nodes.
 ACTIONS: tuple[Action, ...] = (
     Action(
         name="cut",

@@ -16,7 +16,7 @@ from tui.modes.lab.state import LabState
 from tui.shell.reducer import ModeChange
 from tui.state import StatusText, UiState
 
-NODE_SORT_ORDERS = ("side", "id", "commit")  # node sort orders: by partition side, node number or commit index
+NODE_SORT_ORDERS = ("side", "id", "commit")  # by partition side, node number or commit index
 TOPOLOGY_LAYOUTS = ("ring", "grid")  # arrangements of the nodes in the TOPOLOGY pane
 
 

@@ -77,7 +77,7 @@ def _impact_from_counters(run: RunView) -> Impact | None:
 
 
 def describe_allowed_values(bad_condition: str) -> str:
-    """Describe the values that a `bad_condition` condition allows: "> 10" becomes "at most 10"."""
+    """Describe the values that a spec's `bad` condition allows: "> 10" becomes "at most 10"."""
     operator = bad_condition[: len(bad_condition) - len(bad_condition.lstrip("<>=!"))]
     return f"{_ALLOWED_PHRASE_BY_OPERATOR[operator]} {bad_condition[len(operator) :].strip()}"
 

@@ -182,7 +182,7 @@ def _render_line(text: str, style: str) -> Row:
 def _render_paragraph(
     text: str, style: str, width: int, prefix: str = "", prefix_style: str = "dim", lines_max: int = 3
 ) -> Lines:
-    """Wrap and indent a paragraph. `prefix` is a prefix for the first line."""
+    """Wrap and indent a paragraph. `prefix` precedes the first line."""
     text_width = min(TEXT_WIDTH_MAX, width - 2 * MARGIN_WIDTH)
     return [_indent(row) for row in wrap_to_rows(text, text_width, style, prefix, prefix_style, lines_max)]
 

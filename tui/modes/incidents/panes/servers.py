@@ -91,8 +91,7 @@ def _last_start_ns(process: ObservedProcess) -> int:
 
 
 def render_server_values(run: RunView, name: str, first_column: int = 1) -> list[list[Span]]:
-    """Render a server's non-empty table values, each after its column title. Skip the columns before index
-    `first_column`.
+    """Render a server's non-empty table values from `first_column` on, each after its column title.
 
     A column that sets `stage` in the spec shows the server's state as a phrase, so its title is omitted.
     """
