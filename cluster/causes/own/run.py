@@ -41,9 +41,8 @@ STEPS_MAX: Final = 100_000  # two per message
 BROADCAST_SPAN_US: Final[Micros] = 5 * MS
 # The router reports its message log more often than this.
 _LOG_INTERVAL_US: Final[Micros] = 100 * MS
-_AFTER_ALL_MESSAGES: Final = (
-    1 << 62
-)  # used as the message ID in a `_SortKey`, to sort an event after all messages with the same time
+# Used as the message ID in a `_SortKey`, to sort an event after all messages with the same time.
+_AFTER_ALL_MESSAGES: Final = 1 << 62
 
 # The sort key of a queued entry: (time, message ID, 0 for sending or 1 for a later state). The ID orders the messages
 # of one router iteration.

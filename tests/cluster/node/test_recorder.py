@@ -33,9 +33,9 @@ async def test_whole_state_is_repeated_so_that_a_reader_recovers_from_dropped_re
         recorder.handle(Tick(), round_number * Policy().gossip.interval_us)
     recorder.flush()
     turns = decode_turn_reports(batches[0])
-    complete = [turn for turn in turns if any(getattr(report, "is_complete", False) for report in turn.reports)]
+    complete = [turn for turn in turns if any(getattr(report, "is_complete", False) for report in turn.events)]
     assert [turns.index(turn) for turn in complete] == [0, SNAPSHOT_ROUNDS, 2 * SNAPSHOT_ROUNDS]
-    assert all(turn.fields for turn in complete), "a non-voter's fields never change, but must be repeated too"
+    assert all(turn.raft_state for turn in complete), "a non-voter's fields never change, but must be repeated too"
 
 
 async def test_duplicated_message_is_recorded_twice() -> None:

@@ -18,7 +18,7 @@ class DebuggerMode(Mode["DebuggerController"]):
     """The message timeline of `run`. Without a run, it is a tab that shows the session's own messages."""
 
     name = "debugger"
-    screens = {"time": "tui.modes.debugger.screen:TimeScreen"}
+    screens = {"time": "tui.modes.debugger.screen:DebuggerScreen"}
     panes = {
         "time_state": "tui.modes.debugger.panes.cluster_state",
         "diagram": "tui.modes.debugger.panes.diagram",

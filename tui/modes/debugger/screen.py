@@ -19,7 +19,7 @@ BOTTOM_PANES_HEIGHT = 10  # height of the MESSAGE and WHY panes below the diagra
 BOTTOM_PANES_HEIGHT_LARGE = 16  # on a large terminal, and while command output is shown
 
 
-class TimeScreen(ModeScreen):
+class DebuggerScreen(ModeScreen):
     """The debugger screen. While two branches are compared, it shows their diagrams side by side."""
 
     PANES = (

@@ -28,10 +28,8 @@ from tui.modes.incidents.process_order import ordered_processes
 from tui.state import ModeView
 
 SIDES = ("broken", "canonical")
-EXPECTED_VERDICTS = {
-    "broken": "FAIL",
-    "canonical": "PASS",
-}  # verdicts of a pair that reproduces the incident and its fix
+# Verdicts of a pair that reproduces the incident and its fix.
+EXPECTED_VERDICTS = {"broken": "FAIL", "canonical": "PASS"}
 # Positions on the run screen. Panes 1 and 2 are the run panels.
 TIMELINE_PANE = 3
 COMPARISON_PANE = 6

@@ -15,7 +15,7 @@ from tests.tui.running_app import painted, text_of, visible
 from tui.app import DashboardOptions, FaultlineApp
 from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.debugger.panes import selection
-from tui.modes.debugger.screen import TimeScreen
+from tui.modes.debugger.screen import DebuggerScreen
 from tui.modes.debugger.view import DebugView
 
 
@@ -126,7 +126,7 @@ async def test_why_pane_offers_jump_only_when_it_lists_causes() -> None:
     )
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)
-        assert isinstance(app.screen, TimeScreen)
+        assert isinstance(app.screen, DebuggerScreen)
         assert app.screen.title_suffix("reasons", app.store.get(DebugView), 58) == ()
         await pilot.press("n")
         await painted(pilot)

@@ -19,7 +19,7 @@ from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.debugger.panes import branch_alignment, narrator, selection
 from tui.modes.debugger.panes.narrator import explain_row
 from tui.modes.debugger.run import DebugRun
-from tui.modes.debugger.screen import TimeScreen
+from tui.modes.debugger.screen import DebuggerScreen
 from tui.modes.debugger.view import DebugView
 from tui.shell.action import Action
 from tui.shell.keyboard import Keyboard
@@ -75,10 +75,10 @@ class Driver:
         self.expanded_folds.append("leave")
 
     def pane_count(self) -> int:
-        return len(TimeScreen.PANES)
+        return len(DebuggerScreen.PANES)
 
     def focused_pane(self) -> str:
-        return TimeScreen.PANES[(self.store.ui.pane - 1) % self.pane_count()].name
+        return DebuggerScreen.PANES[(self.store.ui.pane - 1) % self.pane_count()].name
 
 
 @cache

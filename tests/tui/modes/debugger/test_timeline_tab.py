@@ -38,7 +38,7 @@ from tui.app import FaultlineApp
 from tui.cli.dashboard import _collect_trace
 from tui.modes.debugger import lab_timeline, timeline_tab
 from tui.modes.debugger.panes import selection
-from tui.modes.debugger.screen import TimeScreen
+from tui.modes.debugger.screen import DebuggerScreen
 from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import DebugView
 from tui.modes.lab.panes.detector.pair import selected_pair
@@ -91,7 +91,7 @@ async def open_timeline(app: FaultlineApp, session: TracedSession, pilot: Pilot[
     await pilot.press("4")
     await until(pilot, lambda: session.hear)
     session.report(NOW_US)
-    await until(pilot, lambda: isinstance(app.screen, TimeScreen) and app.store.get(DebugView).branch.trace.turns)
+    await until(pilot, lambda: isinstance(app.screen, DebuggerScreen) and app.store.get(DebugView).branch.trace.turns)
 
 
 def fault_rows(app: FaultlineApp) -> int:
@@ -169,7 +169,9 @@ async def test_observer_sees_the_timeline_if_tracing_is_on() -> None:
     async with dashboard(session=session) as (app, _, pilot):
         app.keyboard.do("time")
         session.report(NOW_US, first_input=Tick())
-        await until(pilot, lambda: isinstance(app.screen, TimeScreen) and app.store.get(DebugView).branch.trace.turns)
+        await until(
+            pilot, lambda: isinstance(app.screen, DebuggerScreen) and app.store.get(DebugView).branch.trace.turns
+        )
         assert not any(
             turn.change("role") for turn in app.store.get(DebugView).branch.trace.turns if turn.input_kind != RECORD
         )

@@ -50,9 +50,8 @@ def render_strips(run: RunView, width: int, height: int, ui: UiState = _DEFAULT_
     longest = max([1, *(len(strip.levels) for strip in strips.values())])
     lines_per_strip = min((height - 1 - (hidden > 0)) // len(names), -(-longest // cells_per_line))
     entries_per_cell = -(-longest // (cells_per_line * lines_per_strip))
-    cells_per_line = -(
-        -longest // (entries_per_cell * lines_per_strip)
-    )  # spread the longest strip evenly over its lines
+    # Spread the longest strip evenly over its lines.
+    cells_per_line = -(-longest // (entries_per_cell * lines_per_strip))
     lines = [
         _lay_out_columns(
             starts, [(run.view.title, "axis"), *((column_spec.title, "axis") for column_spec in run.view.column)]

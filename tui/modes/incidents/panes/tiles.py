@@ -40,9 +40,8 @@ def render_tiles(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: 
         (gap for gap in (TILE_GAP, 1) if len(row_names) <= _tile_width(width, count, gap) * grid_height), TILE_GAP
     )
     tile_width = _tile_width(width, count, gap)
-    glyph_width = (
-        2 if -(-len(row_names) // (tile_width // 2)) <= grid_height else 1
-    )  # space the glyphs out if there is room
+    # Space the glyphs out if there is room.
+    glyph_width = 2 if -(-len(row_names) // (tile_width // 2)) <= grid_height else 1
     glyphs_per_line = tile_width // glyph_width
     rows_per_glyph = -(-len(row_names) // (glyphs_per_line * grid_height)) or 1
     row_groups = [row_names[start : start + rows_per_glyph] for start in range(0, len(row_names), rows_per_glyph)]

@@ -161,9 +161,8 @@ def _render_side(
     ]
     if rest := by_priority[len(kept) :]:
         kind = "more" if priorities.keys() & set(rest) else "quiet"
-        zoom_hint = (
-            "z to show" if ui.pane == TIMELINE_PANE else "focus this pane and press z"
-        )  # z enlarges the focused pane
+        # The z key enlarges the focused pane.
+        zoom_hint = "z to show" if ui.pane == TIMELINE_PANE else "focus this pane and press z"
         key_hint = "↑ ↓ to scroll" if ui.zoom else zoom_hint
         lines.append([(f" … {count(len(rest), f'{kind} process', f'{kind} processes')}: {key_hint}", "dim")])
     elif side == state.side and state.process in run.processes:
