@@ -142,10 +142,16 @@ def decode_turn_reports(body: bytes) -> list[TurnReport | LossReport]:
 def _decode_turn(packed: _EncodedTurn) -> TurnReport:
     if len(packed.raft_state) not in (0, len(FIELDS)):
         raise ProtocolError(f"malformed step report: {len(packed.raft_state)} fields")
-    step_input = packed.input_type if packed.input_type in (START, RECORD) else _INPUT_DECODERS[packed.input_type].decode(packed.input)
+    step_input = (
+        packed.input_type
+        if packed.input_type in (START, RECORD)
+        else _INPUT_DECODERS[packed.input_type].decode(packed.input)
+    )
     reports = tuple([upgrade_report(_RAFT_EVENT_DECODERS[kind].decode(raw)) for kind, raw in packed.raft_events])
     gossip_reports = [_GOSSIP_EVENT_DECODERS[kind].decode(raw) for kind, raw in packed.gossip_events]
     if not all(map(is_plausible, gossip_reports)):
         raise ProtocolError("malformed step report: invalid gossip or failure detector state")
     reports += tuple(gossip_reports)
-    return TurnReport(packed.at_us, packed.node_time_us, step_input, packed.raft_state, packed.sent, packed.write_tokens, reports)
+    return TurnReport(
+        packed.at_us, packed.node_time_us, step_input, packed.raft_state, packed.sent, packed.write_tokens, reports
+    )

@@ -17,7 +17,7 @@ def find_server(view: ClusterView, node: NodeId) -> ServerInfo | None:
 
 
 def server_state(view: ClusterView, node: NodeId) -> str:
-    """Return `UNRESPONSIVE`, or a key of `node_glyphs.NODE_GLYPHS`. A running server that does not lead is a "follower"."""
+    """Return `UNRESPONSIVE`, or a key of `NODE_GLYPHS`. A running server that does not lead is a "follower"."""
     state = node_state(view, node)
     is_running = state in ("leader", "stale", "follower")
     return UNRESPONSIVE if is_running and traffic_of(view, node).role == UNRESPONSIVE else state
