@@ -27,6 +27,7 @@ async def test_failover_is_reported_and_recorded(runtime, tmp_path):
         assert len(run_directories(runtime)) == 1
         old = await lab.leader()
         async with lab.fault(f"isolate {old}") as fault:
+            assert lab._client._applied_plans == dict.fromkeys(lab.nodes, lab._client.view.plan.version)
             new = await lab.wait_for_leader(other_than=old)
         report = await lab.finish()
         assert await lab.finish() is report
@@ -99,7 +100,7 @@ async def test_fault_block_applies_and_heals_only_its_own_fault(runtime):
 
     async def fail_inside():
         async with lab.fault("pause n2"):
-            await lab.run("expect n1,n2 paused within 1ms")
+            assert count_stopped() == 2
             raise KeyError
 
     async with faultline.Lab(nodes=3, rate=0) as lab, lab.fault("pause n1"):
