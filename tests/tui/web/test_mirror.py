@@ -85,7 +85,7 @@ async def test_token_is_never_mirrored_or_saved(key: str, tmp_path: Path) -> Non
 async def test_dialog_counts_viewers_and_revokes_after_confirmation() -> None:
     async with shared_dashboard() as host, connect(host.link.url) as client:
         old_url = host.link.url
-        await client.wait_for_text("ctrl+l 1 viewer ")
+        await client.wait_for_text("ctrl+l 1 viewer")  # the screen below the dialog keeps updating
         await host.press("escape", "ctrl+l", "x", "r", "x")
         assert host.link.url == old_url
         assert "1 connected" in text_of(host.app, "overlay")
