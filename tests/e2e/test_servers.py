@@ -175,7 +175,9 @@ async def test_server_that_exits_by_itself_violates_a_check(labs):
         ("config", None, 60, "db exited with status 1 during startup: FatalError: bad option", "db.log"),
         ("deaf", None, 1, "db not ready after 1 s: connection refused", "db.log"),
         pytest.param("daemon", None, 60, "must stay in the foreground", "db.log", marks=exhaustive),
-        pytest.param("", "mute", 4, "adapter of db: did not acknowledge init", "db-adapter.log", marks=exhaustive),
+        pytest.param(
+            "", "mute", 4, "adapter of db: did not acknowledge init", "db-adapter.log", marks=pytest.mark.slow
+        ),
     ],
 )
 async def test_startup_error_names_the_server_the_cause_and_the_log(labs, defect, adapter, timeout_s, cause, log):
