@@ -22,6 +22,7 @@ from tui.widgets.rows import RowPane
 from tui.widgets.themes import ThemeStyles
 
 _MOVES = {"up": -1, "k": -1, "down": 1, "j": 1}
+_CLOSING_KEYS = ("escape", "q", "enter", "ctrl+l")
 _BORDER_LINES = 2
 _SCREEN_MARGIN_LINES = 2
 
@@ -70,18 +71,17 @@ class LinksDialog(Overlay, PrivateScreen):
         warning = f"Press {self._unconfirmed_key} again to {verb} this link and disconnect {viewers}."
         return wrap_to_rows(warning, width, "warn")
 
-    def closing_keys(self) -> tuple[str, ...]:
-        return ("enter", "ctrl+l")
-
     def on_key(self, event: events.Key) -> None:
-        event.prevent_default()  # Textual would also call `Overlay.on_key`, which copies through a file
         is_repeated = event.key == self._unconfirmed_key
         self._unconfirmed_key = ""
         self.post_message(self.Turned())
-        if event.key not in (*_MOVES, "y", "Y", "r", "x"):
-            super().on_key(event)
-            return
+        if event.key not in (*_MOVES, "y", "Y", "r", "x", *_CLOSING_KEYS):
+            return  # the app handles ctrl+c and the palette's key
         event.stop()
+        event.prevent_default()  # Textual would also call `Overlay.on_key`, which copies through a file
+        if event.key in _CLOSING_KEYS:
+            self.dismiss()
+            return
         if not self._links.links:
             return
         link = self._links.links[self._selected]
