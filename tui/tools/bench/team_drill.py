@@ -140,7 +140,7 @@ class _Responder:
 
 def measure_team_drill(progress: Progress, incident: str, batches: int) -> TeamResults:
     """Run a level 3 drill of `batches` batches at time scale 1. Raise `EnvironmentFailed` if it does not complete."""
-    progress(f"a team drill of {incident} with {RESPONDERS_MAX} responders, for {batches} batches of 15 s")
+    progress(f"a team drill of {incident} with {RESPONDERS_MAX} responders, for {batches} batches")
     with tempfile.TemporaryDirectory(prefix="faultline-bench-") as directory:
         try:
             return asyncio.run(_measure(Path(directory), incident, batches))

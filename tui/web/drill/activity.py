@@ -51,7 +51,7 @@ def list_ground_truth(spec: IncidentSpec, log: DrillLog, view: DrillView) -> tup
         Fact("Fix", ", ".join(smallest_fix)),
         Fact("Key signal", " ".join(spec.drill.key_evidence.split())),
         Fact("Starts in", first_affected),
-        Fact("Severity", f"SEV{spec.drill.severity} (team: {declared})" if spec.drill.severity else ""),
+        Fact("Severity", f"SEV{spec.drill.severity} (team: {declared})"),
         Fact("Detail question", view.detail_question),
         Fact("Detail answer", f"{accepted} (team: {view.detail or 'none'})" if view.detail_question else ""),
         *(Fact("Suggested hint", hint) for hint in spec.drill.hints),

@@ -8,6 +8,7 @@ and line number, such as `4:ledger/payd:12`.
 
 from __future__ import annotations
 
+import operator
 import re
 from bisect import bisect
 from collections.abc import Sequence
@@ -51,7 +52,7 @@ class _MatchCache:
             *(part for batch in batches for part in (batch.number, batch.state, batch.observation)),
         )
         cached_sources, result = self._results.pop(filters, ((), None))
-        if result is None or [*map(id, sources)] != [*map(id, cached_sources)]:
+        if result is None or len(sources) != len(cached_sources) or any(map(operator.is_not, sources, cached_sources)):
             result = _search_all(view, ui.filter) if is_search else _filter_batch(view, ui)
         self._results[filters] = sources, result
         if len(self._results) > CACHED_FILTERS_MAX:
