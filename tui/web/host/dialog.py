@@ -75,25 +75,26 @@ class LinksDialog(Overlay, PrivateScreen):
         is_repeated = event.key == self._unconfirmed_key
         self._unconfirmed_key = ""
         self.post_message(self.Turned())
-        if event.key not in (*_MOVES, "y", "Y", "r", "x", *_CLOSING_KEYS):
-            return  # the app handles ctrl+c and the palette's key
         event.stop()
         event.prevent_default()  # Textual would also call `Overlay.on_key`, which copies through a file
         if event.key in _CLOSING_KEYS:
             self.dismiss()
-            return
-        if not self._links.links:
-            return
+        elif event.key == "ctrl+c":  # the app's own binding does not apply on a modal screen
+            cast("FaultlineApp", self.app).request_quit()
+        elif self._links.links:
+            self._handle_link_key(event.key, is_repeated=is_repeated)
+
+    def _handle_link_key(self, key: str, *, is_repeated: bool) -> None:
         link = self._links.links[self._selected]
-        if event.key in _MOVES:
-            self._selected = (self._selected + _MOVES[event.key]) % len(self._links.links)
-        elif event.key in ("y", "Y"):
+        if key in _MOVES:
+            self._selected = (self._selected + _MOVES[key]) % len(self._links.links)
+        elif key in ("y", "Y"):
             self._copy_link(link.url)
-        elif link.token and not is_repeated:
-            self._unconfirmed_key = event.key
-        elif event.key == "r":
+        elif key in ("r", "x") and link.token and not is_repeated:
+            self._unconfirmed_key = key
+        elif key == "r":
             link.renew()
-        else:
+        elif key == "x":
             link.revoke()
 
     def on_row_pane_selected(self, message: RowPane.Selected) -> None:

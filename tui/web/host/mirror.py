@@ -16,12 +16,12 @@ class Mirror:
     """Shows what an app displays, except its private screens. Viewers may connect before `attach`."""
 
     def __init__(self) -> None:
-        self._app: App[Any] | None = None
-        self._channel = Channel(self._render)
+        self._mirrored_app: App[Any] | None = None
+        self._channel = Channel(self._capture_frame)
 
     def attach(self, app: App[Any]) -> None:
         """Start mirroring `app`, which need not be running yet."""
-        self._app = app
+        self._mirrored_app = app
         on_display(app, self._channel.invalidate)
 
     def connect(self, viewer: Viewer) -> Handler:
@@ -29,8 +29,8 @@ class Mirror:
         viewer.show(self._channel)
         return Handler()
 
-    def _render(self) -> Frame | None:
-        capture = capture_screen(self._app) if self._app is not None else None
+    def _capture_frame(self) -> Frame | None:
+        capture = capture_screen(self._mirrored_app) if self._mirrored_app is not None else None
         if capture is None:
             return None
         return Frame(
