@@ -206,7 +206,6 @@ async def _measure_with_viewers(terminal: Terminal, url: str, viewers: int, for_
 async def _reading(terminal: Terminal) -> AsyncIterator[None]:
     """Read the terminal's output during the block, because a full terminal buffer would block the server."""
     loop = asyncio.get_running_loop()
-    timer: asyncio.TimerHandle
 
     timer: asyncio.TimerHandle
 
