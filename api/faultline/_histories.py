@@ -14,7 +14,7 @@ import msgspec
 from cluster.check.history_checker import LINEARIZABLE, NOT_LINEARIZABLE, STEPS_MAX
 from cluster.check.initial_values import UNSTATED, parse_initial_value
 from cluster.check.reporting.registers import RegisterReport, build_json_report, format_details, format_verdict
-from cluster.check.reporting.witness_diagram import WIDTH
+from cluster.check.reporting.witness_diagram import DEFAULT_WIDTH
 from cluster.check.reporting.workloads import WorkloadReport
 from cluster.check.workloads.consistency import parse_consistency
 from cluster.check.workloads.registry import WORKLOADS
@@ -125,7 +125,7 @@ def _convert_workload(source: str, report: WorkloadReport) -> CheckReport:
     verdict = _VERDICTS.get(report.result.verdict, "unknown")
     return CheckReport(
         verdict=verdict,
-        reason=_join_unless_passed(verdict, report.format_lines(source, WIDTH)),
+        reason=_join_unless_passed(verdict, report.format_lines(source, DEFAULT_WIDTH)),
         details=msgspec.json.decode(msgspec.json.encode(report.build_document())),
         linearizable=None,
         workload=report.workload,

@@ -5,7 +5,7 @@ starts at the first invocation after an ok (or at that ok, if another operation 
 `fail` and `info` do not end it. If nothing is pending for `IDLE_US`, the gap ends where the idle period started,
 because a stopped workload is not an outage.
 
-Gaps never overlap. A healthy run has one short gap per operation, so only gaps of at least `floor_us` are outages.
+Gaps never overlap. A healthy run has one short gap per operation, so only gaps of at least `OUTAGE_MIN_US` are outages.
 """
 
 from __future__ import annotations
@@ -17,8 +17,9 @@ import msgspec
 from cluster.core.types import MS, Micros
 from cluster.telemetry.control import HistoryLine
 
-# Two heartbeats of the demo profile. A healthy operation takes a tenth of this, and the fastest election takes longer.
-FLOOR_US: Micros = 100 * MS
+# The shortest gap that counts as an outage: two heartbeats of the demo timing profile. A healthy operation takes a
+# tenth of this, and the fastest election takes longer.
+OUTAGE_MIN_US: Micros = 100 * MS
 # At any realistic request rate, a rejected client retries much sooner than this.
 IDLE_US: Micros = 2_000 * MS
 OUTAGES_MAX = 1_000
@@ -35,26 +36,26 @@ class Availability(msgspec.Struct, frozen=True):
     """Availability metrics of a history.
 
     Attributes:
-        longest_us: The longest gap, even if it is too short to be an outage.
-        outage_us: The total duration of all outages.
+        longest_gap_us: The longest gap, even if it is too short to be an outage.
+        total_outage_us: The total duration of all outages.
         outages: The first `OUTAGES_MAX` outages.
     """
 
-    longest_us: Micros
-    outage_us: Micros
+    longest_gap_us: Micros
+    total_outage_us: Micros
     outages: tuple[Outage, ...]
 
     @property
     def unavailable_ms(self) -> int:
         """Total time in outages, whole milliseconds."""
-        return self.outage_us // MS
+        return self.total_outage_us // MS
 
 
 class GapMeter:
     """Measures gaps incrementally. Feed it the records of all clients in time order."""
 
-    def __init__(self, floor_us: Micros = FLOOR_US) -> None:
-        self._floor_us = floor_us
+    def __init__(self, outage_min_us: Micros = OUTAGE_MIN_US) -> None:
+        self._floor_us = outage_min_us
         self._waiting_processes: set[int] = set()  # processes with a pending operation
         self._gap_begin_us: Micros | None = None
         self._last_us: Micros = 0
@@ -101,9 +102,9 @@ class GapMeter:
                 self._outages.append(gap)
 
 
-def measure_availability(lines: Iterable[HistoryLine], floor_us: Micros = FLOOR_US) -> Availability:
+def measure_availability(lines: Iterable[HistoryLine], outage_min_us: Micros = OUTAGE_MIN_US) -> Availability:
     """Measure the availability of a complete history."""
-    meter = GapMeter(floor_us)
+    meter = GapMeter(outage_min_us)
     for line in lines:
         meter.feed(line)
     return meter.snapshot()

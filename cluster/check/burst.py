@@ -20,29 +20,34 @@ from cluster.check.configuration import Config, Value
 from cluster.check.register import Op
 from cluster.check.search import Search, SearchLimitExceeded, StepCounter, find_shortest_failing_prefix
 
-BUDGET_STEPS = 4_000  # the step limit of one search
+SEARCH_STEPS_MAX = 4_000  # the step limit of one search
 NEVER = 1 << 62  # the completion position of an operation that has not succeeded: after every event
 
 # The record type ("invoke", "ok", "fail" or "info") and its operation.
 HistoryEvent = tuple[str, Op]
-# (mask of linearized operations, register value, mask of possibly hidden operations); see `register`.
-Node = tuple[int, Value, int]
+# A partial linearization: (`done`, the mask of linearized operations; `state`, the register's value; `maybe_hidden`,
+# the mask of operations that may be hidden by the last write).
+SearchNode = tuple[int, Value, int]
 
 
 class Burst:
     """The state graph of one burst.
 
     Args:
-        starts: The configurations before the burst.
-        pending: The operations that were pending before the burst. The masks in `starts` use their `Op.bit`.
+        start_configs: The configurations before the burst.
+        pending: The operations that were pending before the burst. The masks in `start_configs` use their `Op.bit`.
         events: The invocations and completions of the burst, in history order.
         step_counter: Accumulates the search steps taken.
     """
 
     def __init__(
-        self, starts: Iterable[Config], pending: Sequence[Op], events: Sequence[HistoryEvent], step_counter: StepCounter
+        self,
+        start_configs: Iterable[Config],
+        pending: Sequence[Op],
+        events: Sequence[HistoryEvent],
+        step_counter: StepCounter,
     ) -> None:
-        self._starts = list(starts)
+        self._starts = list(start_configs)
         self._step_counter = step_counter
         self._ops = list(pending)
         invoked_at = dict.fromkeys(pending, -1)
@@ -74,23 +79,23 @@ class Burst:
                 self._pending_reads_of[op.value] = self._pending_reads_of.get(op.value, 0) | self._bit[op]
 
     def is_linearizable(self) -> bool:
-        """Return whether the burst has a linearization. Raise `SearchLimitExceeded` after `BUDGET_STEPS`."""
-        starts = [start for config in self._starts if (start := self._node_of_config(config)) is not None]
-        if not self._all_written(starts):
+        """Return whether the burst has a linearization. Raise `SearchLimitExceeded` after `SEARCH_STEPS_MAX`."""
+        starts = [start for config in self._starts if (start := self._to_search_node(config)) is not None]
+        if not self._are_observed_values_written(starts):
             return False
         search = Search(self, starts)
-        result = search.advance(BUDGET_STEPS)
+        result = search.advance(SEARCH_STEPS_MAX)
         self._step_counter.steps += search.steps
         if result is None:
-            raise SearchLimitExceeded(f"ordering concurrent operations needs more than {BUDGET_STEPS} search steps")
+            raise SearchLimitExceeded(f"ordering concurrent operations needs more than {SEARCH_STEPS_MAX} search steps")
         return result
 
-    def normalize(self, node: Node) -> Node:
+    def normalize(self, node: SearchNode) -> SearchNode:
         """Linearize every eligible read of the current value. This never rules out a linearization."""
         done, state, maybe_hidden = node
         reads = self._reads.get(state, ())
         while True:
-            limit = self._next_completion(done)
+            limit = self._next_completion_position(done)
             before = done
             for invoked_at, bit in reads:
                 if invoked_at < limit:
@@ -98,18 +103,18 @@ class Burst:
             if done == before:
                 return done, state, maybe_hidden & ~done
 
-    def is_complete(self, node: Node) -> bool:
+    def is_complete(self, node: SearchNode) -> bool:
         """Return whether every successful operation is linearized."""
         return not self._required_mask & ~node[0]
 
-    def _all_written(self, starts: list[Node]) -> bool:
+    def _are_observed_values_written(self, start_nodes: list[SearchNode]) -> bool:
         """Return False if a successful read or CAS needs a value that is in no start node and is never written.
 
         This test needs no search, and finds most violations.
         """
-        values = {state for _, state, _ in starts} | {op.value for op in self._ops if op.f != "read"}
+        values = {state for _, state, _ in start_nodes} | {op.value for op in self._ops if op.f != "read"}
         already_linearized = 0  # linearized in some start configuration, so the values they observed may be gone
-        for done, _, _ in starts:
+        for done, _, _ in start_nodes:
             already_linearized |= done
         for op in self._ops:
             seen = op.value if op.f == "read" else op.expect
@@ -117,7 +122,7 @@ class Burst:
                 return False
         return True
 
-    def _node_of_config(self, config: Config) -> Node | None:
+    def _to_search_node(self, config: Config) -> SearchNode | None:
         """Translate a configuration to this search's bits. Return None if it relies on an operation that failed."""
         state, done, maybe_hidden = config
         if any(op.f != "read" and done & op.bit for op in self._failed_pending):
@@ -129,19 +134,19 @@ class Burst:
             sum(bit for old, bit in new_bits.items() if maybe_hidden & old),
         )
 
-    def _next_completion(self, done: int) -> int:
+    def _next_completion_position(self, done: int) -> int:
         """Return the position of the earliest `ok` whose operation is not in the mask `done`, or `NEVER`.
 
         Only operations that were invoked before this position are eligible.
         """
         return next((returned_at for returned_at, bit in self._required_completions if not done & bit), NEVER)
 
-    def successors(self, node: Node) -> list[Node]:
+    def successors(self, node: SearchNode) -> list[SearchNode]:
         """Return the successors of a node. The most promising one is last, so the search pops it first."""
         done, state, maybe_hidden = node
-        limit = self._next_completion(done)
+        limit = self._next_completion_position(done)
         wanted = self._values_needed(done)
-        ranked: list[tuple[int, int, Node]] = []
+        ranked: list[tuple[int, int, SearchNode]] = []
         for number, op in enumerate(self._ops):
             bit = 1 << number
             if done & bit or op.f == "read" or self._invoked_at[number] >= limit:
@@ -188,32 +193,33 @@ class Burst:
             changed = bool(useful)
         return wanted
 
-    def _with_hidden_write(self, done: int, state: Value, maybe_hidden: int, op: Op, bit: int) -> Node:
+    def _with_hidden_write(self, done: int, state: Value, maybe_hidden: int, op: Op, bit: int) -> SearchNode:
         """Linearize a write, and the pending reads of its value, just before the last write."""
         linearized = bit | (self._pending_reads_of.get(op.value, 0) & maybe_hidden)
         return done | linearized, state, maybe_hidden & ~linearized
 
 
 def is_burst_linearizable(
-    starts: Iterable[Config], pending: Sequence[Op], events: Sequence[HistoryEvent], step_counter: StepCounter
+    start_configs: Iterable[Config], pending: Sequence[Op], events: Sequence[HistoryEvent], step_counter: StepCounter
 ) -> bool:
-    """Return whether the burst is linearizable from one of `starts`. `Burst` describes the arguments.
+    """Return whether the burst is linearizable from one of `start_configs`. `Burst` describes the arguments.
 
-    Raise `SearchLimitExceeded` after `BUDGET_STEPS` steps.
+    Raise `SearchLimitExceeded` after `SEARCH_STEPS_MAX` steps.
     """
-    return Burst(starts, pending, events, step_counter).is_linearizable()
+    return Burst(start_configs, pending, events, step_counter).is_linearizable()
 
 
 def find_first_violation(
-    starts: Sequence[Config], pending: Sequence[Op], events: Sequence[HistoryEvent], step_counter: StepCounter
+    start_configs: Sequence[Config], pending: Sequence[Op], events: Sequence[HistoryEvent], step_counter: StepCounter
 ) -> int:
     """Return the index of the event that ends the shortest non-linearizable prefix.
 
-    The whole burst must be non-linearizable. Raise `SearchLimitExceeded` if a prefix needs over `BUDGET_STEPS` steps.
+    The whole burst must be non-linearizable. Raise `SearchLimitExceeded` if a prefix needs over `SEARCH_STEPS_MAX`
+    steps.
     """
     return (
         find_shortest_failing_prefix(
-            len(events), lambda length: is_burst_linearizable(starts, pending, events[:length], step_counter)
+            len(events), lambda length: is_burst_linearizable(start_configs, pending, events[:length], step_counter)
         )
         - 1
     )

@@ -11,19 +11,20 @@ One configuration *dominates* another if it allows every continuation of the his
 
 from __future__ import annotations
 
-Value = str | None
-Config = tuple[Value, int, int]
+Value = str | None  # the register's value, or None if it is absent
+Config = tuple[Value, int, int]  # a configuration: (state, done, maybe_hidden)
 Configs = dict[Config, None]  # an ordered set, so that the search is deterministic
-# Describes the configurations that a given one dominates: the bits that they must have in `done`, must not have in
-# `done`, and must not have in `maybe_hidden`.
+# A configuration, prepared for fast dominance tests. It dominates another configuration with the same state if the
+# other's `done` has every bit of the first mask and no bit of the second, and the other's `maybe_hidden` has no bit of
+# the third.
 DominanceMasks = tuple[int, int, int]
 
 
-def is_dominated(config: Config, others: list[DominanceMasks]) -> bool:
-    """Return whether one of `others`, which have the same state, allows every continuation that `config` allows."""
+def is_dominated(config: Config, other_masks: list[DominanceMasks]) -> bool:
+    """Return whether any of the configurations in `other_masks` dominates `config`. All must have the same state."""
     _, done, maybe_hidden = config
     undone = ~done
-    for required_done, forbidden_done, forbidden_hidden in others:  # `any` with a generator is 10 % slower
+    for required_done, forbidden_done, forbidden_hidden in other_masks:  # `any` with a generator is 10 % slower
         if not (required_done & undone or forbidden_done & done or forbidden_hidden & maybe_hidden):
             return True
     return False
@@ -34,16 +35,16 @@ def without_operation(config: Config, bit: int) -> Config:
     return config[0], config[1] & ~bit, config[2] & ~bit
 
 
-def canonicalize(config: Config, identical: int) -> Config:
-    """Return the canonical form of `config` for the interchangeable operations in `identical`.
+def canonicalize(config: Config, identical_mask: int) -> Config:
+    """Return the canonical form of `config` for the interchangeable operations in `identical_mask`.
 
     Linearized operations get the lowest bits, followed by the possibly hidden ones.
     """
     state, done, maybe_hidden = config
     for include_hidden in (False, True):
-        first = identical & (done | maybe_hidden if include_hidden else done)
+        first = identical_mask & (done | maybe_hidden if include_hidden else done)
         while True:
-            others = identical & ~first
+            others = identical_mask & ~first
             low = others & -others  # the lowest bit outside `first`
             high = 1 << first.bit_length() >> 1  # the highest bit in `first`
             if not low or low >= high:

@@ -20,7 +20,7 @@ from cluster.check.operations import NEVER, Operation
 # For a set of operations: the positions of the first completion and of the last invocation.
 Span = tuple[int, int]
 _EMPTY_SPAN = (NEVER, -1)
-_BEFORE_ALL = (-1, -1)
+_INITIAL_VALUE_SPAN = (-1, -1)  # the initial value precedes every operation
 
 
 def prove_linearizable(operations: Sequence[Operation], initial_value: State) -> bool:
@@ -43,7 +43,9 @@ def prove_linearizable(operations: Sequence[Operation], initial_value: State) ->
     chained = 0
     for write in (None, *writes):
         value, span = (
-            (initial_value, _BEFORE_ALL) if write is None else (write.value, (write.returned_at, write.invoked_at))
+            (initial_value, _INITIAL_VALUE_SPAN)
+            if write is None
+            else (write.value, (write.returned_at, write.invoked_at))
         )
         chain = [span, reads.get(value, _EMPTY_SPAN)]
         while value in cas_by_expected:
@@ -73,11 +75,11 @@ def _spans_of_reads(operations: Iterable[Operation]) -> dict[State, Span]:
 
 
 def _operations_with_effect(
-    writers: Mapping[State, Operation], reads: Iterable[State], initial_value: State
+    writers: Mapping[State, Operation], read_values: Iterable[State], initial_value: State
 ) -> list[Operation] | None:
     """Return the mutations that succeeded or whose value was observed; None if an observed value was never written."""
     effective = [o for o in writers.values() if o.outcome == "ok"]
-    observed_values = [*reads, *(o.expect for o in effective if o.f == "cas")]
+    observed_values = [*read_values, *(o.expect for o in effective if o.f == "cas")]
     added: set[State] = set()
     while observed_values:
         value = observed_values.pop()

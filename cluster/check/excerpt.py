@@ -28,7 +28,7 @@ from cluster.check.violation import OK, UNKNOWN
 
 _BUDGET_STEPS = 60_000  # the search steps that all checks of one `BudgetedChecker` share, by default
 _STEPS_PER_CHECK_MAX = 2_000  # the most of that budget that one depth-first search may use
-_NEARBY_OPERATIONS = 200  # the operations before an excerpt that `drop_older_operations` keeps
+_PRECEDING_OPERATIONS_KEPT = 200  # the operations before an excerpt that `drop_older_operations` keeps
 # How many of the latest mutations are examined as the one that a stale read missed.
 _MISSED_MUTATIONS_MAX = 8
 _INDETERMINATE_MAX = 8  # with more indeterminate operations, an excerpt is checked by depth-first search
@@ -39,36 +39,40 @@ class Excerpt(msgspec.Struct, frozen=True):
 
     Attributes:
         initial_values: The possible initial values, or None for any value.
-        omitted: The number of older indeterminate writes that were left out because nothing here observes them.
+        omitted_writes: The number of older indeterminate writes that were left out because nothing here observes them.
     """
 
     operations: tuple[Operation, ...]
     initial_values: tuple[State, ...] | None
-    omitted: int = 0
+    omitted_writes: int = 0
 
 
-def build_excerpt(history: Sequence[Operation], first: int, initial_values: tuple[State, ...] | None) -> Excerpt:
-    """Return the history from index `first` on, plus the mutations that were pending then.
+def build_excerpt(history: Sequence[Operation], start_index: int, initial_values: tuple[State, ...] | None) -> Excerpt:
+    """Return the history from index `start_index` on, plus the mutations that were pending then.
 
-    `history` is in invocation order. `initial_values` applies only if the excerpt is the whole history (`first <= 0`).
+    `history` is in invocation order. `initial_values` applies only if the excerpt is the whole history (it starts at
+    0).
     """
-    if first <= 0:
-        return Excerpt(tuple(o for o in history if o.constrains), initial_values)
-    invoked_at = history[first].invoked_at
-    recent = [o for o in history[first:] if o.constrains]
-    pending = [o for o in history[:first] if o.returned_at > invoked_at and o.f != "read" and o.constrains]
+    if start_index <= 0:
+        return Excerpt(tuple(o for o in history if o.affects_linearizability), initial_values)
+    invoked_at = history[start_index].invoked_at
+    recent = [o for o in history[start_index:] if o.affects_linearizability]
+    pending = [
+        o for o in history[:start_index] if o.returned_at > invoked_at and o.f != "read" and o.affects_linearizability
+    ]
     indeterminate = [o for o in pending if o.returned_at == NEVER]
     needed = _find_observed_indeterminate(indeterminate, [*recent, *(o for o in pending if o.returned_at != NEVER)])
     kept = [_with_unknown_outcome(o) for o in pending if o.returned_at != NEVER or o in needed]
     return Excerpt((*kept, *recent), None, len(indeterminate) - len(needed))
 
 
-def drop_older_operations(history: Sequence[Operation], first: int) -> tuple[list[Operation], int]:
-    """Drop the operations more than `_NEARBY_OPERATIONS` before index `first`. Return the rest and the number dropped.
+def drop_older_operations(history: Sequence[Operation], start_index: int) -> tuple[list[Operation], int]:
+    """Drop the operations more than `_PRECEDING_OPERATIONS_KEPT` before index `start_index`. Return the rest and the
+    number dropped.
 
     An older operation that was still pending at the cutoff is kept, as an indeterminate one.
     """
-    begin = first - _NEARBY_OPERATIONS
+    begin = start_index - _PRECEDING_OPERATIONS_KEPT
     if begin <= 0:
         return list(history), 0
     older = [_with_unknown_outcome(o) for o in history[:begin] if o.returned_at > history[begin].invoked_at]
@@ -108,7 +112,7 @@ def may_have_produced(operation: Operation, values: set[State]) -> bool:
     return operation.value in values
 
 
-def _possible_first_states(operations: Sequence[Operation]) -> tuple[State, ...]:
+def _candidate_initial_values(operations: Sequence[Operation]) -> tuple[State, ...]:
     """Return the candidate initial states of an excerpt whose initial value is unknown.
 
     They are the values that its operations may have observed initially, and `UNOBSERVABLE` for all other values.
@@ -158,14 +162,14 @@ class BudgetedChecker:
             traversal = ReachableStates(excerpt.operations)
             self._search_linearization(
                 traversal,
-                _possible_first_states(excerpt.operations)
+                _candidate_initial_values(excerpt.operations)
                 if excerpt.initial_values is None
                 else excerpt.initial_values,
             )
         except SearchLimitExceeded:
             return [], []
         return [value for value in traversal.states if value != UNOBSERVABLE], [
-            value for value in traversal.last if value != UNOBSERVABLE
+            value for value in traversal.final_states if value != UNOBSERVABLE
         ]
 
     def _search_linearization(self, graph: LinearizationGraph, initial_values: Sequence[State]) -> bool | None:
@@ -178,13 +182,15 @@ class BudgetedChecker:
 # ---- short proofs ---------------------------------------------------------------------------------------------------
 
 
-def prove_stale_read(history: Sequence[Operation], at: int, initial_values: tuple[State, ...] | None) -> Excerpt | None:
+def prove_stale_read(
+    history: Sequence[Operation], read_index: int, initial_values: tuple[State, ...] | None
+) -> Excerpt | None:
     """Try to prove the most common violation: `history[at]` missed a mutation that completed before it started.
 
     Return a non-linearizable excerpt as the proof, or None if none was found.
     """
-    culprit = history[at]
-    for mutation_index in _earlier_mutations(history, at):
+    culprit = history[read_index]
+    for mutation_index in _find_earlier_mutations(history, read_index):
         excerpt = build_excerpt(history, mutation_index, initial_values)
         reduced = drop_unobserved(
             excerpt.operations,
@@ -198,12 +204,16 @@ def prove_stale_read(history: Sequence[Operation], at: int, initial_values: tupl
     return None
 
 
-def _earlier_mutations(history: Sequence[Operation], at: int) -> list[int]:
-    """Return the indexes of the last successful mutations that completed before operation `at` was invoked."""
+def _find_earlier_mutations(history: Sequence[Operation], read_index: int) -> list[int]:
+    """Return the indexes of the last successful mutations that completed before operation `read_index` was invoked."""
     found: list[int] = []
-    for index in range(at - 1, -1, -1):
+    for index in range(read_index - 1, -1, -1):
         operation = history[index]
-        if operation.f != "read" and operation.outcome == "ok" and operation.returned_at < history[at].invoked_at:
+        if (
+            operation.f != "read"
+            and operation.outcome == "ok"
+            and operation.returned_at < history[read_index].invoked_at
+        ):
             found.append(index)
             if len(found) == _MISSED_MUTATIONS_MAX:
                 break
@@ -211,18 +221,18 @@ def _earlier_mutations(history: Sequence[Operation], at: int) -> list[int]:
 
 
 def drop_unobserved(
-    kept: Sequence[Operation], to_remove: Iterable[Operation], culprit: Operation, has_appends: bool
+    operations: Sequence[Operation], to_remove: Iterable[Operation], culprit: Operation, has_appends: bool
 ) -> list[Operation]:
-    """Return the operations in `kept` without those in `to_remove`.
+    """Return `operations` without those in `to_remove`.
 
     Two kinds of operation are never removed: `culprit` (the operation that cannot be linearized), and any mutation
     whose value a remaining read or CAS may have observed.
     """
     removed = {o for o in to_remove if o is not culprit}
     while True:
-        values = {observed_value(o) for o in kept if o not in removed and o.f in ("read", "cas")}
+        values = {observed_value(o) for o in operations if o not in removed and o.f in ("read", "cas")}
         texts: set[State] = {quoted_content(value) for value in values} if has_appends else values
         restored = {o for o in removed if o.f != "read" and may_have_produced(o, texts)}
         if not restored:
-            return [o for o in kept if o not in removed]
+            return [o for o in operations if o not in removed]
         removed -= restored

@@ -5,6 +5,7 @@ Each key goes through up to three algorithms:
 2. `register_checker` tracks all possible linearizations of a register, which is fast at moderate concurrency.
 3. `linearizations` searches depth-first. It handles appends, and registers that are too hard for step 2.
 
+A *step* is one unit of search work, and a *position* is the index of a record in the history.
 Without a stated initial value, a key is violated only if no candidate from `initial_values` makes it linearizable.
 
 Invariants:
@@ -39,15 +40,15 @@ NOT_LINEARIZABLE = "not-linearizable"
 SLICE_STEPS = 500  # one slice: the search steps that a key gets before the next key is advanced
 # The default step limit for a whole history. A step costs about 20 microseconds, and 300 bytes at most.
 STEPS_MAX = 200_000
-_PREFIX_STEPS = 2_000  # the step limit for each prefix that is checked to find the shortest violating one
+_PREFIX_STEPS_MAX = 2_000  # the step limit for each prefix that is checked to find the shortest violating one
 # With more than `_FULL_SEARCH_OPERATIONS_MAX` operations, only the last `_EXCERPT_OPERATIONS` operations of a prefix
-# are searched, for at most `_POSITIONS_MAX` prefixes.
+# are searched, for at most `_EXCERPT_PREFIXES_MAX` prefixes.
 _FULL_SEARCH_OPERATIONS_MAX = 1_000
 _EXCERPT_OPERATIONS = 25
-_POSITIONS_MAX = 100
+_EXCERPT_PREFIXES_MAX = 100
 _STUCK_SLICES = 20  # slices without progress before an excerpt is checked instead
 # Steps per operation that even an easy search takes. They do not count against the limit.
-_EASY_STEPS = 2
+_FREE_STEPS_PER_OPERATION = 2
 
 Progress = Callable[[int, int], None]  # receives the operations checked and the search steps taken so far
 
@@ -196,24 +197,26 @@ class KeyChecker:
             self.position = self._find_first_violation(search.blocked_position)
         self._graph = None if self.state else graph
 
-    def _try_excerpt_when_stuck(self, stuck: int) -> None:
-        """Count a slice that ended at position `stuck`, the first completion that the search has not passed.
+    def _try_excerpt_when_stuck(self, blocked_position: int) -> None:
+        """Count a slice that ended at `blocked_position`, the first completion that the search has not passed.
 
         After `_STUCK_SLICES` slices at the same position, try to prove a violation on a short part of the history
         around it (see `excerpt`).
         """
-        if stuck != self._stuck_at:
-            self._stuck_at = stuck
+        if blocked_position != self._stuck_at:
+            self._stuck_at = blocked_position
             self._stuck_slices = 0
         self._stuck_slices += 1
         if self._stuck_slices == _STUCK_SLICES:
-            self._seek_violation_near(stuck)
+            self._seek_violation_near(blocked_position)
 
-    def _seek_violation_near(self, stuck: int) -> None:
-        """In a long history, record a violation if an excerpt proves one at or soon after position `stuck`."""
+    def _seek_violation_near(self, blocked_position: int) -> None:
+        """In a long history, record a violation if an excerpt proves one at or soon after `blocked_position`."""
         if len(self.operations) > _FULL_SEARCH_OPERATIONS_MAX:
-            ends = sorted(o.returned_at for o in self.operations if o.outcome == "ok" and o.returned_at >= stuck)
-            position = self._first_violation_near(stuck, ends[:_POSITIONS_MAX])
+            ends = sorted(
+                o.returned_at for o in self.operations if o.outcome == "ok" and o.returned_at >= blocked_position
+            )
+            position = self._first_violation_near(blocked_position, ends[:_EXCERPT_PREFIXES_MAX])
             if position:
                 self.state = VIOLATED
                 self.position = position
@@ -225,17 +228,19 @@ class KeyChecker:
         self._unwritten_read_at = found.returned_at if found else NEVER
         return LinearizationGraph(history_prefix(self.operations, self._unwritten_read_at - 1))
 
-    def _find_first_violation(self, reached: int) -> int:
+    def _find_first_violation(self, reached_position: int) -> int:
         """Return the position that ends the shortest non-linearizable prefix.
 
-        The search of the whole history reached position `reached`. A prefix may get further, because operations that
-        complete after it are still pending there.
+        The search of the whole history got as far as `reached_position`. A prefix may get further, because operations
+        that complete after it are still pending there.
         """
         ends = {o.returned_at for o in self.operations if o.outcome in ("ok", "fail")}
-        positions = sorted(position for position in ends if reached <= position < min(self._unwritten_read_at, NEVER))
+        positions = sorted(
+            position for position in ends if reached_position <= position < min(self._unwritten_read_at, NEVER)
+        )
         if len(self.operations) > _FULL_SEARCH_OPERATIONS_MAX:
             # If the excerpts are inconclusive, report the completion that the search could not pass.
-            return self._first_violation_near(reached, positions[:_POSITIONS_MAX]) or reached
+            return self._first_violation_near(reached_position, positions[:_EXCERPT_PREFIXES_MAX]) or reached_position
 
         def is_linearizable_prefix(length: int) -> bool:
             return _is_prefix_linearizable(self.operations, positions[length - 1], self.initial_values) is not False
@@ -245,13 +250,13 @@ class KeyChecker:
             reach = 2 * reach + 1
         return positions[find_shortest_failing_prefix(min(reach, len(positions)), is_linearizable_prefix) - 1]
 
-    def _first_violation_near(self, reached: int, positions: Sequence[int]) -> int:
-        """Return the first of `positions` at which an excerpt around `reached` proves a violation, or 0.
+    def _first_violation_near(self, reached_position: int, positions: Sequence[int]) -> int:
+        """Return the first of `positions` at which an excerpt around `reached_position` proves a violation, or 0.
 
         An excerpt is a short part of the history that is cheap to check (see `excerpt`).
         """
-        at = bisect_left(self.operations, reached, key=lambda o: o.invoked_at)
-        nearby, skipped = drop_older_operations(self.operations[: at + _POSITIONS_MAX], at)
+        at = bisect_left(self.operations, reached_position, key=lambda o: o.invoked_at)
+        nearby, skipped = drop_older_operations(self.operations[: at + _EXCERPT_PREFIXES_MAX], at)
         initial_values = None if skipped else self.initial_values
         checker = BudgetedChecker(self.has_appends)
         for position in positions:
@@ -270,12 +275,12 @@ class KeyChecker:
 def _is_prefix_linearizable(
     operations: Sequence[Operation], position: int, initial_values: Sequence[State]
 ) -> bool | None:
-    """Return whether the history up to position `position` is linearizable, or None if a limit was reached."""
+    """Return whether the history up to `position` is linearizable, or None if a limit was reached."""
     try:
         graph = LinearizationGraph(history_prefix(operations, position))
     except SearchLimitExceeded:
         return None
-    return LinearizationSearch(graph, initial_values[0], initial_values[1:]).advance(_PREFIX_STEPS)
+    return LinearizationSearch(graph, initial_values[0], initial_values[1:]).advance(_PREFIX_STEPS_MAX)
 
 
 def check_history(
@@ -310,7 +315,7 @@ def check_history(
         KeyViolation(
             key_check.key,
             key_check.position,
-            _violating_operation(key_check),
+            _find_violating_operation(key_check),
             key_check.has_appends,
             key_check.initial_values,
         )
@@ -349,13 +354,13 @@ def _build_key_checker(key: str, operations: Sequence[Operation], model: str, in
 
 
 def _run_round_robin(
-    key_checks: list[KeyChecker], steps_max: int, has_violation: Callable[[], bool], on_progress: Progress | None = None
+    checkers: list[KeyChecker], steps_max: int, has_violation: Callable[[], bool], on_progress: Progress | None = None
 ) -> int:
     """Advance the keys round-robin until all are decided or the step limit is reached. Return the total steps."""
-    waiting = deque(key_check for key_check in key_checks if not key_check.state)
+    waiting = deque(key_check for key_check in checkers if not key_check.state)
     spent = 0
-    operations_checked = sum(key_check.operations_checked for key_check in key_checks if key_check.state)
-    limit = steps_max + _EASY_STEPS * sum(len(key_check.operations) for key_check in key_checks)
+    operations_checked = sum(key_check.operations_checked for key_check in checkers if key_check.state)
+    limit = steps_max + _FREE_STEPS_PER_OPERATION * sum(len(key_check.operations) for key_check in checkers)
     while waiting:
         key_check = waiting.popleft()
         before = key_check.steps
@@ -372,8 +377,8 @@ def _run_round_robin(
             key_check.give_up(f"search limit of {steps_max} steps reached")
         elif not key_check.state:
             waiting.append(key_check)
-    return sum(key_check.steps for key_check in key_checks)
+    return sum(key_check.steps for key_check in checkers)
 
 
-def _violating_operation(key_check: KeyChecker) -> Operation:
-    return next(o for o in key_check.operations if o.returned_at == key_check.position)
+def _find_violating_operation(checker: KeyChecker) -> Operation:
+    return next(o for o in checker.operations if o.returned_at == checker.position)

@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from cluster.check.formats.edn import EdnError, Symbol, edn_text, parse_single_value
-from cluster.check.models import EMPTY, State, quoted_content
+from cluster.check.models import EMPTY_VALUES, State, quoted_content
 from cluster.check.operations import NEVER, Operation
 from cluster.check.search import SearchLimitExceeded
 from cluster.core.errors import UsageError
@@ -52,7 +52,7 @@ def normalize_initial_value(value: State, operations: Sequence[Operation], model
             raise UsageError(
                 f"invalid initial value {value}: expected {expected_type}, because {key} has append operations"
             )
-        return None if value in EMPTY else value
+        return None if value in EMPTY_VALUES else value
     writes_empty_string = any(o.f in ("write", "cas") and o.value == '""' for o in operations)
     return None if model == "kv" and value == '""' and not writes_empty_string else value
 
@@ -100,9 +100,9 @@ def _observed_value(operation: Operation) -> State:
     return operation.value if operation.f == "read" else operation.expect
 
 
-def _values_before_appends(observed: State, before: int, operations: Sequence[Operation]) -> Iterator[State]:
-    """Yield the prefixes that appends invoked before position `before` can extend to `observed`, itself first."""
-    pieces = {quoted_content(o.value) for o in operations if o.f == "append" and o.invoked_at < before} - {""}
+def _values_before_appends(observed: State, before_position: int, operations: Sequence[Operation]) -> Iterator[State]:
+    """Yield the prefixes that appends invoked before `before_position` can extend to `observed`, itself first."""
+    pieces = {quoted_content(o.value) for o in operations if o.f == "append" and o.invoked_at < before_position} - {""}
     text = quoted_content(observed)
     left = [len(text)]
     reached = {len(text)}
@@ -115,11 +115,11 @@ def _values_before_appends(observed: State, before: int, operations: Sequence[Op
                 left.append(at - length)
 
 
-def _value_with_content(text: str, example: State) -> State:
-    """Return the state whose `quoted_content` is `text`, of the same type as `example`."""
-    if not text or example is None:
+def _value_with_content(content: str, example: State) -> State:
+    """Wrap `content` in quotes or brackets, as `example` is. This is the inverse of `models.quoted_content`."""
+    if not content or example is None:
         return None
-    return f"[{text[:-1]}]" if example[0] == "[" else f'"{text}"'
+    return f"[{content[:-1]}]" if example[0] == "[" else f'"{content}"'
 
 
 def _comes_from_failed_write(value: State, operations: Sequence[Operation]) -> bool:

@@ -40,14 +40,14 @@ class KeyLayout(msgspec.Struct, frozen=True):
                     entry.line, f"{entry.f} has no key, but the operation on line {self.key_field_line} has one"
                 )
             return entry.key, entry.value
-        return _key_and_value(entry) or self._reject_unpaired(entry)
+        return _split_key_from_value(entry) or self._reject_unpaired(entry)
 
     def split_completion(self, entry: HistoryEntry, f: str) -> tuple[Any, Any]:
         """Return the key (None if not repeated) and the value of an `ok` completion.
 
         Raise `Malformed` if keys are part of the value and a read returned a sequence that is not a pair.
         """
-        parts = _key_and_value(entry) if self.key_in_value_line else None
+        parts = _split_key_from_value(entry) if self.key_in_value_line else None
         if parts is None and self.key_in_value_line and f == "read" and type(entry.value) is tuple:
             self._reject_unpaired(entry)
         return parts or (entry.key, entry.value)
@@ -95,7 +95,7 @@ def is_key_value_pair(value: tuple[Any, ...], f: str) -> bool:
     return len(value) == 2 and f != ""
 
 
-def _key_and_value(entry: HistoryEntry) -> tuple[Any, Any] | None:
+def _split_key_from_value(entry: HistoryEntry) -> tuple[Any, Any] | None:
     value = entry.value
     if entry.key is not None or type(value) is not tuple or not 2 <= len(value) <= (3 if entry.f == "cas" else 2):
         return None

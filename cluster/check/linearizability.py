@@ -53,11 +53,11 @@ class KeyHistory:
         *("reason", "recent_operations", "retry_at", "state", "step_counter", "violated_us"),
     )
 
-    def __init__(self, key: str, bounds: Bounds, state: Value = None) -> None:
+    def __init__(self, key: str, bounds: Bounds, initial_value: Value = None) -> None:
         self.key = key
         self.bounds = bounds
         self.step_counter = StepCounter()
-        self.configurations = Configurations(state, self.step_counter, bounds.approximate)
+        self.configurations = Configurations(initial_value, self.step_counter, bounds.approximate)
         self.pending: dict[int, Op] = {}  # process -> its operation
         self.buffered: deque[HistoryEvent] = deque()
         # Whether the history is too concurrent to track all configurations. Records are then buffered and searched.
@@ -81,10 +81,10 @@ class KeyHistory:
         self.reason = reason
         self._release_memory()
 
-    def accept(self, line: HistoryLine) -> Violation | None:
+    def add_record(self, line: HistoryLine) -> Violation | None:
         """Buffer one record of this key and check as far as possible."""
         if line.kind == "invoke":
-            op = _invoked_operation(line)
+            op = _parse_invocation(line)
             if line.process in self.pending:
                 self.give_up(f"process {line.process} has two pending operations on {self.key}")
                 return None
@@ -116,12 +116,12 @@ class KeyHistory:
         if not self.in_burst:
             try:
                 if kind == "ok":
-                    return None if self.configurations.ok(op) else self._record_violation(op)
+                    return None if self.configurations.complete_ok(op) else self._record_violation(op)
                 return None if self._apply_event(kind, op) else self._record_violation(op)
             except SearchLimitExceeded:
                 self.in_burst = True
         self.buffered.append((kind, op))
-        return self._advance_burst(final=False)
+        return self._advance_burst(is_final=False)
 
     def forget(self, process: int) -> None:
         """Drop the failed or indeterminate operation of `process`. No later operation may depend on its effect."""
@@ -133,16 +133,19 @@ class KeyHistory:
         """Return whether this key and `other` accept the same future records. Both must have had the same input."""
         return not (self.in_burst or other.in_burst) and self.configurations.is_equivalent(other.configurations)
 
-    def advance(self, now: Micros, final: bool = False) -> Violation | None:
-        """Check the buffered records that no pending read blocks. With `final`, pending reads are treated as lost."""
+    def advance(self, now: Micros, is_final: bool = False) -> Violation | None:
+        """Check the buffered records that no pending read blocks.
+
+        With `is_final`, pending reads are treated as lost.
+        """
         if self.in_burst:
-            return self._advance_burst(final)
+            return self._advance_burst(is_final)
         buffered = self.buffered
         while buffered:
             kind, op = buffered[0]
             if not op.outcome and op.f == "read" and kind == "invoke":
                 lost = (
-                    final
+                    is_final
                     or now - op.invoked_us > self.bounds.read_timeout_us
                     or len(buffered) > self.bounds.buffered_records_max
                 )
@@ -155,7 +158,7 @@ class KeyHistory:
                 is_linearizable = self._apply_event(kind, op)
             except SearchLimitExceeded:
                 self.in_burst = True
-                return self._advance_burst(final)
+                return self._advance_burst(is_final)
             buffered.popleft()
             if not is_linearizable:
                 return self._record_violation(op)
@@ -174,11 +177,11 @@ class KeyHistory:
             return True
         is_linearizable = True
         if kind == "ok":
-            is_linearizable = self.configurations.ok(op)
+            is_linearizable = self.configurations.complete_ok(op)
         elif kind == "fail":
-            is_linearizable = self.configurations.fail(op)
+            is_linearizable = self.configurations.complete_failed(op)
         else:
-            self.configurations.info(op)
+            self.configurations.complete_indeterminate(op)
         op.is_checked = True
         self.checked += 1
         if self.configurations.is_certain:
@@ -193,22 +196,22 @@ class KeyHistory:
 
     # ---- bursts -----------------------------------------------------------------------------------------------------
 
-    def _advance_burst(self, final: bool) -> Violation | None:
+    def _advance_burst(self, is_final: bool) -> Violation | None:
         """Search the buffered records for a linearization once nothing is pending, or at the end of the history."""
         if len(self.buffered) > self.bounds.buffered_records_max:
             self.give_up(f"too many concurrent operations on {self.key}")
             return None
-        if not final and (self.pending or (len(self.buffered) < self.retry_at and not self._is_value_certain())):
+        if not is_final and (self.pending or (len(self.buffered) < self.retry_at and not self._is_value_certain())):
             return None
         if self.retry_at == 2 * len(self.buffered) > 0:
-            self._after_burst(final)  # already found linearizable, and no record has arrived since
+            self._leave_or_extend_burst(is_final)  # already found linearizable, and no record has arrived since
             return None
         starts = list(self.configurations.configs)
         pending = list(self.configurations.pending)
         events = list(self.buffered)
         try:
             if is_burst_linearizable(starts, pending, events, self.step_counter):
-                self._after_burst(final)
+                self._leave_or_extend_burst(is_final)
                 return None
             at = find_first_violation(starts, pending, events, self.step_counter)
         except SearchLimitExceeded as limit_error:
@@ -229,10 +232,10 @@ class KeyHistory:
         involved = (*self.configurations.pending, *(op for _, op in events))
         return all(op.f == "read" or op.outcome != "info" for op in involved)
 
-    def _after_burst(self, final: bool) -> None:
+    def _leave_or_extend_burst(self, is_final: bool) -> None:
         """Leave burst mode if the value is certain. Otherwise search again when the buffer has doubled."""
         self.retry_at = 2 * len(self.buffered)
-        if not final and not self._is_value_certain():
+        if not is_final and not self._is_value_certain():
             return
         events = list(self.buffered)
         self.checked += sum(kind != "invoke" for kind, _ in events)
@@ -251,11 +254,11 @@ class KeyHistory:
             self.violated_us = op.returned_us
             self.give_up(f"{self.key}: cannot check linearizability: too many operations have unknown outcomes")
             return None
-        description = _operation_text(op)
+        description = _format_operation(op)
         evidence = f"{self.key}: no linearizable order exists for {description} at {op.node or '?'}"
         noun = "operation" if self.omitted == 1 else "operations"
         earlier = [f"({self.omitted} earlier {noun} on {self.key})"] if self.omitted else []
-        witness = (*earlier, *(_witness_line(entry, entry is op) for entry in self.recent_operations))
+        witness = (*earlier, *(_format_witness_line(entry, entry is op) for entry in self.recent_operations))
         self.state = VIOLATED
         self.reason = evidence
         self.violated_us = op.returned_us
@@ -317,12 +320,12 @@ class LiveChecker:
         return sum(key.step_counter.steps for key in self._keys.values())
 
     @property
-    def buffered(self) -> int:
+    def buffered_count(self) -> int:
         """The number of buffered records."""
         return sum(len(key.buffered) for key in self._keys.values())
 
     @property
-    def keys(self) -> int:
+    def key_count(self) -> int:
         """The number of keys that have not been retired."""
         return len(self._keys)
 
@@ -342,7 +345,7 @@ class LiveChecker:
             )
         if history.state != OK:
             return None
-        violation = history.accept(line)
+        violation = history.add_record(line)
         return None if violation is None and history.state == OK else self._record_verdict(history, violation)
 
     def retire(self, key: str) -> None:
@@ -361,7 +364,7 @@ class LiveChecker:
             # From now on, an unknown key may be a forgotten one, which does not start absent.
             self._has_forgotten_keys = True
 
-    def idle(self, key: str) -> bool:
+    def is_idle(self, key: str) -> bool:
         """Return whether `key` has no pending operation."""
         history = self._keys.get(key)
         return history is None or not history.pending
@@ -388,7 +391,7 @@ class LiveChecker:
     def _finish_key(self, history: KeyHistory) -> Violation | None:
         if history.state != OK:
             return None
-        return self._record_verdict(history, history.advance(0, final=True))
+        return self._record_verdict(history, history.advance(0, is_final=True))
 
     def _record_verdict(self, history: KeyHistory, violation: Violation | None) -> Violation | None:
         if violation is not None and len(self.violations) < VIOLATIONS_MAX:
@@ -407,27 +410,27 @@ def check(lines: Iterable[HistoryLine], bounds: Bounds = Bounds()) -> LiveChecke
     return checker
 
 
-_ARITIES = {"read": (0, 1), "write": (1,), "cas": (2,)}
+_VALUE_COUNTS = {"read": (0, 1), "write": (1,), "cas": (2,)}  # the valid lengths of a record's `value`
 
 
-def _invoked_operation(line: HistoryLine) -> Op:
+def _parse_invocation(line: HistoryLine) -> Op:
     """Convert an invocation record to an operation. Raise `ProtocolError` if it is not a register operation."""
-    if len(line.value) not in _ARITIES.get(line.f, ()):
+    if len(line.value) not in _VALUE_COUNTS.get(line.f, ()):
         raise ProtocolError(f"invalid register operation: {line.f!r} with {len(line.value)} values")
     if line.f == "cas":
         return Op("cas", line.process, line.node, line.at_us, line.value[1], line.value[0])
     return Op(line.f, line.process, line.node, line.at_us, line.value[0] if line.f == "write" else None)
 
 
-def _operation_text(op: Op) -> str:
+def _format_operation(op: Op) -> str:
     if op.f == "cas":
         return f"cas {op.expect!r} → {op.value!r} by process {op.process}"
     return f"{op.f} {op.value!r} by process {op.process}"
 
 
-def _witness_line(op: Op, culprit: bool) -> str:
+def _format_witness_line(op: Op, is_culprit: bool) -> str:
     """Format an operation for a witness: its interval in seconds, its node and its outcome within the prefix."""
     end_text = f"{op.returned_us / SECOND:.6f}" if op.is_checked else "…"
     outcome = op.outcome if op.is_checked else "open"
-    mark = "  ← not linearizable" if culprit else ""
-    return f"{op.invoked_us / SECOND:.6f}–{end_text}  {_operation_text(op)}  {op.node or '?'}  {outcome}{mark}"
+    mark = "  ← not linearizable" if is_culprit else ""
+    return f"{op.invoked_us / SECOND:.6f}–{end_text}  {_format_operation(op)}  {op.node or '?'}  {outcome}{mark}"

@@ -37,7 +37,7 @@ from cluster.check.models import (
 from cluster.check.operations import NEVER, Operation
 from cluster.check.search import Search, SearchLimitExceeded
 
-Node = tuple[State, int, int, int]
+SearchNode = tuple[State, int, int, int]
 
 # Limit on the pairs of overlapping operations. Concurrency 150 over 10,000 operations gives 1.5 million pairs;
 # concurrency 10 over a million gives 10 million, which take 80 MB.
@@ -54,31 +54,31 @@ class LinearizationGraph:
     """The state graph of one key. The constructor raises `SearchLimitExceeded` if too many operations overlap.
 
     Attributes:
-        returned: The successful operations, in completion order.
+        successful: The successful operations, in completion order.
         indeterminate: The mutations that are pending or have an unknown outcome.
-        furthest: The number of leading completions that the best partial linearization covers.
+        completions_covered: The number of leading completions that the best partial linearization covers.
     """
 
     def __init__(self, operations: Sequence[Operation]) -> None:
-        self.returned = sorted((o for o in operations if o.outcome == "ok"), key=lambda o: o.returned_at)
-        self.indeterminate = [o for o in operations if o.constrains and o.returned_at == NEVER]
-        self.furthest = self._parts_examined = 0
+        self.successful = sorted((o for o in operations if o.outcome == "ok"), key=lambda o: o.returned_at)
+        self.indeterminate = [o for o in operations if o.affects_linearizability and o.returned_at == NEVER]
+        self.completions_covered = self._parts_examined = 0
         self._has_appends = any(o.f == "append" for o in operations)
-        self._observing_operations = [n for n, o in enumerate(self.returned) if o.f in ("read", "cas")]
-        self._observed = self._observations()
+        self._observing_operations = [n for n, o in enumerate(self.successful) if o.f in ("read", "cas")]
+        self._observed = self._index_observations()
         self._texts = sorted(self._observed)
         self._identical_groups = self._group_identical_indeterminate()
         self._index_overlaps()
         self._contributors_by_goal: dict[int, _Contributors] = {}
-        self._observable_until = self._last_observers()
+        self._observable_until = self._find_last_observers()
 
-    def _observations(self) -> dict[str, int]:
+    def _index_observations(self) -> dict[str, int]:
         """Map each observed value to the index of the last read or CAS that observes it.
 
         Indeterminate operations are numbered after all successful ones.
         """
         found: dict[str, int] = {}
-        for number, operation in enumerate((*self.returned, *self.indeterminate)):
+        for number, operation in enumerate((*self.successful, *self.indeterminate)):
             if operation.f in ("read", "cas"):
                 found[self._observable_text(operation.value if operation.f == "read" else operation.expect)] = number
         return found
@@ -89,35 +89,35 @@ class LinearizationGraph:
 
     def _is_unobservable(self, state: State, first: int) -> bool:
         """Return whether no operation from index `first` on can observe the state."""
-        return self._last_observer(self._observable_text(state), first) < first
+        return self._find_last_observer(self._observable_text(state), first) < first
 
-    def _last_observer(self, text: str, enough: int) -> int:
+    def _find_last_observer(self, text: str, stop_at_index: int) -> int:
         """Return the index of the last read or CAS that may observe the state `text`, or -1 if there is none.
 
-        The scan stops once it finds an index of at least `enough`, so such a result is only a lower bound.
+        The scan stops once it finds an index of at least `stop_at_index`, so such a result is only a lower bound.
         """
         if not self._has_appends:
             return self._observed.get(text, -1)
         last = -1
         for index in range(bisect_left(self._texts, text), len(self._texts)):
-            if last >= enough or not self._texts[index].startswith(text):
+            if last >= stop_at_index or not self._texts[index].startswith(text):
                 break
             last = max(last, self._observed[self._texts[index]])
         return last
 
-    def _last_observers(self) -> list[int]:
+    def _find_last_observers(self) -> list[int]:
         """Return, for each successful operation, the index of the last operation that may observe its effect."""
-        if not any(o.f == "write" for o in self.returned):
-            return [NEVER] * len(self.returned)  # without writes, no effect is overwritten
+        if not any(o.f == "write" for o in self.successful):
+            return [NEVER] * len(self.successful)  # without writes, no effect is overwritten
         pieces = find_last_observations(
-            {quoted_content(o.value) for o in self.returned if o.f == "append"}, self._observed
+            {quoted_content(o.value) for o in self.successful if o.f == "append"}, self._observed
         )
         observers = []
-        for operation in self.returned:
+        for operation in self.successful:
             if operation.f == "append":
                 observers.append(pieces[quoted_content(operation.value)])
             elif operation.f == "write":
-                observers.append(self._last_observer(self._observable_text(operation.value), NEVER))
+                observers.append(self._find_last_observer(self._observable_text(operation.value), NEVER))
             else:
                 observers.append(NEVER)
         return observers
@@ -129,16 +129,16 @@ class LinearizationGraph:
 
     def _index_overlaps(self) -> None:
         """List the reads and mutations that are pending at each completion."""
-        by_invocation = sorted(range(len(self.returned)), key=lambda n: self.returned[n].invoked_at)
+        by_invocation = sorted(range(len(self.successful)), key=lambda n: self.successful[n].invoked_at)
         self._reads: list[list[int]] = []
         self._mutations: list[list[int]] = []
         self._indeterminate_invoked: list[int] = []  # the number of indeterminate operations invoked by then
         pending: dict[int, None] = {}
         invoked_count = indeterminate_count = listed = 0
-        for number, operation in enumerate(self.returned):
+        for number, operation in enumerate(self.successful):
             while (
                 invoked_count < len(by_invocation)
-                and self.returned[by_invocation[invoked_count]].invoked_at < operation.returned_at
+                and self.successful[by_invocation[invoked_count]].invoked_at < operation.returned_at
             ):
                 pending[by_invocation[invoked_count]] = None
                 invoked_count += 1
@@ -150,8 +150,8 @@ class LinearizationGraph:
             listed += len(pending)
             if listed > OVERLAPS_MAX:
                 raise SearchLimitExceeded("too many operations overlap")
-            self._reads.append([n for n in pending if self.returned[n].f == "read"])
-            self._mutations.append(sorted(n for n in pending if self.returned[n].f != "read"))
+            self._reads.append([n for n in pending if self.successful[n].f == "read"])
+            self._mutations.append(sorted(n for n in pending if self.successful[n].f != "read"))
             self._indeterminate_invoked.append(indeterminate_count)
             del pending[number]
         # After the last completion, only indeterminate operations can take effect.
@@ -161,48 +161,52 @@ class LinearizationGraph:
 
     # ---- state graph ------------------------------------------------------------------------------------------------
 
-    def normalize(self, node: Node) -> Node:
+    def normalize(self, node: SearchNode) -> SearchNode:
         """Linearize the eligible reads of the current state, advance `first`, and merge an unobservable state."""
         state, first, done_ahead, done_indeterminate = node
-        while first < len(self.returned):
+        while first < len(self.successful):
             for number in self._reads[first]:
                 bit = 1 << (number - first)
-                if not done_ahead & bit and self.returned[number].value == state:
+                if not done_ahead & bit and self.successful[number].value == state:
                     done_ahead |= bit
             if not done_ahead & 1:
                 break
             passed = (~done_ahead & (done_ahead + 1)).bit_length() - 1  # ones at the low end
             first = first + passed
             done_ahead = done_ahead >> passed
-        self.furthest = max(self.furthest, first)
+        self.completions_covered = max(self.completions_covered, first)
         if state != UNOBSERVABLE and self._is_unobservable(state, first):
             state = UNOBSERVABLE
         return state, first, done_ahead, done_indeterminate
 
-    def is_complete(self, node: Node) -> bool:
-        return node[1] == len(self.returned)
+    def is_complete(self, node: SearchNode) -> bool:
+        return node[1] == len(self.successful)
 
-    def successors(self, node: Node) -> list[Node]:
+    def successors(self, node: SearchNode) -> list[SearchNode]:
         """Return the nodes reached by linearizing one more mutation. The most promising one is last."""
         state, first, done_ahead, done_indeterminate = node
         goal = self._next_observation(first, done_ahead)
         hidden = sum(
             1 << (number - first) for number in self._mutations[first] if self._observable_until[number] < first
         )
-        ranked: list[tuple[int, int, Node]] = []
+        ranked: list[tuple[int, int, SearchNode]] = []
         for number in self._mutations[first]:
             bit = 1 << (number - first)
-            operation = self.returned[number]
+            operation = self.successful[number]
             after = None if done_ahead & bit else self._state_after(state, operation)
             if after is not None:
                 linearized = bit | hidden if operation.f == "write" else bit
                 ranked.append(
-                    (self._rank(after[0], goal), number, (after[0], first, done_ahead | linearized, done_indeterminate))
+                    (
+                        self._rank_state(after[0], goal),
+                        number,
+                        (after[0], first, done_ahead | linearized, done_indeterminate),
+                    )
                 )
         for number, after in self._indeterminate_successors(state, first, done_indeterminate):
             ranked.append(
                 (
-                    2 + self._rank(after[0], goal),
+                    2 + self._rank_state(after[0], goal),
                     number,
                     (after[0], first, done_ahead, done_indeterminate | 1 << number),
                 )
@@ -254,21 +258,22 @@ class LinearizationGraph:
                 return number
         return -1
 
-    def _value_to_observe(self, goal: int) -> State:
-        operation = self.returned[goal]
+    def _value_to_observe(self, observer_index: int) -> State:
+        operation = self.successful[observer_index]
         return operation.value if operation.f == "read" else operation.expect
 
-    def _rank(self, state: State, goal: int) -> int:
-        """Return 0 if the state is the value that operation `goal` observes, or a prefix of it; otherwise 1."""
-        if goal < 0 or state == self._value_to_observe(goal):
+    def _rank_state(self, state: State, observer_index: int) -> int:
+        """Return 0 if `state` is the value that the observer needs, or a prefix of it; otherwise 1."""
+        if observer_index < 0 or state == self._value_to_observe(observer_index):
             return 0
         return (
             0
-            if self._has_appends and quoted_content(self._value_to_observe(goal)).startswith(quoted_content(state))
+            if self._has_appends
+            and quoted_content(self._value_to_observe(observer_index)).startswith(quoted_content(state))
             else 1
         )
 
-    def _is_viable(self, node: Node) -> bool:
+    def _is_viable(self, node: SearchNode) -> bool:
         """Return False if an upcoming observation has become unreachable. Valid only for keys with appends."""
         _, first, done_ahead, _ = node
         index = bisect_left(self._observing_operations, first)
@@ -283,80 +288,83 @@ class LinearizationGraph:
             index += 1
         return True
 
-    def _can_value_still_arise(self, node: Node, goal: int) -> bool:
-        """Return whether appends can produce the value that `goal` observes, from this state or after a write."""
+    def _can_value_still_arise(self, node: SearchNode, observer_index: int) -> bool:
+        """Return whether appends can produce the value that the observer needs, from this state or after a write."""
         state, first, done_ahead, done_indeterminate = node
-        contributors = self._contributors_to(goal, first)
-        self._parts_examined += 1 + len(contributors.returned) + len(contributors.indeterminate)
-        left = [o for n, o in contributors.returned if n >= first and not done_ahead >> (n - first) & 1]
+        contributors = self._find_contributors(observer_index, first)
+        self._parts_examined += 1 + len(contributors.successful) + len(contributors.indeterminate)
+        left = [o for n, o in contributors.successful if n >= first and not done_ahead >> (n - first) & 1]
         left += [o for n, o in contributors.indeterminate if not done_indeterminate >> n & 1]
         bases = [quoted_content(state), *(quoted_content(o.value) for o in left if o.f != "append")]
         pieces = [quoted_content(o.value) for o in left if o.f == "append"]
-        return any(may_become(base, contributors.wanted, pieces) for base in bases)
+        return any(may_become(base, contributors.observed_text, pieces) for base in bases)
 
-    def _contributors_to(self, goal: int, first: int) -> _Contributors:
-        """Return the mutations that may take effect between `first` and `goal` and contribute to the observed value."""
-        contributors = self._contributors_by_goal.get(goal)
+    def _find_contributors(self, observer_index: int, first: int) -> _Contributors:
+        """Return the mutations from index `first` up to the observer that may contribute to the value it observed."""
+        contributors = self._contributors_by_goal.get(observer_index)
         if contributors is None or contributors.first > first:
-            wanted = quoted_content(self._value_to_observe(goal))
-            returned = [(n, self.returned[n]) for n in dict.fromkeys((*range(first, goal), *self._mutations[goal]))]
-            indeterminate = list(enumerate(self.indeterminate[: self._indeterminate_invoked[goal]]))
+            wanted = quoted_content(self._value_to_observe(observer_index))
+            returned = [
+                (n, self.successful[n])
+                for n in dict.fromkeys((*range(first, observer_index), *self._mutations[observer_index]))
+            ]
+            indeterminate = list(enumerate(self.indeterminate[: self._indeterminate_invoked[observer_index]]))
             parts = [[(n, o) for n, o in some if may_contribute_to(o, wanted)] for some in (returned, indeterminate)]
-            contributors = self._contributors_by_goal[goal] = _Contributors(wanted, first, *parts)
+            contributors = self._contributors_by_goal[observer_index] = _Contributors(wanted, first, *parts)
         return contributors
 
 
 class _Contributors(NamedTuple):
-    """The mutations from index `first` on that may contribute to the observed text `wanted`, with their indexes."""
+    """The mutations from index `first` on that may contribute to `observed_text`, each with its index."""
 
-    wanted: str
+    observed_text: str
     first: int
-    returned: list[tuple[int, Operation]]
+    successful: list[tuple[int, Operation]]
     indeterminate: list[tuple[int, Operation]]
 
 
-def may_contribute_to(operation: Operation, wanted: str) -> bool:
-    """Return whether a mutation may contribute to `wanted` (in `quoted_content` form). There are no false negatives."""
+def may_contribute_to(operation: Operation, observed_text: str) -> bool:
+    """Return whether a mutation may contribute to a value in `quoted_content` form. There are no false negatives."""
     if operation.f == "append":
-        return quoted_content(operation.value) in wanted
-    return operation.f != "read" and wanted.startswith(quoted_content(operation.value))
+        return quoted_content(operation.value) in observed_text
+    return operation.f != "read" and observed_text.startswith(quoted_content(operation.value))
 
 
 class ReachableStates(LinearizationGraph):
-    """An exhaustive traversal that collects every reachable state in `states`, and the final states in `last`."""
+    """An exhaustive traversal that collects all reachable `states`, and the `final_states` among them."""
 
     def __init__(self, operations: Sequence[Operation]) -> None:
         super().__init__(operations)
         self.states: dict[State, None] = {}
-        self.last: dict[State, None] = {}
+        self.final_states: dict[State, None] = {}
 
     def _is_unobservable(self, state: State, first: int) -> bool:
         """Never merge states."""
         return False
 
-    def _last_observers(self) -> list[int]:
+    def _find_last_observers(self) -> list[int]:
         """Treat every write as observable, so that all their orders are explored."""
-        return [NEVER] * len(self.returned)
+        return [NEVER] * len(self.successful)
 
-    def is_complete(self, node: Node) -> bool:
+    def is_complete(self, node: SearchNode) -> bool:
         """Record the state, and return False so that the search continues."""
         self.states[node[0]] = None
         if super().is_complete(node):
-            self.last[node[0]] = None
+            self.final_states[node[0]] = None
         return False
 
 
 class LinearizationSearch:
-    """A resumable search for a linearization that begins with the value `start`, or with any value in `others`.
+    """A resumable search for a linearization that begins with the value `start`, or with one of `other_starts`.
 
     `steps` counts the visited nodes plus the cost of *look-ahead*: testing whether upcoming observations are still
     reachable.
     """
 
-    def __init__(self, graph: LinearizationGraph, start: State = None, others: Sequence[State] = ()) -> None:
+    def __init__(self, graph: LinearizationGraph, start: State = None, other_starts: Sequence[State] = ()) -> None:
         self._graph = graph
         self.start = start
-        self._search = Search[Node](graph, [(state, 0, 0, 0) for state in (*others, start)])
+        self._search = Search[SearchNode](graph, [(state, 0, 0, 0) for state in (*other_starts, start)])
 
     @property
     def steps(self) -> int:
@@ -365,7 +373,7 @@ class LinearizationSearch:
     @property
     def blocked_position(self) -> int:
         """The position of the first completion that the search has not passed."""
-        return self._graph.returned[self._graph.furthest].returned_at
+        return self._graph.successful[self._graph.completions_covered].returned_at
 
     def advance(self, steps: int) -> bool | None:
         """Continue like `Search.advance`, possibly exceeding `steps` slightly."""

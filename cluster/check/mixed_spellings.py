@@ -21,10 +21,10 @@ from cluster.check.formats.entry import Malformed
 from cluster.check.operations import Operation
 
 _WORDS_FOR_ABSENT = ("nil", "null", "none", "undefined")
-_WRITE_BOTH_ALIKE = "; use the same representation for both"
-_QUOTED = ": quoted and unquoted values are different"
+_SAME_REPRESENTATION_HINT = "; use the same representation for both"
+_QUOTING_HINT = ": quoted and unquoted values are different"
 _NUMBER = re.compile(r"[+-]?[0-9][0-9A-Fa-fx_.,'’ ]*")
-_THOUSANDS = re.compile(r"(?<=[0-9])[_.,'’ ](?=(?:[0-9]{3})+(?![0-9]))")
+_THOUSANDS_SEPARATOR = re.compile(r"(?<=[0-9])[_.,'’ ](?=(?:[0-9]{3})+(?![0-9]))")
 
 
 def reject_mixed_spellings(by_key: Mapping[str, list[Operation]]) -> None:
@@ -68,20 +68,20 @@ def _reject_mixed_values(operations: Iterable[Operation]) -> None:
 
 
 def _spelling_advice(first: str, second: str) -> str:
-    return (_QUOTED if first.startswith('"') != second.startswith('"') else "") + _WRITE_BOTH_ALIKE
+    return (_QUOTING_HINT if first.startswith('"') != second.startswith('"') else "") + _SAME_REPRESENTATION_HINT
 
 
 def _visible_text(text: str) -> str:
     """Return the text without quotes, leading colons and invisible characters."""
     if text.isascii() and text.isalnum():
         return text
-    plain = normalize("NFC", INVISIBLE_CHARS.sub(lambda char: " " if char[0].isspace() else "", _unescaped(text)))
+    plain = normalize("NFC", INVISIBLE_CHARS.sub(lambda char: " " if char[0].isspace() else "", _unescape(text)))
     return plain.replace('"', "").lstrip(":").strip()
 
 
 def _canonical_value(value: str) -> str | Decimal:
     """Return a form shared by all spellings, such as `1234`, `"1,234"` and `0x4d2`, or text and its mojibake."""
-    text = _unescaped(value)
+    text = _unescape(value)
     for code_page in () if text.isascii() else ("cp1252", "latin-1"):
         with suppress(UnicodeError):
             text = text.encode(code_page).decode()
@@ -89,11 +89,11 @@ def _canonical_value(value: str) -> str | Decimal:
     text = _visible_text(normalize("NFKC", text))
     if _NUMBER.fullmatch(text):
         with suppress(ValueError, InvalidOperation):
-            plain = _THOUSANDS.sub("", text).replace(",", ".")
+            plain = _THOUSANDS_SEPARATOR.sub("", text).replace(",", ".")
             return Decimal(int(plain, 0) if plain[:2] in ("0x", "0b") else plain)
     return text
 
 
-def _unescaped(text: str) -> str:
+def _unescape(text: str) -> str:
     """Decode the escapes that `edn_text` uses for invisible characters."""
     return json.loads(text) if "\\" in text and text[0] == text[-1] == '"' else text

@@ -18,11 +18,13 @@ from cluster.check.formats.entry import Malformed
 from cluster.check.operations import Operation
 
 State = str | None
-EMPTY = ('""', "[]")
+EMPTY_VALUES = ('""', "[]")
 # Replaces every state that no remaining operation can observe, so that the search visits such states only once.
 # It is not valid EDN, so it matches no value.
 UNOBSERVABLE = "\0"
-ALWAYS = 1 << 62  # an index after every operation: a piece with this index stays observable, and is never pruned
+ALWAYS_OBSERVABLE = (
+    1 << 62
+)  # an index after every operation: a piece with this index stays observable, and is never pruned
 OBSERVED_CHARS_MAX = 1_000_000  # with more observed text than this, the checks that scan it are skipped
 
 
@@ -52,7 +54,7 @@ def step(state: State, f: str, value: State, expect: State) -> State:
 
 def apply_append(state: State, piece: str) -> State:
     """Return the state after appending `piece`, which is a quoted string or an element in brackets."""
-    if piece in EMPTY or state == UNOBSERVABLE:
+    if piece in EMPTY_VALUES or state == UNOBSERVABLE:
         return state
     if state is None:
         return piece
@@ -70,17 +72,17 @@ def quoted_content(state: State) -> str:
     return state[1:-1] + (" " if state[0] == "[" else "")
 
 
-def may_become(base: str, goal: str, pieces: Iterable[str]) -> bool:
-    """Return whether appending some of `pieces`, each at most once, can turn `base` into `goal`.
+def may_become(start: str, target: str, pieces: Iterable[str]) -> bool:
+    """Return whether appending some of `pieces`, each at most once, can turn `start` into `target`.
 
     All arguments are in `quoted_content` form. An ambiguous match returns True, so there are no false negatives.
     """
-    if not goal.startswith(base):
+    if not target.startswith(start):
         return False
     left = Counter(pieces)
-    at = len(base)
-    while at < len(goal):
-        matching = [piece for piece, count in left.items() if count and goal.startswith(piece, at)]
+    at = len(start)
+    while at < len(target):
+        matching = [piece for piece, count in left.items() if count and target.startswith(piece, at)]
         if len(matching) != 1:
             return bool(matching)
         left[matching[0]] -= 1
@@ -92,10 +94,10 @@ def find_last_observations(pieces: Collection[str], observed: Mapping[str, int])
     """Map each piece to the index of the last operation that observed a value containing it, or to -1 if none did.
 
     `observed` maps each observed value to the index of the last operation that observed it. Pieces and values are in
-    `quoted_content` form. If there is too much text to scan, every piece maps to `ALWAYS`.
+    `quoted_content` form. If there is too much text to scan, every piece maps to `ALWAYS_OBSERVABLE`.
     """
     if sum(map(len, observed)) > OBSERVED_CHARS_MAX:
-        return dict.fromkeys(pieces, ALWAYS)
+        return dict.fromkeys(pieces, ALWAYS_OBSERVABLE)
     found = dict.fromkeys(pieces, -1)
     lengths = sorted({len(piece) for piece in pieces})
     for text, number in observed.items():
@@ -145,5 +147,5 @@ def _normalize_appended_values(operations: list[Operation]) -> None:
                     f"invalid {operation.name} value {value}: expected {expected_type}, "
                     "because this key has append operations",
                 )
-        operation.value = None if operation.value in EMPTY else operation.value
-        operation.expect = None if operation.expect in EMPTY else operation.expect
+        operation.value = None if operation.value in EMPTY_VALUES else operation.value
+        operation.expect = None if operation.expect in EMPTY_VALUES else operation.expect

@@ -20,17 +20,24 @@ from typing import Any
 import msgspec
 
 from cluster.check.formats.edn import edn_text
-from cluster.check.formats.entry import HistoryEntry, Malformed, MissingValue, SkipReasons, name_of
+from cluster.check.formats.entry import HistoryEntry, Malformed, MissingValue, SkipReasons, extract_name
 from cluster.check.formats.order import is_in_order, sort_entries
 from cluster.check.key_layout import KeyLayout, detect_key_layout, is_key_value_pair
 
 NEVER = 1 << 62  # a position after every record, for a completion that does not occur
 # A model is the set of operations that a key supports. Each table maps the operation names that a history may use to
 # the model's own names (*model functions*), such as "get" to "read". `delete` is a write that makes the key absent.
-REGISTER = {"read": "read", "write": "write", "cas": "cas"}
-KV = {**REGISTER, "get": "read", "put": "write", "append": "append", "delete": "delete", "del": "delete"}
+REGISTER_FUNCTIONS = {"read": "read", "write": "write", "cas": "cas"}
+KV_FUNCTIONS = {
+    **REGISTER_FUNCTIONS,
+    "get": "read",
+    "put": "write",
+    "append": "append",
+    "delete": "delete",
+    "del": "delete",
+}
 _TRANSACTION_STEPS = ("r", "w", "append")  # the operations within a transaction
-MODELS = {"register": REGISTER, "cas-register": REGISTER, "kv": KV}
+MODELS = {"register": REGISTER_FUNCTIONS, "cas-register": REGISTER_FUNCTIONS, "kv": KV_FUNCTIONS}
 
 
 class Operation(msgspec.Struct, gc=False, eq=False):
@@ -65,12 +72,12 @@ class Operation(msgspec.Struct, gc=False, eq=False):
     expect: str | None = None
 
     @property
-    def constrains(self) -> bool:
-        """Whether the operation affects linearizability. Failed operations and reads without a result do not."""
+    def affects_linearizability(self) -> bool:
+        """False for failed operations and for reads without a result, which any linearization allows."""
         return self.outcome == "ok" or (self.outcome != "fail" and self.f != "read")
 
     def as_of(self, position: int) -> Operation:
-        """Return the operation as of position `position`: pending, if it completed later."""
+        """Return the operation as of `position`: pending, if it completed later."""
         if self.completed_at <= position:
             return self
         pending = copy(self)
@@ -85,7 +92,7 @@ class Operation(msgspec.Struct, gc=False, eq=False):
 
 
 def history_prefix(operations: Iterable[Operation], position: int) -> list[Operation]:
-    """Return the prefix of the history up to position `position`."""
+    """Return the prefix of the history up to `position`."""
     return [operation.as_of(position) for operation in operations if operation.invoked_at <= position]
 
 
@@ -117,7 +124,9 @@ def build_operations(
     remaining = list(entries)
     model = _select_model(remaining, model)
     remaining = sort_entries(remaining)
-    builder = _OperationBuilder(model, detect_key_layout(remaining, KV), SkipReasons() if skipped is None else skipped)
+    builder = _OperationBuilder(
+        model, detect_key_layout(remaining, KV_FUNCTIONS), SkipReasons() if skipped is None else skipped
+    )
     remaining.reverse()
     while remaining:
         entry = remaining.pop()
@@ -162,13 +171,13 @@ def build_operations_streaming(entries: Iterable[HistoryEntry], model: str, skip
             builder.add_entry(entry)
     except Malformed:
         return None
-    return builder.build(model or ("register" if operation_names <= REGISTER.keys() else "kv"))
+    return builder.build(model or ("register" if operation_names <= REGISTER_FUNCTIONS.keys() else "kv"))
 
 
 def _select_model(entries: Iterable[HistoryEntry], model: str) -> str:
     """Return `model`, or infer one if it is empty. Raise `Malformed` for the first unsupported operation."""
     operation_names = {entry.f for entry in entries if entry.process is not None}
-    model = model or ("register" if operation_names <= REGISTER.keys() else "kv")
+    model = model or ("register" if operation_names <= REGISTER_FUNCTIONS.keys() else "kv")
     known = MODELS[model]
     if not operation_names <= known.keys():
         unsupported = next(entry for entry in entries if entry.process is not None and entry.f not in known)
@@ -211,7 +220,7 @@ class _OperationBuilder:
                     f"process {process} invokes {entry.f} "
                     f"while its {known.name} from line {known.line} is still pending",
                 )
-            self._open_operations[process] = self._invoked_operation(entry)
+            self._open_operations[process] = self._start_operation(entry)
             return
         if known is None:
             raise Malformed(entry.line, f"unexpected `{entry.kind}` record: process {process} has no pending operation")
@@ -233,7 +242,7 @@ class _OperationBuilder:
     def build(self, model: str) -> Operations:
         return Operations(model, self.by_key, self.count, self.completed, dict(self.skipped), frozenset(self.emptied))
 
-    def _invoked_operation(self, entry: HistoryEntry) -> Operation:
+    def _start_operation(self, entry: HistoryEntry) -> Operation:
         f = self._model_functions[entry.f]
         if _is_transaction(entry.value):
             raise Malformed(
@@ -254,11 +263,13 @@ class _OperationBuilder:
         )
         if f == "cas":
             if not isinstance(value, tuple) or len(value) != 2:
-                raise Malformed(entry.line, f"invalid cas value {_text(value)}: it must be a pair, [expected new]")
-            operation.expect = _text(value[0])
-            operation.value = _text(value[1])
+                raise Malformed(
+                    entry.line, f"invalid cas value {_to_edn_text(value)}: it must be a pair, [expected new]"
+                )
+            operation.expect = _to_edn_text(value[0])
+            operation.value = _to_edn_text(value[1])
         elif f in ("write", "append"):
-            operation.value = _text(value)
+            operation.value = _to_edn_text(value)
             if operation.value is None:
                 raise Malformed(entry.line, f"this {entry.f} has no value{_misnamed_value_hint(value)}")
         self.count += 1
@@ -275,7 +286,7 @@ class _OperationBuilder:
         if entry.key is not None and self._key_name(entry.key) != operation.key:
             raise Malformed(
                 entry.line,
-                f"this {entry.f} completes with key {_text(entry.key)}, "
+                f"this {entry.f} completes with key {_to_edn_text(entry.key)}, "
                 f"but it was invoked on line {operation.line} with key {operation.key}",
             )
         if entry.kind == "ok":
@@ -290,23 +301,23 @@ class _OperationBuilder:
         if (
             key is not entry.key
             and self._key_name(key) != operation.key
-            and (operation.f == "read" or _repeats_request(operation, value))
+            and (operation.f == "read" or _echoes_invocation(operation, value))
         ):
             raise Malformed(
                 entry.line,
-                f"this {entry.f} completes with key {_text(key)}, "
+                f"this {entry.f} completes with key {_to_edn_text(key)}, "
                 f"but it was invoked on line {operation.line} with key {operation.key}",
             )
         if operation.f == "read":
-            operation.value = _text(value)
-        elif operation.f != "cas" and _text(value) not in (None, operation.value):
+            operation.value = _to_edn_text(value)
+        elif operation.f != "cas" and _to_edn_text(value) not in (None, operation.value):
             self.skipped["answers to writes with a value of their own"] += 1
 
     def _key_name(self, key: Any) -> str:
         """Return the display name of a key. Each reset gives the key a new name."""
         name = self._key_names.get(key) if type(key) is str else None
         if name is None:
-            name = _text(key) or ""
+            name = _to_edn_text(key) or ""
             if self._resets:
                 name = f"{name} after reset {self._resets}".strip()
                 self.emptied.add(name)
@@ -316,7 +327,7 @@ class _OperationBuilder:
         return name
 
 
-def _text(value: Any) -> str | None:
+def _to_edn_text(value: Any) -> str | None:
     """Return the canonical EDN text of a value, sharing repeated strings; None for nil or a missing value."""
     if type(value) is str:
         return _quoted_text(value)
@@ -331,11 +342,11 @@ def _quoted_text(value: str) -> str:
     return edn_text(value)
 
 
-def _repeats_request(operation: Operation, value: Any) -> bool:
+def _echoes_invocation(operation: Operation, value: Any) -> bool:
     """Return whether a completion's value echoes the invocation's value."""
     if operation.f != "cas":
-        return _text(value) == operation.value
-    return type(value) is tuple and [_text(part) for part in value] == [operation.expect, operation.value]
+        return _to_edn_text(value) == operation.value
+    return type(value) is tuple and [_to_edn_text(part) for part in value] == [operation.expect, operation.value]
 
 
 def _misnamed_value_hint(value: Any) -> str:
@@ -349,5 +360,5 @@ def _is_transaction(value: Any) -> bool:
     return (
         type(value) is tuple
         and len(value) > 0
-        and all(type(o) is tuple and len(o) == 3 and name_of(o[0]) in _TRANSACTION_STEPS for o in value)
+        and all(type(o) is tuple and len(o) == 3 and extract_name(o[0]) in _TRANSACTION_STEPS for o in value)
     )

@@ -15,6 +15,7 @@ from cluster.check.history_checker import KeyViolation
 from cluster.check.models import State, quoted_content
 from cluster.check.operations import Operation
 
+# The values of `Reason.kind`, described there.
 UNWRITTEN = "unwritten"
 FAILED = "failed"
 LATER = "later"
@@ -38,15 +39,15 @@ class Reason(msgspec.Struct, frozen=True):
     operation: Operation | None = None
 
     @property
-    def failed(self) -> Operation | None:
+    def failed_write(self) -> Operation | None:
         """The failed write, if any. It is not part of the proof, but a witness should show it."""
         return self.operation if self.kind == FAILED else None
 
 
-def find_reason(violation: KeyViolation, operations: Sequence[Operation], shown: Sequence[Operation]) -> Reason | None:
+def find_reason(violation: KeyViolation, operations: Sequence[Operation], proof: Sequence[Operation]) -> Reason | None:
     """Return the cause of a violation, or None if it has no single cause.
 
-    `operations` is the key's whole history. `shown` is the part of it that proves the violation (see `witness`).
+    `operations` is the key's whole history. `proof` is the part of it that proves the violation (see `witness`).
     """
     culprit = violation.operation
     if culprit.outcome != "ok" or culprit.f not in ("read", "cas"):
@@ -58,8 +59,8 @@ def find_reason(violation: KeyViolation, operations: Sequence[Operation], shown:
         if violation.grows:
             return None
         effective = [o for o in before if o.outcome != "fail"]
-        return _overwritten_reason(culprit, value, effective, shown) or _initial_value_conflict(
-            culprit, operations, shown
+        return _find_overwrite(culprit, value, effective, proof) or _find_initial_value_conflict(
+            culprit, operations, proof
         )
     if before:
         return Reason(FAILED, value, before[-1])
@@ -68,14 +69,14 @@ def find_reason(violation: KeyViolation, operations: Sequence[Operation], shown:
     return Reason(LATER, value, writers[0]) if writers else Reason(UNWRITTEN, value)
 
 
-def _initial_value_conflict(
-    culprit: Operation, operations: Sequence[Operation], shown: Sequence[Operation]
+def _find_initial_value_conflict(
+    culprit: Operation, operations: Sequence[Operation], proof: Sequence[Operation]
 ) -> Reason | None:
     """Find an operation that needs a different initial value than the culprit does."""
     value = observed_value(culprit)
     if not _needs_initial_value(culprit, operations):
         return None
-    observers = (o for o in shown if o.outcome == "ok" and o.f in ("read", "cas") and observed_value(o) != value)
+    observers = (o for o in proof if o.outcome == "ok" and o.f in ("read", "cas") and observed_value(o) != value)
     return next((Reason(INITIAL, value, o) for o in observers if _needs_initial_value(o, operations)), None)
 
 
@@ -91,11 +92,11 @@ def _may_have_written(operation: Operation, value: State) -> bool:
     return operation.value == value
 
 
-def _overwritten_reason(
-    culprit: Operation, value: State, writers: Sequence[Operation], shown: Sequence[Operation]
+def _find_overwrite(
+    culprit: Operation, value: State, writers: Sequence[Operation], proof: Sequence[Operation]
 ) -> Reason | None:
     """Find a mutation that ran entirely after every write of `value` and before the culprit."""
     last_written_at = max((o.returned_at for o in writers), default=-1)
-    mutations = [o for o in shown if o.f != "read" and o.outcome == "ok" and o.value != value]
+    mutations = [o for o in proof if o.f != "read" and o.outcome == "ok" and o.value != value]
     later = [o for o in mutations if o.invoked_at > last_written_at and o.returned_at < culprit.invoked_at]
     return Reason(OVERWRITTEN, value, later[0]) if later else None

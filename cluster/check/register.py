@@ -43,7 +43,7 @@ from cluster.check.configuration import (
 from cluster.check.search import SearchLimitExceeded, StepCounter
 from cluster.core.types import Micros
 
-PENDING_MAX = 1_024
+PENDING_MAX = 1_024  # the most pending operations on one register
 # Limits on retained configurations and on steps per completion. With more than `HIGH_CONCURRENCY` pending
 # operations, the lower limits apply, because searching for one linearization (see `burst`) is then cheaper.
 CONFIGS_MAX = 1_024
@@ -77,7 +77,7 @@ class Op:
 
 
 class Configurations:
-    """The configurations of one register with initial value `state`. Search steps are counted in `step_counter`."""
+    """The configurations of one register. Search steps are counted in `step_counter`."""
 
     __slots__ = (
         *("_cas_from", "_step_counter", "_indeterminate", "_masks", "_ops", "_reads_of", "_approximate"),
@@ -85,11 +85,13 @@ class Configurations:
         *("configs", "is_incomplete"),
     )
 
-    def __init__(self, state: Value = None, step_counter: StepCounter | None = None, approximate: bool = False) -> None:
+    def __init__(
+        self, initial_value: Value = None, step_counter: StepCounter | None = None, approximate: bool = False
+    ) -> None:
         self._step_counter = step_counter or StepCounter()
         self._approximate = approximate
         self.is_incomplete = False
-        self.configs: Configs = {(state, 0, 0): None}
+        self.configs: Configs = {(initial_value, 0, 0): None}
         self._ops: dict[int, Op] = {}
         self._masks = {"read": 0, "write": 0, "cas": 0}
         self._indeterminate = 0  # the mask of the indeterminate operations
@@ -135,7 +137,7 @@ class Configurations:
         op.bit = bit = ~used & (used + 1)  # the lowest free bit
         self._ops[bit] = op
         masks[f] |= bit
-        index, value = self._index(op)
+        index, value = self._find_mask_table(op)
         index[value] = index.get(value, 0) | bit
         if f == "read":
             for state, _, _ in self.configs:
@@ -143,7 +145,7 @@ class Configurations:
                     self.configs = {(s, d | bit if s == value else d, t): None for s, d, t in self.configs}
                     break
 
-    def ok(self, op: Op) -> bool:
+    def complete_ok(self, op: Op) -> bool:
         """Complete `op` successfully. Return False if no configuration remains."""
         bit = op.bit
         for _, done, _ in self.configs:
@@ -166,16 +168,16 @@ class Configurations:
                 survivors.update(dict.fromkeys(self._with_hidden_effect(config, op)))
         if open_configs:
             survivors.update(self._configurations_after(open_configs, op))
-        self._remove_pending(op, self._pruned(survivors))
+        self._remove_pending(op, self._prune(survivors))
         return bool(self.configs)
 
-    def fail(self, op: Op) -> bool:
+    def complete_failed(self, op: Op) -> bool:
         """Complete `op` without effect. Return False if every configuration relied on it."""
         bit = op.bit
         self._remove_pending(op, {(s, d, t & ~bit): None for s, d, t in self.configs if not d & bit})
         return bool(self.configs)
 
-    def info(self, op: Op) -> None:
+    def complete_indeterminate(self, op: Op) -> None:
         """Complete `op` as indeterminate. A read is dropped, and a mutation stays pending forever."""
         if op.f == "read":
             bit = op.bit
@@ -190,7 +192,7 @@ class Configurations:
             if identical != op.bit:
                 self.configs = {canonicalize(config, identical): None for config in self.configs}
             self._forget_linearized_indeterminate(identical)
-            self.configs = self._pruned(self.configs)
+            self.configs = self._prune(self.configs)
 
     def forget(self, process: int) -> None:
         """Drop the pending operation of `process`, whose effect is no longer relevant."""
@@ -205,21 +207,24 @@ class Configurations:
         self._indeterminate &= ~bit
         self._remove_pending(op, {(s, d & ~bit, t & ~bit): None for s, d, t in self.configs})
 
-    def _forget_linearized_indeterminate(self, identical: int) -> None:
-        """Drop the `identical` operations that every configuration has linearized. If `approximate`, cap the rest."""
-        spent = identical
+    def _forget_linearized_indeterminate(self, identical_mask: int) -> None:
+        """Drop the interchangeable operations that every configuration has linearized.
+
+        With `approximate`, also limit the number of those that remain.
+        """
+        spent = identical_mask
         for _, done, _ in self.configs:
             spent &= done
         for bit in split_bits(spent):
             self._forget(self._ops[bit])
-        left = identical & ~spent
+        left = identical_mask & ~spent
         if self._approximate and left.bit_count() > APPROXIMATE_INDETERMINATE_MAX:
             self._forget(self._ops[1 << left.bit_length() >> 1])
             self.is_incomplete = True
 
     # ---- bookkeeping ------------------------------------------------------------------------------------------------
 
-    def _index(self, op: Op) -> tuple[dict[Value, int], Value]:
+    def _find_mask_table(self, op: Op) -> tuple[dict[Value, int], Value]:
         """Return the table of masks that lists `op`, and its key in that table."""
         if op.f == "read":
             return self._reads_of, op.value
@@ -231,7 +236,7 @@ class Configurations:
         self.configs = configs
         del self._ops[op.bit]
         self._masks[op.f] &= ~op.bit
-        index, value = self._index(op)
+        index, value = self._find_mask_table(op)
         left = index[value] & ~op.bit
         if left:
             index[value] = left
@@ -266,31 +271,31 @@ class Configurations:
         linearized = self._reads_of.get(op.value, 0) & ~done
         return op.value, done | op.bit | linearized, maybe_hidden & ~linearized
 
-    def _configurations_after(self, starts: list[Config], goal: Op) -> Configs:
-        """Return the configurations that result from linearizing `goal` now, after only the operations it may need."""
-        bit = goal.bit
+    def _configurations_after(self, start_configs: list[Config], completing_op: Op) -> Configs:
+        """Linearize `completing_op` now, after only the operations that it may need. Return the configurations."""
+        bit = completing_op.bit
         steps_max = HIGH_CONCURRENCY_STEPS_MAX if self._is_highly_concurrent else STEPS_MAX
-        cas_candidates = self._useful_cas_mask(goal)
-        target = self._required_values(goal)
-        if not cas_candidates and goal.f != "cas":
-            return self._configurations_without_cas(starts, goal, steps_max)
+        cas_candidates = self._useful_cas_mask(completing_op)
+        target = self._required_values(completing_op)
+        if not cas_candidates and completing_op.f != "cas":
+            return self._configurations_without_cas(start_configs, completing_op, steps_max)
         found: Configs = {}
-        seen = set(starts)
-        queue = deque(starts)
+        seen = set(start_configs)
+        queue = deque(start_configs)
         # Indeterminate operations give many paths to one state. Breadth-first search finds the cheapest first.
         reached: dict[Value, list[DominanceMasks]] = {}
         while queue:
             config = queue.popleft() if self._indeterminate else queue.pop()
             if self._indeterminate and self._is_dominated_by_reached(config, reached):
                 continue
-            if goal.f == "read":
+            if completing_op.f == "read":
                 if config[1] & bit:
                     found[without_operation(config, bit)] = None
                     continue
-            elif goal.f == "write":
-                found[without_operation(self._apply_write(config, bit, goal.value), bit)] = None
-            elif config[0] == goal.expect:
-                found[without_operation(self._apply_cas(config, goal), bit)] = None
+            elif completing_op.f == "write":
+                found[without_operation(self._apply_write(config, bit, completing_op.value), bit)] = None
+            elif config[0] == completing_op.expect:
+                found[without_operation(self._apply_cas(config, completing_op), bit)] = None
             for after in self._useful_next_configurations(config, bit, cas_candidates, target):
                 if after not in seen:
                     seen.add(after)
@@ -300,16 +305,16 @@ class Configurations:
                 raise SearchLimitExceeded(f"one operation needs more than {steps_max} search steps")
         return found
 
-    def _configurations_without_cas(self, starts: list[Config], goal: Op, steps_max: int) -> Configs:
-        """Fast path of `_configurations_after` without CAS: `goal` is a write, or a read that needs one write."""
-        self._step_counter.steps += len(starts)
+    def _configurations_without_cas(self, start_configs: list[Config], completing_op: Op, steps_max: int) -> Configs:
+        """Fast path of `_configurations_after` without CAS: linearize a write, or a read that needs one write."""
+        self._step_counter.steps += len(start_configs)
         found: Configs = {}
-        bit = goal.bit
-        value = goal.value
+        bit = completing_op.bit
+        value = completing_op.value
         reads = self._reads_of.get(value, 0)
         pending = (self._masks["read"] | self._masks["write"]) & ~bit
-        writes = bit if goal.f == "write" else self._writes_of.get(value, 0)
-        for _, done, _ in starts:
+        writes = bit if completing_op.f == "write" else self._writes_of.get(value, 0)
+        for _, done, _ in start_configs:
             left = writes & ~done
             unknowns = left & self._indeterminate
             for write in split_bits((left & ~self._indeterminate) | (unknowns & -unknowns)):
@@ -328,16 +333,16 @@ class Configurations:
             others.append(self._dominance_masks(config))
         return False
 
-    def _required_values(self, goal: Op) -> tuple[Value, ...]:
-        """Return the value that `goal` must observe, if any."""
-        if goal.f == "write":
+    def _required_values(self, completing_op: Op) -> tuple[Value, ...]:
+        """Return the value that `completing_op` must observe, if any."""
+        if completing_op.f == "write":
             return ()
-        return (goal.value if goal.f == "read" else goal.expect,)
+        return (completing_op.value if completing_op.f == "read" else completing_op.expect,)
 
     def _useful_next_configurations(
-        self, config: Config, goal_bit: int, cas_candidates: int, target: tuple[Value, ...]
+        self, config: Config, completing_bit: int, cas_candidates: int, required_values: tuple[Value, ...]
     ) -> Iterable[Config]:
-        """Yield the configurations after one candidate CAS, or after one write that enables a CAS or the goal."""
+        """Yield the configurations after one candidate CAS, or after one write of a value that is needed next."""
         state, done, _ = config
         left = cas_candidates & ~done
         for bit in split_bits(self._cas_from.get(state, 0) & left & ~self._indeterminate):
@@ -345,7 +350,7 @@ class Configurations:
         for identical in self._indeterminate_cas_from.get(state, {}).values():
             if unknowns := identical & left:
                 yield self._apply_cas(config, self._ops[unknowns & -unknowns])
-        wanted = dict.fromkeys(target)
+        wanted = dict.fromkeys(required_values)
         for bit in split_bits(left & ~self._indeterminate):
             wanted[self._ops[bit].expect] = None
         if left & self._indeterminate:
@@ -355,14 +360,14 @@ class Configurations:
                 if any(identical & left for identical in kinds.values())
             )
         for value in wanted:
-            writes = self._writes_of.get(value, 0) & ~done & ~goal_bit
+            writes = self._writes_of.get(value, 0) & ~done & ~completing_bit
             unknowns = writes & self._indeterminate
             for bit in split_bits((writes & ~self._indeterminate) | (unknowns & -unknowns)):
                 yield self._apply_write(config, bit, value)
 
-    def _useful_cas_mask(self, goal: Op) -> int:
+    def _useful_cas_mask(self, completing_op: Op) -> int:
         """Return the mask of CAS operations to try: those not indeterminate, and those whose new value is needed."""
-        pending_cas = self._masks["cas"] & ~goal.bit
+        pending_cas = self._masks["cas"] & ~completing_op.bit
         if not pending_cas:
             return 0
         unknown = pending_cas & self._indeterminate
@@ -370,7 +375,7 @@ class Configurations:
         if not unknown:
             return useful
         wanted = (
-            set(self._required_values(goal))
+            set(self._required_values(completing_op))
             | set(self._reads_of)
             | {self._ops[bit].expect for bit in split_bits(useful)}
         )
@@ -387,7 +392,7 @@ class Configurations:
 
     # ---- dominance --------------------------------------------------------------------------------------------------
 
-    def _pruned(self, configs: Configs) -> Configs:
+    def _prune(self, configs: Configs) -> Configs:
         """Remove dominated configurations. Raise `SearchLimitExceeded` if too many remain."""
         if len(configs) < 2 or (
             len(configs) <= APPROXIMATE_CONFIGS_MAX and len({state for state, _, _ in configs}) == len(configs)

@@ -37,8 +37,10 @@ class RegisterChecker:
 
     def __init__(self, operations: Sequence[Operation], initial_values: Sequence[State] = (None,)) -> None:
         key = operations[0].key if operations else ""
-        self._runs = [_Run((start,), KeyHistory(key, _BOUNDS_OF_FINISHED_HISTORY, start)) for start in initial_values]
-        last = _last_observed_at(operations)
+        self._runs = [
+            _CandidateRun((start,), KeyHistory(key, _BOUNDS_OF_FINISHED_HISTORY, start)) for start in initial_values
+        ]
+        last = _find_last_observations(operations)
         # Keep the successful operations, and the other mutations whose value is observed later.
         self._invocations = [
             o for o in operations if o.outcome == "ok" or (o.f != "read" and last.get(o.value, -1) > o.invoked_at)
@@ -139,7 +141,7 @@ class RegisterChecker:
 
     def _finish(self) -> None:
         for run in self._runs:
-            run.history.advance(0, final=True)
+            run.history.advance(0, is_final=True)
         self._drop_refuted_runs()
         self.state = self.state or OK
 
@@ -159,26 +161,26 @@ class RegisterChecker:
 
     def _merge_equal_runs(self) -> None:
         """Merge runs with equal configurations, which cannot diverge again."""
-        kept: list[_Run] = []
+        kept: list[_CandidateRun] = []
         for run in self._runs:
             same = next((n for n, other in enumerate(kept) if other.history.is_equivalent(run.history)), None)
             if same is None:
                 kept.append(run)
             else:
-                kept[same] = _Run((*kept[same].initial_values, *run.initial_values), kept[same].history)
+                kept[same] = _CandidateRun((*kept[same].initial_values, *run.initial_values), kept[same].history)
                 kept[same].history.configurations.is_incomplete |= run.history.configurations.is_incomplete
                 self._steps_of_dropped_runs += run.history.step_counter.steps
         self._runs = kept
 
 
-class _Run(NamedTuple):
+class _CandidateRun(NamedTuple):
     """The checker state shared by the initial values in `initial_values`."""
 
     initial_values: tuple[State, ...]
     history: KeyHistory
 
 
-def _last_observed_at(operations: Sequence[Operation]) -> dict[State, int]:
+def _find_last_observations(operations: Sequence[Operation]) -> dict[State, int]:
     """Map each value to the position of its last observation.
 
     The expected value of a CAS that did not succeed stays relevant for as long as its new value does.

@@ -48,9 +48,9 @@ class Search(Generic[Node]):
 
     __slots__ = ("_graph", "_seen", "_stack")
 
-    def __init__(self, graph: StateGraph[Node], starts: Iterable[Node]) -> None:
+    def __init__(self, graph: StateGraph[Node], start_nodes: Iterable[Node]) -> None:
         self._graph = graph
-        self._stack = list(starts)
+        self._stack = list(start_nodes)
         self._seen: set[Node] = set()
 
     @property

@@ -32,29 +32,33 @@ class _WrittenValues:
         self._base_lengths = sorted({len(text) for text in self._full_values})
         self._lengths = sorted({len(text) for text in self._pieces} - {0})
 
-    def can_have_arisen(self, text: str, before: int) -> bool:
-        """Return whether operations invoked before position `before` can have produced `text`."""
+    def may_have_been_written(self, text: str, before_position: int) -> bool:
+        """Return whether operations invoked before `before_position` can have produced `text`."""
         for length in self._base_lengths:
             base = text[:length]
             if (
                 len(base) == length
-                and self._full_values.get(base, before) < before
-                and self._can_follow(text, length, before)
+                and self._full_values.get(base, before_position) < before_position
+                and self._can_appends_produce(text, length, before_position)
             ):
                 return True
         return False
 
-    def _can_follow(self, text: str, at: int, before: int) -> bool:
-        """Return whether appends invoked before position `before` can have produced `text[at:]`."""
+    def _can_appends_produce(self, text: str, offset: int, before_position: int) -> bool:
+        """Return whether appends invoked before `before_position` can have produced `text[offset:]`."""
         used: Counter[str] = Counter()
-        while at < len(text):
-            matching = [text[at : at + length] for length in self._lengths if text[at : at + length] in self._pieces]
+        while offset < len(text):
+            matching = [
+                text[offset : offset + length]
+                for length in self._lengths
+                if text[offset : offset + length] in self._pieces
+            ]
             if len(set(matching)) != 1:
                 return bool(matching)
             used[matching[0]] += 1
-            if used[matching[0]] > bisect_left(self._pieces[matching[0]], before):
+            if used[matching[0]] > bisect_left(self._pieces[matching[0]], before_position):
                 return False
-            at += len(matching[0])
+            offset += len(matching[0])
         return True
 
 
@@ -69,7 +73,8 @@ def find_unwritten_read(operations: Sequence[Operation], initial_values: Sequenc
     if sum(map(len, texts)) > OBSERVED_CHARS_MAX:
         return None
     return next(
-        (o for o, text in zip(observers, texts, strict=True) if not written.can_have_arisen(text, o.returned_at)), None
+        (o for o, text in zip(observers, texts, strict=True) if not written.may_have_been_written(text, o.returned_at)),
+        None,
     )
 
 

@@ -38,7 +38,7 @@ from cluster.check.reasons import INITIAL, Reason, find_reason
 from cluster.check.search import SearchLimitExceeded
 
 POSSIBLE_VALUES_MAX = 8
-_EARLIER_SHOWN = 8  # the operations shown before the culprit if there is no proof
+_UNPROVEN_CONTEXT_OPERATIONS = 8  # the operations shown before the culprit if there is no proof
 _EXCERPT_SIZES = (16, 64, 256, 1_024, 4_096, 16_384)  # how many operations before the culprit each excerpt starts
 # The number of preceding operations used to compute the values that an operation could have observed.
 _SURROUNDING_OPERATIONS = 48
@@ -50,7 +50,7 @@ class WitnessOperation(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         invoked_at: The position of the invocation.
         returned_at: The position of the completion; None if pending or indeterminate.
-        culprit: Whether this operation cannot be linearized.
+        is_culprit: Whether this operation cannot be linearized.
         possible_values: The values that a read or CAS could have observed; None if not applicable or not computable.
         has_more_values: Whether `possible_values` is incomplete.
     """
@@ -58,7 +58,7 @@ class WitnessOperation(msgspec.Struct, frozen=True, kw_only=True):
     operation: Operation
     invoked_at: int
     returned_at: int | None
-    culprit: bool
+    is_culprit: bool
     possible_values: tuple[State, ...] | None
     has_more_values: bool = False
 
@@ -68,18 +68,18 @@ class Witness(msgspec.Struct, frozen=True):
 
     Attributes:
         value_before: A value that the key could have held before the first operation shown.
-        omitted: The number of the key's operations up to the violation that are not shown.
-        shown: The operations of the counterexample, in invocation order.
+        omitted_count: The number of the key's operations up to the violation that are not shown.
+        operations: The operations of the counterexample, in invocation order.
         reason: The cause of the violation, if there is a single one.
-        proven: Whether the operations shown are non-linearizable by themselves. False if the search found no proof.
+        is_proven: Whether `operations` are non-linearizable by themselves. False if the search found no proof.
     """
 
     key: str
     value_before: State
-    omitted: int
-    shown: tuple[WitnessOperation, ...]
+    omitted_count: int
+    operations: tuple[WitnessOperation, ...]
     reason: Reason | None = None
-    proven: bool = True
+    is_proven: bool = True
 
 
 def build_witness(violation: KeyViolation, operations: Sequence[Operation]) -> Witness:
@@ -89,48 +89,50 @@ def build_witness(violation: KeyViolation, operations: Sequence[Operation]) -> W
     kept = _find_proof(violation, history, culprit)
     numbers = {o.number for o in kept or _last_operations(history, culprit)} | {culprit.number}
     reason = find_reason(violation, operations, [o for o in history if o.number in numbers])
-    if reason is not None and reason.failed is not None:
-        numbers.add(reason.failed.number)
+    if reason is not None and reason.failed_write is not None:
+        numbers.add(reason.failed_write.number)
     nearby, skipped = drop_older_operations(
         history, next(index for index, o in enumerate(history) if o.number in numbers)
     )
     indexes = [index for index, o in enumerate(nearby) if o.number in numbers]
     checker = BudgetedChecker(violation.grows)
     try:
-        value_before = _value_before(nearby, indexes[0], [nearby[index] for index in indexes], violation, checker)
+        value_before = _find_value_before(nearby, indexes[0], [nearby[index] for index in indexes], violation, checker)
     except SearchLimitExceeded:
-        value_before = _last_seen(nearby[: indexes[0]])
+        value_before = _last_successful_value(nearby[: indexes[0]])
     if reason is not None and reason.kind == INITIAL and reason.operation is not None:
         value_before = observed_value(reason.operation)
-    shown = tuple(_witness_operation(nearby, index, nearby[index] is culprit, violation, checker) for index in indexes)
+    shown = tuple(
+        _build_witness_operation(nearby, index, nearby[index] is culprit, violation, checker) for index in indexes
+    )
     return Witness(violation.key, value_before, skipped + len(nearby) - len(shown), shown, reason, kept is not None)
 
 
-def _witness_operation(
-    nearby: Sequence[Operation], at: int, culprit: bool, violation: KeyViolation, checker: BudgetedChecker
+def _build_witness_operation(
+    nearby: Sequence[Operation], index: int, is_culprit: bool, violation: KeyViolation, checker: BudgetedChecker
 ) -> WitnessOperation:
-    """Describe `nearby[at]`, with the values that it could have observed.
+    """Describe `nearby[index]`, with the values that it could have observed.
 
     `nearby` is the history from shortly before the witness up to the violation, including operations not shown.
     """
-    operation = nearby[at]
+    operation = nearby[index]
     returned_at = None if operation.completed_at == NEVER or operation.outcome == "info" else operation.completed_at
     is_observer = operation.f in ("read", "cas") and operation.outcome == "ok"
     possible_values: tuple[State, ...] | None = None
     has_more_values = False
     if is_observer:
         try:
-            possible_values, has_more_values = _find_possible_values(nearby, at, violation, checker)
+            possible_values, has_more_values = _find_possible_values(nearby, index, violation, checker)
         except SearchLimitExceeded:
             pass
-    if culprit and possible_values is not None and observed_value(operation) in possible_values:
+    if is_culprit and possible_values is not None and observed_value(operation) in possible_values:
         possible_values = None  # the excerpt is too short to rule out the observed value
         has_more_values = False
     return WitnessOperation(
         operation=operation,
         invoked_at=operation.invoked_at,
         returned_at=returned_at,
-        culprit=culprit,
+        is_culprit=is_culprit,
         possible_values=possible_values,
         has_more_values=has_more_values,
     )
@@ -157,8 +159,10 @@ def _find_proof(violation: KeyViolation, history: Sequence[Operation], culprit: 
 
 
 def _last_operations(history: Sequence[Operation], culprit: Operation) -> list[Operation]:
-    """Return the culprit and the last `_EARLIER_SHOWN` operations that returned before it was invoked."""
-    earlier = [o for o in history if o.constrains and o.returned_at < culprit.invoked_at][-_EARLIER_SHOWN:]
+    """Return the culprit and the last few operations that returned before it was invoked."""
+    earlier = [o for o in history if o.affects_linearizability and o.returned_at < culprit.invoked_at][
+        -_UNPROVEN_CONTEXT_OPERATIONS:
+    ]
     return [*earlier, culprit]
 
 
@@ -185,64 +189,73 @@ def _shrink_proof(excerpt: Excerpt, culprit: Operation, checker: BudgetedChecker
 # ---- possible values ------------------------------------------------------------------------------------------------
 
 
-def _value_before(
+def _find_value_before(
     nearby: Sequence[Operation],
-    first: int,
-    shown: Sequence[Operation],
+    first_index: int,
+    witness_operations: Sequence[Operation],
     violation: KeyViolation,
     checker: BudgetedChecker,
 ) -> State:
-    """Return a value that the key could hold before `nearby[first]`, the first operation in `shown`.
+    """Return a value that the key could hold before the witness's first operation, `nearby[first_index]`.
 
-    A value that an operation in `shown` observes is preferred.
+    A value that an operation of the witness observes is preferred.
     """
-    wanted = [observed_value(o) for o in shown if o.f in ("read", "cas")]
-    if first == 0:
-        return _initial_value([value for value in wanted if value in violation.starts], shown, violation, checker)
-    invoked_at = nearby[first].invoked_at
+    wanted = [observed_value(o) for o in witness_operations if o.f in ("read", "cas")]
+    if first_index == 0:
+        return _choose_initial_value(
+            [value for value in wanted if value in violation.starts], witness_operations, violation, checker
+        )
+    invoked_at = nearby[first_index].invoked_at
     # Operations that failed later had no effect, even though they were still pending at this position.
-    earlier = history_prefix([o for o in nearby[:first] if o.outcome != "fail"], invoked_at - 1)
+    earlier = history_prefix([o for o in nearby[:first_index] if o.outcome != "fail"], invoked_at - 1)
     excerpt = build_excerpt(earlier, len(earlier) - _SURROUNDING_OPERATIONS, violation.starts)
-    probe = copy(nearby[first])
+    probe = copy(nearby[first_index])
     probe.f = "read"
     probe.outcome = "ok"
     probe.returned_at = invoked_at + 1
     probe.completed_at = invoked_at + 1
-    others = [value for value in _candidates(excerpt.operations, probe, excerpt, checker) if value not in wanted]
+    others = [value for value in _candidate_values(excerpt.operations, probe, excerpt, checker) if value not in wanted]
     values = _observable_values((*wanted, *reversed(others)), excerpt.operations, probe, excerpt, checker)
-    proof = tuple(o for o in shown if o.constrains)
+    proof = tuple(o for o in witness_operations if o.affects_linearizability)
     return next((value for value in values if not checker.is_linearizable(Excerpt(proof, (value,)))), None)
 
 
-def _initial_value(
-    candidates: Sequence[State], shown: Sequence[Operation], violation: KeyViolation, checker: BudgetedChecker
+def _choose_initial_value(
+    candidates: Sequence[State],
+    witness_operations: Sequence[Operation],
+    violation: KeyViolation,
+    checker: BudgetedChecker,
 ) -> State:
     """Choose the initial value to display, preferring one that is consistent with all operations but the culprit."""
-    others = tuple(o for o in shown if o.constrains and o.number != violation.operation.number)
+    others = tuple(
+        o for o in witness_operations if o.affects_linearizability and o.number != violation.operation.number
+    )
     consistent = (value for value in candidates if checker.is_linearizable(Excerpt(others, (value,))))
     return next(consistent, candidates[0] if candidates else violation.starts[0])
 
 
-def _last_seen(earlier: Sequence[Operation]) -> State:
+def _last_successful_value(earlier: Sequence[Operation]) -> State:
     """Return the value of the last successful operation other than an append."""
     return next((o.value for o in reversed(earlier) if o.outcome == "ok" and o.f != "append"), None)
 
 
 def _find_possible_values(
-    nearby: Sequence[Operation], at: int, violation: KeyViolation, checker: BudgetedChecker
+    nearby: Sequence[Operation], index: int, violation: KeyViolation, checker: BudgetedChecker
 ) -> tuple[tuple[State, ...], bool]:
-    """Return the values that `nearby[at]` could have observed, and whether the list is incomplete."""
-    operation = nearby[at]
+    """Return the values that `nearby[index]` could have observed, and whether the list is incomplete."""
+    operation = nearby[index]
     excerpt = build_excerpt(
-        history_prefix(nearby, operation.returned_at), at - _SURROUNDING_OPERATIONS, violation.starts
+        history_prefix(nearby, operation.returned_at), index - _SURROUNDING_OPERATIONS, violation.starts
     )
     others = [o for o in excerpt.operations if o.number != operation.number]
     found = list(
-        _observable_values(_candidates(others, operation, excerpt, checker), others, copy(operation), excerpt, checker)
+        _observable_values(
+            _candidate_values(others, operation, excerpt, checker), others, copy(operation), excerpt, checker
+        )
     )
-    return tuple(sorted(found[-POSSIBLE_VALUES_MAX:], key=_by_size)), len(
+    return tuple(sorted(found[-POSSIBLE_VALUES_MAX:], key=_value_sort_key)), len(
         found
-    ) > POSSIBLE_VALUES_MAX or excerpt.omitted > 0
+    ) > POSSIBLE_VALUES_MAX or excerpt.omitted_writes > 0
 
 
 def _observable_values(
@@ -264,7 +277,7 @@ def _observable_values(
             yield value
 
 
-def _candidates(
+def _candidate_values(
     others: Sequence[Operation], operation: Operation, excerpt: Excerpt, checker: BudgetedChecker
 ) -> Iterable[State]:
     """Return the values that the key may hold while `operation` runs."""
@@ -281,7 +294,7 @@ def _candidates(
     return values
 
 
-def _by_size(value: State) -> tuple[int, int, str]:
+def _value_sort_key(value: State) -> tuple[int, int, str]:
     """Return a sort key that orders absent first, then integers, then other values."""
     if value is None:
         return 0, 0, ""

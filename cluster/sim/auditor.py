@@ -10,7 +10,7 @@ final write, which no other client would observe.
 
 from __future__ import annotations
 
-from cluster.check.acked_writes import count_acked
+from cluster.check.acked_writes import check_acked_writes
 from cluster.check.violation import Violation
 from cluster.core.kv.ops import Get, Operation, Reply, Scan
 from cluster.core.policy import ClientPolicy
@@ -75,8 +75,8 @@ class Auditor(Client):
             # A user's keys with the slot prefix can push slots out of the scan.
             last_key = reply.items[-1][0]
             acked = {slot: number for slot, number in acked.items() if slot <= last_key}
-        count = count_acked(acked, {slot: int(value) for slot, value in reply.items if slot in acked})
-        world.checker.check_event(AckedCounted(world.now, count.acked, count.lost, count.examples))
+        count = check_acked_writes(acked, {slot: int(value) for slot, value in reply.items if slot in acked})
+        world.checker.check_event(AckedCounted(world.now, count.acked_slots, count.lost_slots, count.examples))
         if count.first_lost is None:
             return
         key, acknowledged, present = count.first_lost
@@ -84,8 +84,9 @@ class Auditor(Client):
         self.violation = Violation(
             CHECK_NAME,
             world.now,
-            f"{count.lost} acknowledged {'write' if count.lost == 1 else 'writes'} lost: {count.examples[0]}",
+            f"{count.lost_slots} acknowledged {'write' if count.lost_slots == 1 else 'writes'} lost: "
+            f"{count.examples[0]}",
             witness=count.examples,
             key=key,
-            detail=ViolationDetail(key=key, values=values, lost=count.lost),
+            detail=ViolationDetail(key=key, values=values, lost=count.lost_slots),
         )

@@ -252,7 +252,7 @@ class RunChecker:
         self._recent_hot_keys[key] = None
         while len(self._recent_hot_keys) > HOT_KEYS_KEPT:
             oldest = next(iter(self._recent_hot_keys))
-            if not self._checker.idle(oldest):
+            if not self._checker.is_idle(oldest):
                 return
             del self._recent_hot_keys[oldest]
             self._last_forgotten_generation = generation_of_key(oldest)

@@ -189,10 +189,10 @@ class LiveCheckers:
         self._monitors.feed(line)
 
     def _outage_us(self) -> Micros:
-        return self._outage_before_us + self._gaps.snapshot().outage_us
+        return self._outage_before_us + self._gaps.snapshot().total_outage_us
 
     def _longest_gap_us(self) -> Micros:
-        return max(self._longest_gap_before_us, self._gaps.snapshot().longest_us)
+        return max(self._longest_gap_before_us, self._gaps.snapshot().longest_gap_us)
 
     def _forget_idle_keys(self, now: Micros) -> None:
         while self._key_last_used_us:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from cluster.check.acked_writes import AckedCount, count_acked
+from cluster.check.acked_writes import DurabilityResult, check_acked_writes
 
 
 class AcknowledgedWrites:
@@ -31,6 +31,6 @@ class AcknowledgedWrites:
         copy.total = self.total
         return copy
 
-    def compare(self, items: Iterable[tuple[str, str]]) -> AckedCount:
+    def compare(self, items: Iterable[tuple[str, str]]) -> DurabilityResult:
         """Count the lost writes, given the (key, value) pairs of a linearizable scan. A non-number counts as lost."""
-        return count_acked(self._acked, {key: int(value) for key, value in items if value.isdecimal()})
+        return check_acked_writes(self._acked, {key: int(value) for key, value in items if value.isdecimal()})

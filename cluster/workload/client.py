@@ -145,7 +145,7 @@ class Client:
                     AckedCountResult(
                         request,
                         acknowledged.total,
-                        count.lost,
+                        count.lost_slots,
                         count.examples,
                         complete=True,
                         first_lost=count.first_lost,

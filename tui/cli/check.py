@@ -20,7 +20,7 @@ from cluster.check.history_checker import LINEARIZABLE, NOT_LINEARIZABLE, STEPS_
 from cluster.check.initial_values import UNSTATED, parse_initial_value
 from cluster.check.operations import MODELS
 from cluster.check.reporting.registers import RegisterReport, build_json_report, format_details, format_verdict
-from cluster.check.reporting.witness_diagram import WIDTH
+from cluster.check.reporting.witness_diagram import DEFAULT_WIDTH
 from cluster.check.reporting.workloads import WorkloadReport
 from cluster.check.workloads import consistency
 from cluster.check.workloads.registry import WORKLOADS
@@ -254,4 +254,4 @@ def _print_lines(lines: list[str]) -> None:
 
 
 def _report_width() -> int:
-    return shutil.get_terminal_size().columns if sys.stdout.isatty() else WIDTH
+    return shutil.get_terminal_size().columns if sys.stdout.isatty() else DEFAULT_WIDTH

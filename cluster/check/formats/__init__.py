@@ -14,18 +14,19 @@ from cluster.check.formats.edn import BLANK
 from cluster.check.formats.entry import COMMENT, HistoryEntry, Malformed, SkipReasons
 from cluster.text.input_limits import HISTORY_RECORD_CHARS_MAX
 
+# The parser of each format, by name. A parser takes the text and a counter for skipped input.
 FORMATS: dict[str, Callable[[str, SkipReasons | None], Iterator[HistoryEntry]]] = {
     "jsonl": jsonl.entries,
     "edn": jepsen_edn.entries,
     "jepsen-log": jepsen_log.entries,
 }
 
-_COLOUR = re.compile(r"\x1b\[[\d;]*[mK]")
+_ANSI_COLOUR = re.compile(r"\x1b\[[\d;]*[mK]")
 _BLANKS_AND_COMMENTS = re.compile(rf"(?:[{BLANK}]|{COMMENT.pattern})*+")
-_JSON = re.compile(
+_JSON_START = re.compile(
     rf"""(?:\[[{BLANK}]*)?(?:\{{[{BLANK}]*(?:"[^"\\]*+(?:\\.[^"\\]*+)*+"[{BLANK}]*:|\w+:|\}}|['\u201c\u201d])|\])"""
 )
-_EDN = re.compile(rf"(?:\#[\w./-]++[{BLANK}]*+)*+[\[({{]")
+_EDN_START = re.compile(rf"(?:\#[\w./-]++[{BLANK}]*+)*+[\[({{]")
 # Prefixes added by `docker logs`, `journalctl` or `grep`; and by `kubectl logs --prefix`, which resembles a vector.
 _LOG_PREFIX = re.compile(rf"""[^\x00-\x20\[({{#"'][^{{\n]*\{{[{BLANK}]*["':]""")
 _NAME_IN_BRACKETS = re.compile(rf"""\[[^\]{{}}"\s]+\][{BLANK}]*\{{[{BLANK}]*["':]""")
@@ -39,7 +40,7 @@ def detect_format(text: str) -> str:
         return "jsonl"
     if jepsen_log.is_jepsen_log(text):
         return "jepsen-log"
-    for name, beginning in (("jsonl", _JSON), ("edn", _EDN)):
+    for name, beginning in (("jsonl", _JSON_START), ("edn", _EDN_START)):
         if beginning.match(text, start) and not _NAME_IN_BRACKETS.match(text, start):
             return name
     line = text[start : start + HISTORY_RECORD_CHARS_MAX].partition("\n")[0]
@@ -54,19 +55,19 @@ def detect_format(text: str) -> str:
     raise Malformed(number, f"unrecognized format in {line.strip()[:40]!r}: expected one of {known}")
 
 
-def entries(text: str, name: str = "", skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
-    """Parse a history in the format `name`, which is detected if empty.
+def entries(text: str, format_name: str = "", skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
+    """Parse a history in the format `format_name`, which is detected if empty.
 
     `skipped` counts skipped input by reason. Raise `Malformed` for an unrecognized format or an invalid record.
     """
     text = _strip_colours(text)
-    return FORMATS[name or detect_format(text)](text, SkipReasons() if skipped is None else skipped)
+    return FORMATS[format_name or detect_format(text)](text, SkipReasons() if skipped is None else skipped)
 
 
-def read(text: str, name: str = "", skipped: SkipReasons | None = None) -> list[HistoryEntry]:
+def read(text: str, format_name: str = "", skipped: SkipReasons | None = None) -> list[HistoryEntry]:
     """Parse a history into a list; see `entries`."""
-    return list(entries(text, name, skipped))
+    return list(entries(text, format_name, skipped))
 
 
 def _strip_colours(text: str) -> str:
-    return _COLOUR.sub("", text) if "\x1b" in text else text
+    return _ANSI_COLOUR.sub("", text) if "\x1b" in text else text

@@ -61,14 +61,15 @@ class EdnSet(msgspec.Struct, frozen=True):
     elements: tuple[str, ...]
 
 
-# Whitespace includes commas and invisible characters: direction marks, joiners and the BOMs of concatenated files.
+# The whitespace characters, for use inside a regex character class. They include commas and invisible characters:
+# direction marks, joiners and the BOMs of concatenated files.
 BLANK = r"\s,\u00ad\u200b-\u200f\u2060\ufeff"
 # Characters that are invisible or look like a space. Joiners are excluded, because scripts and emoji need them.
 INVISIBLE_CHARS = re.compile(
     "[\x7f-\xa0\xad\u034f\u061c\u1680\u180e\u2000-\u200b\u200e\u200f\u2028-\u202f\u205f-\u206f\u3000\ufeff]"
 )
 # One character of a keyword, number or symbol.
-_WORD = rf"""[^{BLANK};"()\[\]{{}}\\]"""
+_WORD_CHAR = rf"""[^{BLANK};"()\[\]{{}}\\]"""
 # One token with its leading whitespace. Possessive quantifiers prevent backtracking.
 _TOKEN = re.compile(
     rf"""(?:[{BLANK}]++|;[^\n]*+)*+(?:
@@ -76,8 +77,8 @@ _TOKEN = re.compile(
     | (?P<open>\#?\{{|[\[(])
     | (?P<close>[\])}}])
     | (?P<discard>\#_)
-    | \#(?P<tag>:?[A-Za-z]{_WORD}*)
-    | (?P<atom>\\[^{BLANK}]{_WORD}*|\#"[^"\\]*+(?:\\.[^"\\]*+)*+"|{_WORD}+)
+    | \#(?P<tag>:?[A-Za-z]{_WORD_CHAR}*)
+    | (?P<atom>\\[^{BLANK}]{_WORD_CHAR}*|\#"[^"\\]*+(?:\\.[^"\\]*+)*+"|{_WORD_CHAR}+)
     | (?P<end>\Z)
     )""",
     re.VERBOSE | re.DOTALL,
@@ -89,17 +90,21 @@ _PLAIN_ATOM = r"(?:-?[0-9]{1,18}+|:[a-z][a-z0-9-]*+|nil)(?=[ ,\[\]])|[ ,]"
 _PLAIN_VECTOR = re.compile(rf"\[(?:{_PLAIN_ATOM}|\[(?:{_PLAIN_ATOM}|\[(?:{_PLAIN_ATOM})*+\])*+\])*+\]")
 _VECTOR_TOKEN = re.compile(rf"[ \t]*+(?P<vector>{_PLAIN_VECTOR.pattern})")
 # Most records are flat maps with keyword keys. Matching one as a whole is five times faster than tokenizing it.
-# `_FLAT` matches such a map, `_PAIR` one key with its value, and `_SIMPLE` a value: an atom, a string without escapes,
-# or a vector that is plain or holds only atoms.
-_SIMPLE = rf"""(?:"[^"\\]*+"|{_PLAIN_VECTOR.pattern}|\[[^\[\]{{}}()\#";\\]*+\]|(?![\#:]){_WORD}++|:{_WORD}++)"""
-_PAIR = re.compile(rf"""(:{_WORD}++)[{BLANK}]++({_SIMPLE})""")
-_FLAT = re.compile(rf"""[{BLANK}]*+(\{{(?:[{BLANK}]*+:{_WORD}++[{BLANK}]++{_SIMPLE})++[{BLANK}]*+\}})""")
+# `_FLAT_MAP` matches such a map, `_FLAT_MAP_ENTRY` one key with its value, and `_FLAT_MAP_VALUE` a value: an atom, a
+# string without escapes, or a vector that is plain or holds only atoms.
+_FLAT_MAP_VALUE = (
+    rf"""(?:"[^"\\]*+"|{_PLAIN_VECTOR.pattern}|\[[^\[\]{{}}()\#";\\]*+\]|(?![\#:]){_WORD_CHAR}++|:{_WORD_CHAR}++)"""
+)
+_FLAT_MAP_ENTRY = re.compile(rf"""(:{_WORD_CHAR}++)[{BLANK}]++({_FLAT_MAP_VALUE})""")
+_FLAT_MAP = re.compile(
+    rf"""[{BLANK}]*+(\{{(?:[{BLANK}]*+:{_WORD_CHAR}++[{BLANK}]++{_FLAT_MAP_VALUE})++[{BLANK}]*+\}})"""
+)
 _INT = re.compile(r"[+-]?\d+N?")
 _FLOAT = re.compile(r"[+-]?\d+(?:\.\d*)?(?:[eE][+-]?\d+)?M?")
 _ESCAPE = re.compile(r"\\(u[0-9a-fA-F]{4}|.)", re.DOTALL)
 _ESCAPES = {"t": "\t", "r": "\r", "n": "\n", "b": "\b", "f": "\f", "\\": "\\", '"': '"'}
-_SEQUENCES = ("[", "(")
-_CLOSER = {"[": "]", "(": ")", "{": "}", "#{": "}"}
+_SEQUENCE_OPENERS = ("[", "(")
+_CLOSING_BRACKETS = {"[": "]", "(": ")", "{": "}", "#{": "}"}
 _CONSTANTS = {"nil": None, "true": True, "false": False}
 
 
@@ -142,7 +147,7 @@ def _top_level_values(text: str, flatten: bool) -> Iterator[tuple[Any, int, int]
     atom_cache: dict[str, Any] = {}
     value_start = 0
     while True:
-        flat = _FLAT.match(text, at, at + HISTORY_RECORD_CHARS_MAX) if flatten and len(stack) == base else None
+        flat = _FLAT_MAP.match(text, at, at + HISTORY_RECORD_CHARS_MAX) if flatten and len(stack) == base else None
         if flat is not None:
             line += text.count("\n", at, flat.start(1))
             at = flat.end()
@@ -167,7 +172,7 @@ def _top_level_values(text: str, flatten: bool) -> Iterator[tuple[Any, int, int]
             flatten
             and kind == "open"
             and not base
-            and token[kind] in _SEQUENCES
+            and token[kind] in _SEQUENCE_OPENERS
             and all(frame.kind == "tag" for frame in stack[:-1])
         ):
             base = len(stack)
@@ -183,11 +188,11 @@ def _top_level_values(text: str, flatten: bool) -> Iterator[tuple[Any, int, int]
         raise EdnError(stack[-1].line, f"'{stack[-1].tag or stack[-1].kind}' is never closed")
 
 
-def _match_token(text: str, at: int, stack: list[_OpenBracket], flatten: bool) -> re.Match[str] | None:
+def _match_token(text: str, offset: int, stack: list[_OpenBracket], flatten: bool) -> re.Match[str] | None:
     """Match the next token. A plain vector is one token, unless it may have to be flattened or is nested too deeply."""
     if (not flatten or (stack and stack[-1].kind == "{")) and len(stack) + _PLAIN_DEPTH <= DEPTH_MAX:
-        return _VECTOR_TOKEN.match(text, at, at + HISTORY_RECORD_CHARS_MAX) or _TOKEN.match(text, at)
-    return _TOKEN.match(text, at)
+        return _VECTOR_TOKEN.match(text, offset, offset + HISTORY_RECORD_CHARS_MAX) or _TOKEN.match(text, offset)
+    return _TOKEN.match(text, offset)
 
 
 def _check_record_length(length: int, line: int) -> None:
@@ -204,8 +209,8 @@ def parse_single_value(text: str) -> Any:
 
 
 def _parse_flat_map(text: str, line: int, atom_cache: dict[str, Any]) -> dict[str, Any]:
-    """Parse a map that matches `_FLAT`. `atom_cache` caches parsed keywords and constants."""
-    pairs = _PAIR.findall(text)
+    """Parse a map that matches `_FLAT_MAP`. `atom_cache` caches parsed keywords and constants."""
+    pairs = _FLAT_MAP_ENTRY.findall(text)
     found: dict[str, Any] = {}
     for key, value in pairs:
         if value[0] == '"':
@@ -282,8 +287,10 @@ def _add_to_parent(stack: list[_OpenBracket], value: Any) -> list[Any]:
 
 def _close_collection(stack: list[_OpenBracket], token: str, line: int) -> Any:
     """Pop the collection that the closing bracket `token` ends, and return its value."""
-    if not stack or _CLOSER.get(stack[-1].kind) != token:
-        expected = f", expected {_CLOSER.get(stack[-1].kind) or f'a value after {stack[-1].tag}'}" if stack else ""
+    if not stack or _CLOSING_BRACKETS.get(stack[-1].kind) != token:
+        expected = (
+            f", expected {_CLOSING_BRACKETS.get(stack[-1].kind) or f'a value after {stack[-1].tag}'}" if stack else ""
+        )
         raise EdnError(line, f"unexpected {token}{expected}")
     opened = stack.pop()
     if opened.kind == "#{":
@@ -351,7 +358,7 @@ def _equals_decimal(number: float, text: str) -> bool:
         return False
 
 
-def _text_with_escapes(text: str) -> str:
+def _quote_string(text: str) -> str:
     """Quote a string, escaping the characters that could make it look like a different string."""
     if not is_normalized("NFC", text):
         return json.dumps(text)
@@ -366,7 +373,7 @@ def edn_text(value: Any) -> str:
         case bool():
             return "true" if value else "false"
         case str():
-            return json.dumps(value) if value.isascii() else _text_with_escapes(value)
+            return json.dumps(value) if value.isascii() else _quote_string(value)
         case int():
             return str(value)
         case float():

@@ -23,7 +23,7 @@ NEMESIS = "nemesis"  # Jepsen's name for the process that injects faults
 _INTEGER_BOUND = 10**NUMBER_DIGITS_MAX
 # A comment line in a format that has no comment syntax of its own.
 COMMENT = re.compile(r"(?://|;|#(?=[\s!#]))[^\n]*")
-# Counts of skipped input, by reason (a plural noun phrase).
+# Counts of skipped input, by reason. A reason is a plural noun phrase, such as "lines of comment".
 SkipReasons = Counter[str]
 
 
@@ -67,7 +67,7 @@ class HistoryEntry(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     is_final: bool = False
 
 
-def name_of(value: Any) -> str:
+def extract_name(value: Any) -> str:
     """Return the name of a keyword or symbol, a string itself, or "" for any other value."""
     if type(value) is str:
         return value
@@ -81,7 +81,7 @@ def name_of(value: Any) -> str:
 
 def parse_kind(value: Any, line: int) -> str:
     """Parse a record type, ignoring case. Raise `Malformed` if it is not one of `KINDS`."""
-    name = name_of(value).strip(" :").lower()
+    name = extract_name(value).strip(" :").lower()
     for kind in KINDS:
         if kind == name:
             return kind
@@ -92,7 +92,7 @@ def parse_kind(value: Any, line: int) -> str:
 
 def parse_process(value: Any, line: int) -> str:
     """Parse a process ID into a string. Raise `Malformed` if it is neither an integer nor a name."""
-    name = name_of(value).strip(" :")
+    name = extract_name(value).strip(" :")
     if name:
         return NEMESIS if name.lower() == NEMESIS else name
     try:

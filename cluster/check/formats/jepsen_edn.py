@@ -20,14 +20,14 @@ _COMMENT = re.compile(rf"^(?:(?!\n)[{BLANK}])*+;", re.MULTILINE)
 def entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
     """Yield the client records, counting skipped input in `skipped`. Raise `Malformed` for an invalid record."""
     skipped = SkipReasons() if skipped is None else skipped
-    parser = RecordParser(skipped, resets=False)
+    parser = RecordParser(skipped, reset_empties_store=False)
     if ";" in text and (comments := sum(1 for _ in _COMMENT.finditer(text))):
         skipped["lines of comment"] += comments
     if "#_" in text:
         skipped["values behind #_"] += text.count("#_")
     try:
         for item, line in parse_items(text):
-            entry = parser.entry(_require_map(item, line), line)
+            entry = parser.parse_record(_require_map(item, line), line)
             if entry is not None:
                 yield entry
     except EdnError as error:

@@ -35,16 +35,16 @@ from cluster.check.formats.entry import (
 )
 from cluster.text.plaintext import describe_undecodable_byte
 
-_KIND = r":?(?:invoke|ok|fail|info)"
+_RECORD_TYPE = r":?(?:invoke|ok|fail|info)"
 _NAME = rf"""[^{BLANK}:;"()\[\]{{}}][^{BLANK};"()\[\]{{}}]*"""
 _COLUMNS = (
-    rf"""(?P<process>:?{_NAME}|"[^"]*")[{BLANK}]+(?P<kind>{_KIND}|:{_NAME})[{BLANK}]+"""
+    rf"""(?P<process>:?{_NAME}|"[^"]*")[{BLANK}]+(?P<kind>{_RECORD_TYPE}|:{_NAME})[{BLANK}]+"""
     rf"""(?P<f>:?{_NAME}|"[^"]*")(?P<rest>[{BLANK}].*|$)"""
 )
 # The logger name, and an optional bracketed time, before the message.
 LOGGER = re.compile(rf"\bjepsen\.(?:util|print)(?:[{BLANK}]+-|:)?[{BLANK}]+(?:\[[\d{BLANK}]*\][{BLANK}]*)?")
 # A line from one of these loggers that contains a keyword. It identifies the text as a Jepsen log.
-_LOGGED = re.compile(rf"""^(?>[^"\n]*?\bjepsen\.(?:util|print)\b)[^"\n]*[{BLANK}]:\w""", re.MULTILINE)
+_JEPSEN_LOG_LINE = re.compile(rf"""^(?>[^"\n]*?\bjepsen\.(?:util|print)\b)[^"\n]*[{BLANK}]:\w""", re.MULTILINE)
 # The columns of one operation, as the groups `process`, `kind`, `f` and `rest` (the value and the error).
 OPERATION = re.compile(rf"[{BLANK}]*{_COLUMNS}", re.IGNORECASE)
 # A type directly followed by an operation name. This occurs in columns but not in maps (`:type :ok, :f :read`).
@@ -55,7 +55,7 @@ _OPERATION_OF_UNKNOWN_LOGGER = re.compile(
 _OPERATION_TYPE = re.compile(r"(?<!:type)(?<!:type )(?<!:type\t):(?:invoke|ok|fail|info)\b", re.IGNORECASE)
 # The start of a logged operation: a process column.
 _OPERATION_START = re.compile(rf":?{_NAME}\t|(?:-?\d+|:{_NAME})[{BLANK}]+:")
-_NEXT_TEST = re.compile(r"\bjepsen\.core(?: -|:)? Running test")
+_TEST_START = re.compile(r"\bjepsen\.core(?: -|:)? Running test")
 _EXPECTED_COLUMNS = "expected the columns process, :type, :f and value"
 _TABS_BEFORE_ERROR = 3  # between process, type, f and value; a fourth tab precedes the error
 _HEADER = ("process", "type", "f")
@@ -64,7 +64,7 @@ _HEADER = ("process", "type", "f")
 def entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
     """Yield the client records, counting skipped lines in `skipped`. Raise `Malformed` for an invalid line."""
     skip_counts = SkipReasons() if skipped is None else skipped
-    lines = _logged_operations if is_jepsen_log(text) else _listed_operations
+    lines = _find_operations_in_log if is_jepsen_log(text) else _find_operations_in_list
     for process, columns, number in lines(text, skip_counts):
         if process == NEMESIS:
             skip_counts["records of the nemesis"] += 1
@@ -74,7 +74,7 @@ def entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEn
 
 def is_jepsen_log(text: str) -> bool:
     """Return whether the text is a log that contains Jepsen operations."""
-    return "jepsen." in text and _LOGGED.search(text) is not None
+    return "jepsen." in text and _JEPSEN_LOG_LINE.search(text) is not None
 
 
 def begins_operation_list(line: str) -> bool:
@@ -98,10 +98,10 @@ def _numbered_lines(text: str) -> Iterator[tuple[int, str]]:
 
 
 # One operation line: (process, match of `OPERATION`, line number).
-Columns = tuple[str, re.Match[str], int]
+OperationLine = tuple[str, re.Match[str], int]
 
 
-def _logged_operations(text: str, skipped: SkipReasons) -> Iterator[Columns]:
+def _find_operations_in_log(text: str, skipped: SkipReasons) -> Iterator[OperationLine]:
     """Yield the operations in a log, skipping other lines unless they resemble an operation."""
     has_operation = False
     for number, line in _numbered_lines(text):
@@ -118,13 +118,13 @@ def _logged_operations(text: str, skipped: SkipReasons) -> Iterator[Columns]:
                 "this line looks like an operation, "
                 "but it was not logged by jepsen.util or jepsen.print like the others",
             )
-        elif has_operation and _NEXT_TEST.search(line):
+        elif has_operation and _TEST_START.search(line):
             raise Malformed(number, "another test starts here: split the log and check each test separately")
         else:
             skipped["lines without an operation"] += 1
 
 
-def _listed_operations(text: str, skipped: SkipReasons) -> Iterator[Columns]:
+def _find_operations_in_list(text: str, skipped: SkipReasons) -> Iterator[OperationLine]:
     """Yield the operations in a plain list, rejecting unrecognized lines."""
     in_error_text = False  # whether the last operation has error text that may continue
     for position, (number, line) in enumerate(_numbered_lines(text)):
@@ -166,15 +166,15 @@ def _build_entry(process: str, columns: re.Match[str], line: int) -> HistoryEntr
     return HistoryEntry(line=line, kind=kind, process=intern(process), f=intern(f), value=value, error=error)
 
 
-def _parse_value(rest: str, kind: str, line: int) -> tuple[Any, str]:
+def _parse_value(remaining_text: str, kind: str, line: int) -> tuple[Any, str]:
     """Return the value and the error text that follows it."""
-    if not rest.strip():
+    if not remaining_text.strip():
         return MissingValue("") if kind == "ok" else None, ""
     try:
-        value, after = parse_first_value(rest)
+        value, after = parse_first_value(remaining_text)
     except EdnError as parse_error:
-        raise Malformed(line, describe_undecodable_byte(rest) or parse_error.reason) from None
-    if decode_error := describe_undecodable_byte(rest.removesuffix(after)):
+        raise Malformed(line, describe_undecodable_byte(remaining_text) or parse_error.reason) from None
+    if decode_error := describe_undecodable_byte(remaining_text.removesuffix(after)):
         raise Malformed(line, decode_error)
     error = after.strip().removeprefix(":")
     if error and (kind == "invoke" or (kind == "ok" and after[0] != "\t")):

@@ -24,8 +24,8 @@ from cluster.telemetry.history_json import to_json_record
 from cluster.text.input_limits import HISTORY_RECORD_CHARS_MAX, HISTORY_VALUE_DIGITS_MAX
 
 _LISTS_AND_FLOATS: frozenset[type] = frozenset((list, dict, float))
-_GAP = re.compile(f"[{BLANK}]*")
-_COMMA_AND_END = re.compile(r",\s*([]}])")
+_BLANKS = re.compile(f"[{BLANK}]*")
+_TRAILING_COMMA = re.compile(r",\s*([]}])")
 _UNEXPECTED_WORD = re.compile(r"[^\s\"',:;{}\[\]]{1,40}|.", re.DOTALL)  # the token at a parse error
 _QUOTES = "'\u2018\u2019\u201c\u201d\u201e"
 
@@ -33,26 +33,26 @@ _QUOTES = "'\u2018\u2019\u201c\u201d\u201e"
 def entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
     """Yield the client records and resets, counting skipped input in `skipped`. Raise `Malformed` for invalid input."""
     skipped = SkipReasons() if skipped is None else skipped
-    parser = RecordParser(skipped, resets=True)
+    parser = RecordParser(skipped, reset_empties_store=True)
     chunks = split_chunks(text)
     del text  # otherwise a long history stays in memory both as text and as entries
     at, line = yield from parse_uniform_prefix(chunks, parser)
     chunks.reverse()
-    yield from _entries_of_records(_decode_values("".join(chunks), skipped, at, line), parser)
+    yield from _convert_records(_decode_values("".join(chunks), skipped, at, line), parser)
 
 
 def entries_of_recording(lines: Iterable[HistoryLine], skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
     """Convert the history of a recording to entries, as if it were exported. Line numbers count records."""
-    return _entries_of_records(
+    return _convert_records(
         (
             (_convert_fields(to_json_record(line), number, _LISTS_AND_FLOATS), number)
             for number, line in enumerate(lines, 1)
         ),
-        RecordParser(SkipReasons() if skipped is None else skipped, resets=True),
+        RecordParser(SkipReasons() if skipped is None else skipped, reset_empties_store=True),
     )
 
 
-def _entries_of_records(records: Iterable[tuple[Any, int]], parser: RecordParser) -> Iterator[HistoryEntry]:
+def _convert_records(records: Iterable[tuple[Any, int]], parser: RecordParser) -> Iterator[HistoryEntry]:
     """Convert decoded records, whose values already use the types of `edn`, to entries."""
     for found, line in records:
         if not isinstance(found, dict):
@@ -61,19 +61,19 @@ def _entries_of_records(records: Iterable[tuple[Any, int]], parser: RecordParser
             raise Malformed(
                 line, "this is an exported event, not an operation: use `faultline export FILE --to history`"
             )
-        entry = parser.entry(found, line)
+        entry = parser.parse_record(found, line)
         if entry is not None:
             yield entry
     parser.finish()
 
 
-def _convert_fields(found: Any, line: int, types_to_convert: frozenset[type]) -> Any:
+def _convert_fields(record: Any, line: int, types_to_convert: frozenset[type]) -> Any:
     """Convert, in place, the fields whose type is in `types_to_convert`, using `_to_edn_value`."""
-    if type(found) is dict:
-        for name, value in found.items():
+    if type(record) is dict:
+        for name, value in record.items():
             if type(value) in types_to_convert:
-                found[name] = _to_edn_value(value, line)
-    return found
+                record[name] = _to_edn_value(value, line)
+    return record
 
 
 def _to_edn_value(value: Any, line: int, depth: int = 0) -> Any:
@@ -107,14 +107,14 @@ def _reject_constant(name: str) -> None:
     raise ValueError(f"{name} is not a valid number")
 
 
-def _bounded_int(digits: str) -> int:
+def _parse_bounded_int(digits: str) -> int:
     if len(digits) > HISTORY_VALUE_DIGITS_MAX:
         raise ValueError(NUMBER_TOO_LONG)
     return int(digits)
 
 
 _decode_strict = json.JSONDecoder(
-    object_pairs_hook=_object_without_duplicates, parse_constant=_reject_constant, parse_int=_bounded_int
+    object_pairs_hook=_object_without_duplicates, parse_constant=_reject_constant, parse_int=_parse_bounded_int
 ).raw_decode
 
 
@@ -127,7 +127,7 @@ class _BoundedDecoder:
         self._start = 0
 
     def decode(self, at: int, line: int) -> tuple[Any, int]:
-        """Return the value at offset `at` and its end offset. Raise `Malformed` if it is invalid or too long."""
+        """Return the value at `offset` and its end offset. Raise `Malformed` if it is invalid or too long."""
         if not self._window or at - self._start >= HISTORY_RECORD_CHARS_MAX:
             self._start = at
             self._window = self._text[at : at + 2 * HISTORY_RECORD_CHARS_MAX]
@@ -138,7 +138,7 @@ class _BoundedDecoder:
             stopped = len(self._window) if error.msg.startswith("Unterminated") else error.pos
             if stopped - offset > HISTORY_RECORD_CHARS_MAX:
                 raise Malformed(line, RECORD_TOO_LONG) from None
-            raise _json_error(self._window, offset, line, error) from None
+            raise _build_syntax_error(self._window, offset, line, error) from None
         except ValueError as error:
             raise Malformed(line, f"invalid JSON: {error}") from None
         except RecursionError:
@@ -169,59 +169,63 @@ def _decode_single_line(line: str) -> dict[str, Any] | None:
     return found
 
 
-def _decode_values(text: str, skipped: SkipReasons, at: int = 0, line: int = 1) -> Iterator[tuple[Any, int]]:
-    """Yield each value from offset `at` on, with its line. Raise `Malformed` for invalid JSON.
+def _decode_values(text: str, skipped: SkipReasons, offset: int = 0, line: int = 1) -> Iterator[tuple[Any, int]]:
+    """Yield each value from `offset` on, with its line. Raise `Malformed` for invalid JSON.
 
     The items of a top-level array are yielded individually.
     """
     # Only an escape can produce an unpaired surrogate.
     types_to_convert = _LISTS_AND_FLOATS | {str} if "\\ud" in text or "\\uD" in text else _LISTS_AND_FLOATS
-    began = at
+    began = offset
     array_line = 0  # the line of the unclosed top-level array, if any
     decoder = _BoundedDecoder(text)
     line_end = -1
     while True:
-        if not text.startswith("\n{", at):
-            at = _GAP.match(text, at).end()  # type: ignore[union-attr]  # it matches everywhere
+        if not text.startswith("\n{", offset):
+            offset = _BLANKS.match(text, offset).end()  # type: ignore[union-attr]  # it matches everywhere
         else:
-            at += 1
-        line += text.count("\n", began, at)
-        began = at
-        if at == len(text):
+            offset += 1
+        line += text.count("\n", began, offset)
+        began = offset
+        if offset == len(text):
             break
-        if text[at] != "{":
-            comment = COMMENT.match(text, at)
+        if text[offset] != "{":
+            comment = COMMENT.match(text, offset)
             if comment:
-                at = comment.end()
+                offset = comment.end()
                 skipped["lines of comment"] += 1
                 continue
-            if text[at] == ("]" if array_line else "["):
+            if text[offset] == ("]" if array_line else "["):
                 array_line = 0 if array_line else line
-                at = at + 1
+                offset = offset + 1
                 continue
-        if at > line_end:  # once per line: a whole history may be on one line
-            line_end = text.find("\n", at)
+        if offset > line_end:  # once per line: a whole history may be on one line
+            line_end = text.find("\n", offset)
             line_end = len(text) if line_end < 0 else line_end
-            is_short = line_end - at <= HISTORY_RECORD_CHARS_MAX
-            found = _decode_single_line(text[at:line_end]) if is_short and text.endswith("}", at, line_end) else None
+            is_short = line_end - offset <= HISTORY_RECORD_CHARS_MAX
+            found = (
+                _decode_single_line(text[offset:line_end])
+                if is_short and text.endswith("}", offset, line_end)
+                else None
+            )
             if found is not None:
                 yield found, line
-                at = line_end
+                offset = line_end
                 continue
-        value, at = decoder.decode(at, line)
+        value, offset = decoder.decode(offset, line)
         yield _convert_fields(value, line, types_to_convert), line
     if array_line:
         raise Malformed(array_line, "invalid JSON: '[' is never closed")
 
 
-def _json_error(text: str, at: int, line: int, error: json.JSONDecodeError) -> Malformed:
+def _build_syntax_error(text: str, offset: int, line: int, error: json.JSONDecodeError) -> Malformed:
     """Describe a JSON syntax error. A missing token is reported on the line of the token before it."""
     # Python 3.13 points at a trailing comma; earlier versions point at the next token.
-    comma = text.rfind(",", at, error.pos + 1)
-    closed = _COMMA_AND_END.match(text, comma) if comma >= 0 else None
+    comma = text.rfind(",", offset, error.pos + 1)
+    closed = _TRAILING_COMMA.match(text, comma) if comma >= 0 else None
     if closed is not None and closed.end() > error.pos:
-        return Malformed(line + text.count("\n", at, comma), f"invalid JSON: trailing comma before {closed[1]}")
-    error_offset = len(text[at : error.pos].rstrip())
+        return Malformed(line + text.count("\n", offset, comma), f"invalid JSON: trailing comma before {closed[1]}")
+    error_offset = len(text[offset : error.pos].rstrip())
     found = _UNEXPECTED_WORD.match(text, error.pos)
     reason = error.msg.removesuffix(" at").removesuffix(" starting")
     if found is None:
@@ -232,4 +236,4 @@ def _json_error(text: str, at: int, line: int, error: json.JSONDecodeError) -> M
         separator = ", not" if reason.startswith("Expecting") else ":"
         token = found[0] if found[0].isprintable() else ascii(found[0])
         reason += f"{separator} {token}"
-    return Malformed(line + text.count("\n", at, at + error_offset), f"invalid JSON: {reason}")
+    return Malformed(line + text.count("\n", offset, offset + error_offset), f"invalid JSON: {reason}")

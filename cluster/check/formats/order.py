@@ -15,7 +15,7 @@ from cluster.check.formats.entry import HistoryEntry, Malformed
 
 def sort_entries(entries: list[HistoryEntry]) -> list[HistoryEntry]:
     """Sort the list in place and return it. Raise `Malformed` for a duplicate index or a missing sort field."""
-    if _all_have("index", entries):
+    if _all_have_field("index", entries):
         entries.sort(key=attrgetter("index"))
         for before, entry in pairwise(entries):
             if before.index == entry.index:
@@ -26,7 +26,7 @@ def sort_entries(entries: list[HistoryEntry]) -> list[HistoryEntry]:
                 )
     elif (
         all(entry.index is None for entry in entries)
-        and _all_have("time_ns", entries)
+        and _all_have_field("time_ns", entries)
         and _have_different_times(entries)
     ):
         entries.sort(key=attrgetter("time_ns"))
@@ -34,20 +34,20 @@ def sort_entries(entries: list[HistoryEntry]) -> list[HistoryEntry]:
     return entries
 
 
-def is_in_order(before: HistoryEntry, entry: HistoryEntry) -> bool:
+def is_in_order(previous: HistoryEntry, entry: HistoryEntry) -> bool:
     """Return whether two adjacent entries are strictly in order, so that no sorting is needed."""
-    if entry.index is not None and before.index is not None:
-        return before.index < entry.index
-    if entry.time_ns is not None and before.time_ns is not None:
-        return entry.index is before.index and before.time_ns < entry.time_ns
-    return entry.index is before.index and entry.time_ns is before.time_ns
+    if entry.index is not None and previous.index is not None:
+        return previous.index < entry.index
+    if entry.time_ns is not None and previous.time_ns is not None:
+        return entry.index is previous.index and previous.time_ns < entry.time_ns
+    return entry.index is previous.index and entry.time_ns is previous.time_ns
 
 
 def _have_different_times(entries: list[HistoryEntry]) -> bool:
     return any(entry.time_ns != entries[0].time_ns for entry in entries)
 
 
-def _all_have(field: str, entries: list[HistoryEntry]) -> bool:
+def _all_have_field(field: str, entries: list[HistoryEntry]) -> bool:
     """Return whether every entry has `field`. If only some do, raise `Malformed` unless they are already sorted."""
     values = list(map(attrgetter(field), entries))
     if None not in values:

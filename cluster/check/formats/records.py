@@ -25,7 +25,7 @@ from cluster.check.formats.entry import (
     Malformed,
     MissingValue,
     SkipReasons,
-    name_of,
+    extract_name,
     parse_integer,
     parse_kind,
     parse_process,
@@ -33,7 +33,7 @@ from cluster.check.formats.entry import (
 from cluster.text.input_limits import HISTORY_PREAMBLE_RECORDS_MAX
 
 FIELDS = frozenset(("type", "process", "f", "value", "key", "index", "time", "node", "error"))
-READS = ("read", "get")
+READ_NAMES = ("read", "get")
 # The fields that mark a final read (see `cluster.check.workloads.final_reads`). Register histories do not use them, so
 # they are also counted as unknown fields.
 FINAL_FIELDS = ("final", "final?")
@@ -50,15 +50,15 @@ _UNKNOWN_FIELDS_MAX = 20  # distinct unknown field names that are counted indivi
 
 
 class RecordParser:
-    """Parses the records of one history.
+    """Parses the records of one history, and counts skipped input in `skipped`.
 
-    Skipped input is counted in `skipped`. With `resets`, a nemesis `reset` empties the store, as in faultline's
-    histories; in Jepsen's it resets clocks.
+    The nemesis is the process that injects faults. Its `reset` record empties the store in faultline's histories
+    (`reset_empties_store`), but only resets clocks in Jepsen's.
     """
 
-    def __init__(self, skipped: SkipReasons, resets: bool) -> None:
+    def __init__(self, skipped: SkipReasons, reset_empties_store: bool) -> None:
         self._skipped = skipped
-        self._resets = resets
+        self._reset_empties_store = reset_empties_store
         self._fields: dict[str, str] = {}  # name as written -> canonical name, or "" if unknown
         # Caches from the spelling in the history to the canonical form.
         self._kinds: dict[str, str] = {}
@@ -89,7 +89,7 @@ class RecordParser:
                 "its result (see `faultline check --help`)",
             )
 
-    def entry(self, record: dict[str, Any], line: int) -> HistoryEntry | None:
+    def parse_record(self, record: dict[str, Any], line: int) -> HistoryEntry | None:
         """Convert a record to an entry, or return None to skip it. Raise `Malformed` for a missing or invalid field."""
         unknown: list[str] = []
         is_final = False
@@ -116,8 +116,8 @@ class RecordParser:
             self._count_unknown_field(
                 field, "" if ordered or field.lower() not in _TIME_LIKE_FIELDS else LINE_ORDER_SUFFIX
             )
-        spelling = name_of(record.get("f"))
-        kind = name_of(record.get("type"))
+        spelling = extract_name(record.get("f"))
+        kind = extract_name(record.get("type"))
         value = record.get("value")
         key = record.get("key")
         if value is None and unknown and "value" not in record:
@@ -137,11 +137,11 @@ class RecordParser:
             time_ns=time_ns
             if time_ns is None
             else parse_integer(time_ns, "time (in nanoseconds)", line, _OMIT_TIME_HINT),
-            node=intern(name_of(node)) if node else "",
-            error="" if error is None else intern(name_of(error) or edn_text(error)),
+            node=intern(extract_name(node)) if node else "",
+            error="" if error is None else intern(extract_name(error) or edn_text(error)),
             is_final=is_final,
         )
-        if not self.has_read_value and entry.kind == "ok" and entry.f in READS:
+        if not self.has_read_value and entry.kind == "ok" and entry.f in READ_NAMES:
             self._note_read(line, has_value="value" in record or bool(unknown))
         return entry
 
@@ -156,16 +156,18 @@ class RecordParser:
             self.processes[process] = name
         return name
 
-    def _parse_kind(self, spelling: str, line: int, unknown: list[str]) -> str:
+    def _parse_kind(self, spelling: str, line: int, unknown_fields: list[str]) -> str:
         if not spelling.strip(" :"):
-            raise Malformed(line, f"record has no `type` (invoke, ok, fail or info).{_other_fields_hint(unknown)}")
+            raise Malformed(
+                line, f"record has no `type` (invoke, ok, fail or info).{_other_fields_hint(unknown_fields)}"
+            )
         kind = self._kinds[spelling] = parse_kind(spelling, line)
         return kind
 
-    def _parse_operation_name(self, spelling: str, line: int, unknown: list[str]) -> str:
+    def _parse_operation_name(self, spelling: str, line: int, unknown_fields: list[str]) -> str:
         f = intern(spelling.strip(" :").lower())
         if not f:
-            raise Malformed(line, f"record has no `f` (the operation name).{_other_fields_hint(unknown)}")
+            raise Malformed(line, f"record has no `f` (the operation name).{_other_fields_hint(unknown_fields)}")
         self.operation_names[spelling] = f
         return f
 
@@ -186,22 +188,22 @@ class RecordParser:
                 fields[name] = value
         return fields, unknown
 
-    def _skip_marker(self, record: dict[str, Any], line: int, unknown: list[str]) -> None:
+    def _skip_marker(self, record: dict[str, Any], line: int, unknown_fields: list[str]) -> None:
         """Count a record that has no process as skipped. Raise `Malformed` if it looks like an operation."""
-        kind = name_of(record.get("type")).strip().lower()
+        kind = extract_name(record.get("type")).strip().lower()
         if kind in ("invoke", "ok", "fail") or (record.get("f") is not None and kind != "info"):
-            raise Malformed(line, f"record has no `process` (the client id).{_other_fields_hint(unknown)}")
+            raise Malformed(line, f"record has no `process` (the client id).{_other_fields_hint(unknown_fields)}")
         self._skipped["records without a process"] += 1
         if not self._marker_line:
             self._marker_line = line
-            self._marker_fields = [*record, *unknown]
+            self._marker_fields = [*record, *unknown_fields]
         self._markers += 1
         if not self._has_operation and self._markers > HISTORY_PREAMBLE_RECORDS_MAX:
             self.finish()
 
     def _parse_nemesis_record(self, record: dict[str, Any], line: int) -> HistoryEntry | None:
         """Return the entry for a nemesis record that empties the store. Count any other nemesis record as skipped."""
-        if self._resets and record.get("f") == "reset" and record.get("value") is None:
+        if self._reset_empties_store and record.get("f") == "reset" and record.get("value") is None:
             time_ns = parse_integer(record.get("time"), "time", line)
             index = parse_integer(record.get("index"), "index", line)
             self._has_operation = True
@@ -209,13 +211,13 @@ class RecordParser:
         self._skipped["records of the nemesis"] += 1
         return None
 
-    def _count_unknown_field(self, unknown: str, consequence: str) -> None:
-        reason = f"{UNKNOWN_FIELD_PREFIX}{unknown[:40]}{consequence}"
+    def _count_unknown_field(self, field_name: str, suffix: str) -> None:
+        reason = f"{UNKNOWN_FIELD_PREFIX}{field_name[:40]}{suffix}"
         if len(self._unknown_field_reasons) < _UNKNOWN_FIELDS_MAX:
             self._unknown_field_reasons.add(reason)
         self._skipped[reason if reason in self._unknown_field_reasons else "fields of other names"] += 1
 
 
-def _other_fields_hint(unknown: list[str]) -> str:
+def _other_fields_hint(unknown_fields: list[str]) -> str:
     """Return a hint that lists a record's unknown fields, one of which may be the missing one."""
-    return f" Its other fields are {', '.join(unknown[:5])}" if unknown else ""
+    return f" Its other fields are {', '.join(unknown_fields[:5])}" if unknown_fields else ""

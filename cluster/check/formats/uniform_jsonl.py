@@ -15,14 +15,14 @@ from typing import Annotated, Any, Literal
 import msgspec
 
 from cluster.check.formats.entry import NEMESIS, HistoryEntry
-from cluster.check.formats.records import FIELDS, READS, RecordParser
+from cluster.check.formats.records import FIELDS, READ_NAMES, RecordParser
 from cluster.core.errors import UNDECODABLE
 from cluster.text.input_limits import HISTORY_RECORD_CHARS_MAX
 
 _BATCH_CHARS = 1 << 16  # decoded at once
 _CHUNK_CHARS = 1 << 25  # freed at once; the allocator rarely returns smaller blocks to the OS
 _Int64 = Annotated[int, msgspec.Meta(ge=-(2**63), le=2**63 - 1)]
-_TYPES: dict[str, Any] = {
+_FIELD_TYPES: dict[str, Any] = {
     "type": Literal["invoke", "ok", "fail", "info"],
     "process": int | str,
     "f": str,
@@ -78,16 +78,16 @@ def _decode_batch(batch: str) -> list[Any] | None:
     if "value" not in fields or "\\u" in batch or any(batch.count(f'"{field}":') != lines for field in fields):
         return None
     try:
-        records: list[Any] = _decoder(fields).decode_lines(batch)
+        records: list[Any] = _build_decoder(fields).decode_lines(batch)
     except UNDECODABLE:
         return None
     return records if len(records) == lines else None
 
 
 @lru_cache(maxsize=64)
-def _decoder(fields: frozenset[str]) -> msgspec.json.Decoder[Any]:
+def _build_decoder(fields: frozenset[str]) -> msgspec.json.Decoder[Any]:
     """Build a decoder for records that have exactly these fields."""
-    present = [(field, _TYPES[field]) for field in sorted(fields)]
+    present = [(field, _FIELD_TYPES[field]) for field in sorted(fields)]
     missing = [(field, None, None) for field in sorted(FIELDS - fields)]
     return msgspec.json.Decoder(
         msgspec.defstruct("Record", [*present, *missing], kw_only=True, gc=False, forbid_unknown_fields=True)
@@ -100,9 +100,9 @@ def _build_entry(record: Any, line: int, parser: RecordParser) -> HistoryEntry |
     f = parser.operation_names.get(record.f)
     if process is None or process == NEMESIS or f is None or record.type is None:
         present = {field: field_value for field in FIELDS if (field_value := getattr(record, field)) is not None}
-        return parser.entry({**present, "value": record.value}, line)
+        return parser.parse_record({**present, "value": record.value}, line)
     if not parser.has_read_value:
-        parser.has_read_value = record.type == "ok" and f in READS
+        parser.has_read_value = record.type == "ok" and f in READ_NAMES
     value = record.value
     key = record.key
     node = record.node

@@ -30,7 +30,7 @@ from cluster.telemetry.events import (
     ProcessChanged,
 )
 
-MARKS_MAX = 16_384  # the most applied indexes, from `DigestReported` events, whose term is remembered
+APPLIED_INDEXES_MAX = 16_384  # the most applied indexes, from `DigestReported` events, whose term is remembered
 
 
 class CommitDurability(Monitor):
@@ -50,7 +50,7 @@ class CommitDurability(Monitor):
     def handlers(self) -> Mapping[type, Handler]:
         return {
             NodeState: self._on_node_state,
-            DigestReported: self._on_applied_mark,
+            DigestReported: self._on_digest_reported,
             LogTruncated: self._on_log_truncated,
             NodeReady: self._on_node_ready,
             FaultBegan: self._on_fault_began,
@@ -63,14 +63,14 @@ class CommitDurability(Monitor):
         if len(self._states) > NODES_KEPT_MAX:
             forget_oldest(self._states, NODES_KEPT_MAX)
 
-    def _on_applied_mark(self, event: DigestReported) -> None:
+    def _on_digest_reported(self, event: DigestReported) -> None:
         if event.index > (self._applied[event.node].index if event.node in self._applied else -1):
             self._applied[event.node] = event
             forget_oldest(self._applied, NODES_KEPT_MAX)
         if event.index not in self._terms:
             insort(self._indexes, event.index)
             self._terms[event.index] = event.term
-            if len(self._indexes) > MARKS_MAX:
+            if len(self._indexes) > APPLIED_INDEXES_MAX:
                 del self._terms[self._indexes.pop(0)]
 
     def _on_log_truncated(self, event: LogTruncated) -> Violation | None:
@@ -92,9 +92,13 @@ class CommitDurability(Monitor):
             return self._violated(
                 event.at_us, evidence, Observation(state.node, state.at_us, f"commit {state.commit}"), truncation
             )
-        return self._applied_elsewhere(event, state, truncation) or self._committed_before(event, state, truncation)
+        return self._check_applied_elsewhere(event, state, truncation) or self._check_committed_before_restart(
+            event, state, truncation
+        )
 
-    def _committed_before(self, event: LogTruncated, state: NodeState, truncation: Observation) -> Violation | None:
+    def _check_committed_before_restart(
+        self, event: LogTruncated, state: NodeState, truncation: Observation
+    ) -> Violation | None:
         """Detect an overwritten entry that the node had reported as committed before its restart."""
         former = self._states_before_restart.get(event.node)
         if former is None:
@@ -111,7 +115,9 @@ class CommitDurability(Monitor):
                 )
         return None
 
-    def _applied_elsewhere(self, event: LogTruncated, state: NodeState, truncation: Observation) -> Violation | None:
+    def _check_applied_elsewhere(
+        self, event: LogTruncated, state: NodeState, truncation: Observation
+    ) -> Violation | None:
         """Detect an overwritten entry that another node has applied."""
         for index in self._indexes[bisect_left(self._indexes, event.from_index) :]:
             if index > min(event.to_index, state.last_index):

@@ -49,31 +49,33 @@ class CommittedAtStart:
 
     def on_process_changed(self, event: ProcessChanged) -> MissingEntries | None:
         """Stop waiting for a node that exited. If it was the last, return any evidence of missing entries."""
-        return self._node_reported(event.node) if event.state == "down" else None
+        return self._stop_waiting_for(event.node) if event.state == "down" else None
 
     def on_node_ready(self, event: NodeReady) -> MissingEntries | None:
         """Record a node's recovered log. If it was the last to report, return any evidence of missing entries."""
         if event.node in self._awaited:
             self._ready.append(event)
-        return self._node_reported(event.node)
+        return self._stop_waiting_for(event.node)
 
-    def _node_reported(self, node: NodeId) -> MissingEntries | None:
+    def _stop_waiting_for(self, node: NodeId) -> MissingEntries | None:
         if node not in self._awaited:
             return None
         self._awaited.discard(node)
-        return None if self._awaited else _evidence_of_missing_entries(self._ready, self._committed_before_lab)
+        return None if self._awaited else _find_missing_entries(self._ready, self._committed_before_lab)
 
 
-def _evidence_of_missing_entries(ready: Collection[NodeReady], before: tuple[int, int]) -> MissingEntries | None:
+def _find_missing_entries(
+    started_nodes: Collection[NodeReady], previous_commit: tuple[int, int]
+) -> MissingEntries | None:
     """Return evidence if a quorum of the started nodes lacks the newest committed entry, otherwise None.
 
-    `before` is the (term, index) of the newest entry that the previous lab knew to be committed.
+    `previous_commit` is the (term, index) of the newest entry that the previous lab knew to be committed.
     """
-    newest = max(ready, key=lambda event: event.committed, default=None)
+    newest = max(started_nodes, key=lambda event: event.committed, default=None)
     if newest is None or newest.group is None:
         return None
-    entry, source = max(((newest.committed_term, newest.committed), newest.node), (before, "the previous lab"))
-    behind = {event.node: event for event in ready if (event.last_term, event.recovered) < entry}
+    entry, source = max(((newest.committed_term, newest.committed), newest.node), (previous_commit, "the previous lab"))
+    behind = {event.node: event for event in started_nodes if (event.last_term, event.recovered) < entry}
     lacking = {node: behind[node] for node in sorted_by_number(behind)}
     if not _can_elect_leader(newest.group, lacking):
         return None

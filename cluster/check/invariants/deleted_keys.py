@@ -29,8 +29,8 @@ class _Deletion(NamedTuple):
     at_us: Micros
 
 
-class _Process:
-    """What the monitor remembers of one process."""
+class _ProcessRecord:
+    """One node process's latest gossip state, its own deletions, and the highest version that it had of each peer."""
 
     def __init__(self, sample: GossipSample) -> None:
         self.epoch = sample.epoch
@@ -47,7 +47,7 @@ class DeletedKeysStayDeleted(Monitor):
 
     def __init__(self) -> None:
         super().__init__()
-        self._processes: dict[NodeId, _Process] = {}
+        self._processes: dict[NodeId, _ProcessRecord] = {}
 
     def handlers(self) -> Mapping[type, Handler]:
         return {GossipSample: self._on_sample}
@@ -55,7 +55,7 @@ class DeletedKeysStayDeleted(Monitor):
     def _on_sample(self, sample: GossipSample) -> Violation | None:
         process = self._processes.get(sample.node)
         if process is None or sample.epoch > process.epoch:
-            process = self._processes[sample.node] = _Process(sample)
+            process = self._processes[sample.node] = _ProcessRecord(sample)
             forget_oldest(self._processes, NODES_KEPT_MAX)
         elif sample.epoch < process.epoch:
             return None  # a late report from the previous process
@@ -77,22 +77,22 @@ class DeletedKeysStayDeleted(Monitor):
             violation = violation or self._check_keys(sample, subject, process.highest[subject][1])
         return violation
 
-    def _check_keys(self, sample: GossipSample, subject: NodeId, reached: int) -> Violation | None:
-        """Check that the sample has no key of `subject` that was deleted at or before version `reached`."""
+    def _check_keys(self, sample: GossipSample, subject: NodeId, reached_version: int) -> Violation | None:
+        """Check that the sample has no key of `subject` that was deleted at or before `reached_version`."""
         view = sample.views[subject]
         owner = self._processes.get(subject)
         if owner is None or owner.views[subject].generation != view.generation:
             return None
         for key in view.keys:
             deletion = owner.deletions.get(key)
-            if deletion is not None and deletion.version <= reached:
+            if deletion is not None and deletion.version <= reached_version:
                 return self._violated(
                     sample.at_us,
-                    f"{sample.node} holds key {key} of {subject} after reaching version {reached}, "
+                    f"{sample.node} holds key {key} of {subject} after reaching version {reached_version}, "
                     f"although {subject} had deleted it by version {deletion.version}",
                     Observation(subject, deletion.at_us, f"has deleted {key}, and is at version {deletion.version}"),
-                    sample.observe(subject, f", with key {key}"),
-                    detail=ViolationDetail((sample.node, subject), key, (str(deletion.version), str(reached))),
+                    sample.cite_view(subject, f", with key {key}"),
+                    detail=ViolationDetail((sample.node, subject), key, (str(deletion.version), str(reached_version))),
                 )
         return None
 

@@ -20,14 +20,14 @@ from cluster.telemetry.violations import ViolationDetail
 FALSE_ALARM_PROBABILITY = 1e-12
 
 
-def stalled_rounds_max(nodes: int) -> int:
+def stalled_rounds_max(node_count: int) -> int:
     """Return the most rounds in which a correct node that lacks some state can receive none of it.
 
-    In each round, a node contacts any given peer with a probability of at least 1/N, even a peer that it suspects. That
-    exchange brings part of what it lacks, however small the MTU. It misses the peer k times with a probability of at
-    most (1 − 1/N)^k < e^(−k/N). Relaying and a larger fanout only shorten the wait.
+    Let N be `node_count`. In each round, a node contacts any given peer with a probability of at least 1/N, even a peer
+    that it suspects. That exchange brings part of what it lacks, however small the MTU. It misses the peer k times with
+    a probability of at most (1 − 1/N)^k < e^(−k/N). Relaying and a larger fanout only shorten the wait.
     """
-    return ceil(nodes * -log(FALSE_ALARM_PROBABILITY))
+    return ceil(node_count * -log(FALSE_ALARM_PROBABILITY))
 
 
 class GossipConvergence(Monitor):
@@ -80,9 +80,13 @@ class GossipConvergence(Monitor):
             self._last_progress[sample.node] = sample
             return None
         rounds = sample.rounds - last.rounds
-        return self._report(sample, lagging[0], rounds) if rounds > stalled_rounds_max(len(self._targets)) else None
+        return (
+            self._report_stalled_node(sample, lagging[0], rounds)
+            if rounds > stalled_rounds_max(len(self._targets))
+            else None
+        )
 
-    def _report(self, sample: GossipSample, subject: NodeId, rounds: int) -> Violation:
+    def _report_stalled_node(self, sample: GossipSample, subject: NodeId, rounds: int) -> Violation:
         target = self._targets[subject]
         expected = target.views[subject]
         actual = sample.views[subject]
@@ -92,8 +96,8 @@ class GossipConvergence(Monitor):
             sample.at_us,
             f"after all faults were healed, {sample.node} made no progress for {rounds} rounds: it has {subject} at "
             f"{actual.describe()}, but {subject} had reached {expected.describe()}{difference}",
-            target.observe(subject),
-            sample.observe(subject),
+            target.cite_view(subject),
+            sample.cite_view(subject),
             detail=ViolationDetail((sample.node, subject), key, (*expected.detail_values, *actual.detail_values)),
         )
 

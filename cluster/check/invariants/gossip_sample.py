@@ -70,7 +70,7 @@ class GossipSample(msgspec.Struct, frozen=True):
     settings: DetectorSettings
     views: dict[NodeId, EndpointView]
 
-    def observe(self, subject: NodeId, note: str = "") -> Observation:
+    def cite_view(self, subject: NodeId, note: str = "") -> Observation:
         """Cite this sample's view of `subject` as evidence."""
         owner = "its own state" if subject == self.node else subject
         return Observation(self.node, self.at_us, f"has {owner} at {self.views[subject].describe()}{note}")

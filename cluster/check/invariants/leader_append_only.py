@@ -26,13 +26,13 @@ class LeaderAppendOnly(Monitor):
 
     def handlers(self) -> Mapping[type, Handler]:
         return {
-            RoleReported: self._on_role_taken,
+            RoleReported: self._on_role_reported,
             NodeReady: self._on_node_ready,
             LogTruncated: self._on_log_truncated,
             NodeState: self._on_node_state,
         }
 
-    def _on_role_taken(self, event: RoleReported) -> None:
+    def _on_role_reported(self, event: RoleReported) -> None:
         if event.role == Role.LEADER:
             self._leads[event.node] = (event.term, event.at_us)
             forget_oldest(self._leads, NODES_KEPT_MAX)

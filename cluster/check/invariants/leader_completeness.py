@@ -21,7 +21,7 @@ class LeaderCompleteness(Monitor):
     def __init__(self) -> None:
         super().__init__()
         self._committed: dict[int, LeaderCommit] = {}  # term -> its highest commit
-        # Cache of `_highest_before`: its argument and its result.
+        # Cache of `_find_highest_commit_before`: its argument and its result.
         self._highest_commit_before: tuple[int, LeaderCommit | None] = (0, None)
 
     def handlers(self) -> Mapping[type, Handler]:
@@ -40,25 +40,25 @@ class LeaderCompleteness(Monitor):
 
     def _on_node_state(self, event: NodeState) -> Violation | None:
         self.checked += 1
-        commit = self._highest_before(event.term)
+        commit = self._find_highest_commit_before(event.term)
         if commit is None:
             return None
         if commit.index > event.last_index:
-            return self._violation_of_missing_entry(event, commit, f"log ends at {event.last_index}")
+            return self._report_missing_entry(event, commit, f"log ends at {event.last_index}")
         # An entry committed in a term cannot have a higher term.
         entry_term = term_at(event.log, commit.index)
         if entry_term > commit.term:
-            return self._violation_of_missing_entry(event, commit, f"has an entry of term {entry_term} at that index")
+            return self._report_missing_entry(event, commit, f"has an entry of term {entry_term} at that index")
         return None
 
-    def _highest_before(self, term: int) -> LeaderCommit | None:
+    def _find_highest_commit_before(self, term: int) -> LeaderCommit | None:
         """Return the highest commit in any term before `term`, caching the last result."""
         if self._highest_commit_before[0] != term:
             before = [commit for commit in self._committed.values() if commit.term < term]
             self._highest_commit_before = (term, max(before, key=lambda commit: commit.index, default=None))
         return self._highest_commit_before[1]
 
-    def _violation_of_missing_entry(self, event: NodeState, commit: LeaderCommit, log_description: str) -> Violation:
+    def _report_missing_entry(self, event: NodeState, commit: LeaderCommit, log_description: str) -> Violation:
         return self._violated(
             event.at_us,
             f"{event.node} is leader in term {event.term} without entry {commit.index}, "

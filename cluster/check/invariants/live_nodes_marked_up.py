@@ -31,15 +31,15 @@ class LiveNodesMarkedUp(Monitor):
         self._cleared_us: dict[tuple[NodeId, NodeId], Micros] = {}  # by (observer, subject)
 
     def handlers(self) -> Mapping[type, Handler]:
-        return {GossipSample: self._on_sample, SuspicionChanged: self._on_verdict}
+        return {GossipSample: self._on_sample, SuspicionChanged: self._on_suspicion_changed}
 
     def on_telemetry_lost(self, lost: TelemetryLost) -> None:
         """Skip the next comparison, because a `SuspicionChanged` event may have been lost."""
         self._previous.pop(lost.node, None)
 
-    def _on_verdict(self, verdict: SuspicionChanged) -> None:
-        if not verdict.convicted:
-            self._cleared_us[verdict.node, verdict.subject] = verdict.at_us
+    def _on_suspicion_changed(self, event: SuspicionChanged) -> None:
+        if not event.convicted:
+            self._cleared_us[event.node, event.subject] = event.at_us
             forget_oldest(self._cleared_us, NODES_KEPT_MAX**2)
 
     def _on_sample(self, sample: GossipSample) -> Violation | None:
@@ -60,8 +60,8 @@ class LiveNodesMarkedUp(Monitor):
                     sample.at_us,
                     f"{sample.node} still suspects {subject}, "
                     f"although it has received generation {after.generation}, heartbeat {after.heartbeat}",
-                    previous.observe(subject, ", and suspects it"),
-                    sample.observe(subject, ", and still suspects it"),
+                    previous.cite_view(subject, ", and suspects it"),
+                    sample.cite_view(subject, ", and still suspects it"),
                     detail=ViolationDetail((sample.node, subject), values=tuple(map(str, after.liveness))),
                 )
         return None

@@ -1,7 +1,7 @@
 """Checks that a node that resumes from a pause convicts (marks down) no peer for `DetectPolicy.local_pause_us`.
 
 The node received no heartbeats because it was paused, not because its peers failed. A node that has ever had a clock
-fault is exempt, because a fast clock or a forward step legitimately ends the suspension early.
+fault is exempt, because a fast clock or a forward step legitimately ends that grace period early.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class NoConvictionAfterLocalPause(Monitor):
             NodeReady: self._on_node_ready,
             FaultBegan: self._on_fault_began,
             ClockGap: self._on_clock_gap,
-            SuspicionChanged: self._on_verdict,
+            SuspicionChanged: self._on_suspicion_changed,
         }
 
     def _on_sample(self, sample: GossipSample) -> None:
@@ -61,23 +61,21 @@ class NoConvictionAfterLocalPause(Monitor):
         forget_oldest(self._last_pause, NODES_KEPT_MAX)
         self.checked += pause.gap_us > settings.interval_us + settings.acceptable_pause_us
 
-    def _on_verdict(self, verdict: SuspicionChanged) -> Violation | None:
-        node = verdict.node
+    def _on_suspicion_changed(self, event: SuspicionChanged) -> Violation | None:
+        node = event.node
         pause = self._last_pause.get(node)
         settings = self._settings.get(node)
-        if not verdict.convicted or pause is None or settings is None or node in self._with_clock_fault:
+        if not event.convicted or pause is None or settings is None or node in self._with_clock_fault:
             return None
         # Without a clock fault, the node's time never runs faster than the time of events.
-        after_us = verdict.at_us - pause.at_us
+        after_us = event.at_us - pause.at_us
         if not 0 <= after_us < settings.local_pause_us:
             return None
         return self._violated(
-            verdict.at_us,
-            f"{node} convicted {verdict.subject} {after_us // MS} ms after its own pause of {pause.gap_us // MS} ms; "
+            event.at_us,
+            f"{node} convicted {event.subject} {after_us // MS} ms after its own pause of {pause.gap_us // MS} ms; "
             f"convictions must be suspended for {settings.local_pause_us // MS} ms",
             Observation(node, pause.at_us, f"resumed after a pause of {pause.gap_us // MS} ms"),
-            Observation(
-                node, verdict.at_us, f"convicted {verdict.subject} after {verdict.silence_us // MS} ms of silence"
-            ),
-            detail=ViolationDetail((node, verdict.subject), values=(str(pause.gap_us), str(verdict.silence_us))),
+            Observation(node, event.at_us, f"convicted {event.subject} after {event.silence_us // MS} ms of silence"),
+            detail=ViolationDetail((node, event.subject), values=(str(pause.gap_us), str(event.silence_us))),
         )

@@ -18,10 +18,10 @@ from cluster.telemetry.events import NodeState, TermRun
 
 
 class _TermStart(msgspec.Struct, frozen=True):
-    """The start of a term's entries: at `index`, after an entry of `after_term` (or 0), as first reported by `node`."""
+    """The index of a term's first entry and the term of the entry before it (or 0), as `node` first reported."""
 
     index: int
-    after_term: int
+    previous_term: int
     node: NodeId
     at_us: Micros
 
@@ -32,7 +32,7 @@ class LogMatching(Monitor):
 
     def __init__(self) -> None:
         super().__init__()
-        self._beginnings: dict[int, _TermStart] = {}
+        self._term_starts: dict[int, _TermStart] = {}
         self._last_runs_checked: dict[NodeId, tuple[TermRun, ...]] = {}
 
     def handlers(self) -> Mapping[type, Handler]:
@@ -48,40 +48,36 @@ class LogMatching(Monitor):
         first = runs[0]
         # The oldest reported run may start before its reported index, unless that is 1.
         violation = (
-            self._check_run_beginning(event, first, 0)
-            if first.first_index == 1
-            else self._check_oldest_run(event, first)
+            self._check_run_start(event, first, 0) if first.first_index == 1 else self._check_oldest_run(event, first)
         )
         for before, run in pairwise(runs):
-            violation = violation or self._check_run_beginning(event, run, before.term)
+            violation = violation or self._check_run_start(event, run, before.term)
         return violation
 
-    def _check_run_beginning(self, event: NodeState, run: TermRun, after_term: int) -> Violation | None:
-        known = self._beginnings.get(run.term)
+    def _check_run_start(self, event: NodeState, run: TermRun, previous_term: int) -> Violation | None:
+        known = self._term_starts.get(run.term)
         if known is None:
-            self._beginnings[run.term] = _TermStart(run.first_index, after_term, event.node, event.at_us)
-            forget_oldest(self._beginnings, TERMS_MAX)
+            self._term_starts[run.term] = _TermStart(run.first_index, previous_term, event.node, event.at_us)
+            forget_oldest(self._term_starts, TERMS_MAX)
             return None
-        if (known.index, known.after_term) == (run.first_index, after_term):
+        if (known.index, known.previous_term) == (run.first_index, previous_term):
             return None
-        return self._violation_of_difference(
-            event, run, known, f"starts at index {run.first_index} after term {after_term}"
-        )
+        return self._report_mismatch(event, run, known, f"starts at index {run.first_index} after term {previous_term}")
 
     def _check_oldest_run(self, event: NodeState, run: TermRun) -> Violation | None:
-        known = self._beginnings.get(run.term)
+        known = self._term_starts.get(run.term)
         if known is None or run.first_index >= known.index:
             return None
-        return self._violation_of_difference(event, run, known, f"starts at index {run.first_index} or before")
+        return self._report_mismatch(event, run, known, f"starts at index {run.first_index} or before")
 
-    def _violation_of_difference(
-        self, event: NodeState, run: TermRun, known: _TermStart, run_description: str
-    ) -> Violation:
+    def _report_mismatch(self, event: NodeState, run: TermRun, known: _TermStart, run_description: str) -> Violation:
         return self._violated(
             event.at_us,
             f"the logs of {known.node} and {event.node} both contain term {run.term}, but their earlier entries differ",
             Observation(
-                known.node, known.at_us, f"term {run.term} starts at index {known.index} after term {known.after_term}"
+                known.node,
+                known.at_us,
+                f"term {run.term} starts at index {known.index} after term {known.previous_term}",
             ),
             Observation(event.node, event.at_us, f"term {run.term} {run_description}"),
         )

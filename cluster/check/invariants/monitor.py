@@ -20,7 +20,7 @@ K = TypeVar("K")
 V = TypeVar("V")
 Handler = Callable[[Any], Violation | None]
 
-TERMS_MAX = 1_024
+TERMS_MAX = 1_024  # the newest Raft terms that a monitor remembers
 # A lab limits its node count itself; this limit protects against damaged recordings.
 NODES_KEPT_MAX = 1_000
 

@@ -50,11 +50,13 @@ class MonotonicCommit(Monitor):
             return None
         return self._report_decrease(event.node, commit, at_us, event.index, event.at_us)
 
-    def _report_decrease(self, node: NodeId, commit: int, at_us: Micros, later: int, later_us: Micros) -> Violation:
-        evidence = f"the commit index of {node} decreased from {commit} to {later}"
+    def _report_decrease(
+        self, node: NodeId, old_commit: int, old_at_us: Micros, new_commit: int, new_at_us: Micros
+    ) -> Violation:
+        evidence = f"the commit index of {node} decreased from {old_commit} to {new_commit}"
         return self._violated(
-            later_us,
+            new_at_us,
             evidence,
-            Observation(node, at_us, f"commit {commit}"),
-            Observation(node, later_us, f"commit {later}"),
+            Observation(node, old_at_us, f"commit {old_commit}"),
+            Observation(node, new_at_us, f"commit {new_commit}"),
         )

@@ -53,15 +53,19 @@ class MonotonicGossipVersions(Monitor):
             evidence = (
                 f"{node} restarted without raising its generation: from {before.describe()} to {after.describe()}"
             )
-            return self._report(previous, sample, node, evidence)
+            return self._report_regression(previous, sample, node, evidence)
         for subject, after in sample.views.items():
             before = previous.views.get(subject, after)
             if after.liveness < before.liveness or after.key_progress < before.key_progress:
                 evidence = f"the state of {subject} on {node} regressed from {before.describe()} to {after.describe()}"
-                return self._report(previous, sample, subject, evidence)
+                return self._report_regression(previous, sample, subject, evidence)
         return None
 
-    def _report(self, previous: GossipSample, sample: GossipSample, subject: NodeId, evidence: str) -> Violation:
+    def _report_regression(
+        self, previous: GossipSample, sample: GossipSample, subject: NodeId, evidence: str
+    ) -> Violation:
         values = (*previous.views[subject].detail_values, *sample.views[subject].detail_values)
         detail = ViolationDetail((sample.node, subject), values=values)
-        return self._violated(sample.at_us, evidence, previous.observe(subject), sample.observe(subject), detail=detail)
+        return self._violated(
+            sample.at_us, evidence, previous.cite_view(subject), sample.cite_view(subject), detail=detail
+        )

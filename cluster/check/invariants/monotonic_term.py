@@ -26,7 +26,7 @@ class MonotonicTerm(Monitor):
     def handlers(self) -> Mapping[type, Handler]:
         return {
             NodeState: self._on_node_state,
-            RoleReported: self._on_role_taken,
+            RoleReported: self._on_role_reported,
             NodeReady: self._on_node_ready,
             FaultBegan: self._on_fault_began,
         }
@@ -43,7 +43,7 @@ class MonotonicTerm(Monitor):
             return None
         return self._report_decrease(event.node, term, at_us, event.term, event.at_us)
 
-    def _on_role_taken(self, event: RoleReported) -> None:
+    def _on_role_reported(self, event: RoleReported) -> None:
         if event.role == Role.LEADER and event.term > self._highest_term_led.get(event.node, (0, 0))[0]:
             self._highest_term_led[event.node] = (event.term, event.at_us)
             forget_oldest(self._highest_term_led, NODES_KEPT_MAX)
@@ -58,8 +58,13 @@ class MonotonicTerm(Monitor):
             for node in event.targets:
                 self._highest_term_led.pop(node, None)
 
-    def _report_decrease(self, node: NodeId, term: int, at_us: Micros, later: int, later_us: Micros) -> Violation:
-        evidence = f"the term of {node} decreased from {term} to {later}"
+    def _report_decrease(
+        self, node: NodeId, old_term: int, old_at_us: Micros, new_term: int, new_at_us: Micros
+    ) -> Violation:
+        evidence = f"the term of {node} decreased from {old_term} to {new_term}"
         return self._violated(
-            later_us, evidence, Observation(node, at_us, f"term {term}"), Observation(node, later_us, f"term {later}")
+            new_at_us,
+            evidence,
+            Observation(node, old_at_us, f"term {old_term}"),
+            Observation(node, new_at_us, f"term {new_term}"),
         )

@@ -16,7 +16,7 @@ from cluster.telemetry.violations import ViolationDetail
 
 KEYS_MAX = 256  # the newest keys; clients rotate their hot keys
 VALUES_MAX = 256  # per key
-OPEN_MAX = 4_096  # the most pending operations that are tracked, across all clients
+PENDING_MAX = 4_096  # the most pending operations that are tracked, across all clients
 
 
 class _Write:
@@ -31,7 +31,7 @@ class _Write:
         self.node = ""
 
 
-class _Key:
+class _KeyWrites:
     """The recent writes of one key. `newest` is the acknowledged write that was invoked last."""
 
     __slots__ = ("newest", "writes")
@@ -47,7 +47,7 @@ class NoStaleReads(Monitor):
 
     def __init__(self) -> None:
         super().__init__()
-        self._keys: dict[str, _Key] = {}
+        self._keys: dict[str, _KeyWrites] = {}
         # Process -> its pending invocation, and the key's newest write at that time.
         self._open: dict[int, tuple[HistoryLine, _Write | None]] = {}
 
@@ -69,7 +69,7 @@ class NoStaleReads(Monitor):
     def _record_invocation(self, line: HistoryLine) -> None:
         key = self._keys.get(line.key)
         if key is None:
-            key = self._keys[line.key] = _Key()
+            key = self._keys[line.key] = _KeyWrites()
             forget_oldest(self._keys, KEYS_MAX)
         if line.f != "read":
             value = line.value[-1] if line.value else None
@@ -77,8 +77,8 @@ class NoStaleReads(Monitor):
             if len(key.writes) > VALUES_MAX:
                 forget_oldest(key.writes, VALUES_MAX)
         self._open[line.process] = (line, key.newest)
-        if len(self._open) > OPEN_MAX:
-            forget_oldest(self._open, OPEN_MAX)
+        if len(self._open) > PENDING_MAX:
+            forget_oldest(self._open, PENDING_MAX)
 
     def _record_acknowledgement(self, line: HistoryLine) -> None:
         key = self._keys.get(line.key)
@@ -90,10 +90,10 @@ class NoStaleReads(Monitor):
         if key.newest is None or write.invoked_us > key.newest.invoked_us:
             key.newest = write
 
-    def _check_read(self, line: HistoryLine, invocation: HistoryLine, newest: _Write | None) -> Violation | None:
+    def _check_read(self, completion: HistoryLine, invocation: HistoryLine, newest: _Write | None) -> Violation | None:
         self.checked += 1
-        value = line.value[0] if line.value else None
-        key = self._keys.get(line.key)
+        value = completion.value[0] if completion.value else None
+        key = self._keys.get(completion.key)
         if key is None or newest is None or value == newest.value:
             return None
         if newest.acked_us >= invocation.at_us:
@@ -102,13 +102,13 @@ class NoStaleReads(Monitor):
         if value is not None and (seen is None or not seen.acked_us or seen.acked_us >= newest.invoked_us):
             return None  # the value is not provably older
         return self._violated(
-            line.at_us,
-            f"{line.key}: {line.node} returned {value!r}, "
+            completion.at_us,
+            f"{completion.key}: {completion.node} returned {value!r}, "
             f"which was overwritten by {newest.value!r} before the read started",
             *([Observation(seen.node, seen.acked_us, f"acknowledged {value!r}")] if seen else []),
             Observation(newest.node, newest.invoked_us, f"received a write of {newest.value!r}"),
             Observation(newest.node, newest.acked_us, f"acknowledged {newest.value!r}"),
-            Observation(line.node, invocation.at_us, "received the read"),
-            Observation(line.node, line.at_us, f"returned {value!r}"),
-            detail=ViolationDetail((line.node,), line.key, (value, newest.value)),
+            Observation(completion.node, invocation.at_us, "received the read"),
+            Observation(completion.node, completion.at_us, f"returned {value!r}"),
+            detail=ViolationDetail((completion.node,), completion.key, (value, newest.value)),
         )

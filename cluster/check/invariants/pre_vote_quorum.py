@@ -5,8 +5,8 @@ Otherwise a partitioned node keeps raising its term and deposes a healthy leader
 The monitor counts the pre-votes that voters report, and must allow for late or lost reports:
 - Each node's reports arrive in order, but can be delayed. An election that lacks pre-votes is a violation only once
   enough voters have reported a time after the election, or are down, to rule out a majority.
-- A voter that exited may have granted a pre-vote without reporting it (see `UNREPORTED_US`). If such voters could
-  complete the majority, the election is skipped.
+- A voter that exited may have granted a pre-vote without reporting it (see `REPORT_LOSS_WINDOW_US`). If such voters
+  could complete the majority, the election is skipped.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from cluster.telemetry.events import (
 )
 
 # A killed process may lose its reports from this long before its death.
-UNREPORTED_US: Micros = SECOND
+REPORT_LOSS_WINDOW_US: Micros = SECOND
 
 
 class PreVoteQuorum(Monitor):
@@ -50,9 +50,9 @@ class PreVoteQuorum(Monitor):
     def handlers(self) -> Mapping[type, Handler]:
         return {
             LabOpened: self._on_lab_opened,
-            MembershipReported: self._on_group_changed,
-            VoteReported: self._on_vote_given,
-            RoleReported: self._on_role_taken,
+            MembershipReported: self._on_membership_reported,
+            VoteReported: self._on_vote_reported,
+            RoleReported: self._on_role_reported,
             NodeState: self._on_node_state,
             ProcessChanged: self._on_process_changed,
         }
@@ -61,19 +61,19 @@ class PreVoteQuorum(Monitor):
         self._quorum = event.quorum
         self._voters = dict.fromkeys(event.voters)
 
-    def _on_group_changed(self, event: MembershipReported) -> None:
+    def _on_membership_reported(self, event: MembershipReported) -> None:
         """Keep the smallest quorum so far, because a candidate may still use an earlier configuration."""
         halves = [half for half in event.membership.halves if half]
         self._quorum = min([self._quorum, *(len(half) // 2 + 1 for half in halves)])
         self._voters |= dict.fromkeys(voter for half in halves for voter in half)
 
-    def _on_vote_given(self, event: VoteReported) -> None:
+    def _on_vote_reported(self, event: VoteReported) -> None:
         if event.pre and event.granted:
             # Keep the first grant: a duplicated request gets a second response.
             self._pre_votes_granted.setdefault((event.candidate, event.term), {}).setdefault(event.node, event.at_us)
             forget_oldest(self._pre_votes_granted, TERMS_MAX)
 
-    def _on_role_taken(self, event: RoleReported) -> None:
+    def _on_role_reported(self, event: RoleReported) -> None:
         # A leadership transfer skips the pre-vote (dissertation §3.10).
         is_transfer = event.cause is not None and event.cause.code is RoleEvent.HANDED_OVER
         if event.role == Role.CANDIDATE and self._quorum and not is_transfer:
@@ -104,7 +104,7 @@ class PreVoteQuorum(Monitor):
             lost = [
                 voter
                 for voter in others
-                if self._process_ended_at.get(voter, -UNREPORTED_US) + UNREPORTED_US > election.at_us
+                if self._process_ended_at.get(voter, -REPORT_LOSS_WINDOW_US) + REPORT_LOSS_WINDOW_US > election.at_us
             ]
             awaited = [
                 voter

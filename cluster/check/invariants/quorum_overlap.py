@@ -23,9 +23,9 @@ class QuorumOverlap(Monitor):
         self._groups: dict[NodeId, MembershipReported] = {}  # leader -> the newest configuration of its log
 
     def handlers(self) -> Mapping[type, Handler]:
-        return {MembershipReported: self._on_group_changed}
+        return {MembershipReported: self._on_membership_reported}
 
-    def _on_group_changed(self, event: MembershipReported) -> Violation | None:
+    def _on_membership_reported(self, event: MembershipReported) -> Violation | None:
         self.checked += 1
         previous = self._groups.get(event.node)
         self._groups[event.node] = event
@@ -33,15 +33,15 @@ class QuorumOverlap(Monitor):
         if previous is None or previous.term != event.term or previous.index >= event.index:
             return None
         if not quorums_intersect(previous.membership, event.membership):
-            return self._violation_of_overlap(event, previous, "although their quorums can be disjoint")
+            return self._report_unsafe_change(event, previous, "although their quorums can be disjoint")
         if not previous.committed:
-            return self._violation_of_overlap(event, previous, "before the previous change is committed")
+            return self._report_unsafe_change(event, previous, "before the previous change is committed")
         return None
 
-    def _violation_of_overlap(self, event: MembershipReported, previous: MembershipReported, why: str) -> Violation:
+    def _report_unsafe_change(self, event: MembershipReported, previous: MembershipReported, reason: str) -> Violation:
         return self._violated(
             event.at_us,
-            f"{event.node} changes membership from “{previous.membership}” to “{event.membership}”, {why}",
+            f"{event.node} changes membership from “{previous.membership}” to “{event.membership}”, {reason}",
             Observation(
                 previous.node,
                 previous.at_us,
@@ -58,11 +58,11 @@ def quorums_intersect(first: Membership, second: Membership) -> bool:
     of these two voter sets guarantees the overlap.
     """
     return any(
-        _must_majorities_meet(set(half), set(second_half)) for half in first.halves for second_half in second.halves
+        _majorities_intersect(set(half), set(second_half)) for half in first.halves for second_half in second.halves
     )
 
 
-def _must_majorities_meet(first: Collection[NodeId], second: Collection[NodeId]) -> bool:
+def _majorities_intersect(first: Collection[NodeId], second: Collection[NodeId]) -> bool:
     """Return whether every majority of `first` shares a node with every majority of `second`.
 
     Each majority needs some minimum number of the nodes that are in both sets. The majorities must overlap if the two

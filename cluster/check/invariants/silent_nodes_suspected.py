@@ -24,9 +24,9 @@ from cluster.telemetry.events import ClockGap, TelemetryLost, TuningChanged
 from cluster.telemetry.gossip_invariants import SILENT_SUSPECTED
 from cluster.telemetry.violations import ViolationDetail
 
-# Rounds are scheduled at least an interval apart, but this many can follow a sample in less than an interval each: one
-# that was due, the one after a late round, and the second round of a process, which starts at a random offset.
-_SHORT_ROUNDS = 3
+# Gossip rounds are normally at least one interval apart. Up to three can come sooner: one that was already due, the one
+# after a late round, and a process's second round, which starts at a random offset.
+_EARLY_ROUNDS_MAX = 3
 
 
 @lru_cache(maxsize=64)
@@ -48,7 +48,7 @@ def suspicion_bound_us(settings: DetectorSettings) -> Micros:
 
 
 class _Observer:
-    """What the monitor remembers of one process."""
+    """The state of the silence measurement for one node process."""
 
     def __init__(self, sample: GossipSample) -> None:
         self.previous = sample
@@ -113,7 +113,7 @@ class SilentNodesSuspected(Monitor):
 
     def _check_silence(self, observer: _Observer, sample: GossipSample, subject: NodeId) -> Violation | None:
         first = observer.silent_since[subject]
-        silence_us = (sample.rounds - first.rounds - _SHORT_ROUNDS) * sample.settings.interval_us
+        silence_us = (sample.rounds - first.rounds - _EARLY_ROUNDS_MAX) * sample.settings.interval_us
         bound_us = suspicion_bound_us(sample.settings) + (0 if subject in observer.has_advanced else observer.grace_us)
         if silence_us <= bound_us:
             return None
@@ -122,7 +122,7 @@ class SilentNodesSuspected(Monitor):
             sample.at_us,
             f"{sample.node} does not suspect {subject} after at least {silence_us // MS} ms without a new heartbeat; "
             f"its settings allow at most {bound_us // MS} ms",
-            first.observe(subject, f", in round {first.rounds}"),
-            sample.observe(subject, f", in round {sample.rounds}, and does not suspect it"),
+            first.cite_view(subject, f", in round {first.rounds}"),
+            sample.cite_view(subject, f", in round {sample.rounds}, and does not suspect it"),
             detail=ViolationDetail((sample.node, subject), values=tuple(map(str, (*view.liveness, bound_us)))),
         )

@@ -1,7 +1,7 @@
 """State-machine safety (Raft §5.4.3): all nodes apply the same entries up to any index.
 
-Every node reports `DigestReported` at fixed index intervals (`cluster.core.kv.store.MARK_EVERY`). Such a *mark* holds
-the term of the entry at that index, and a *digest*: a checksum of all entries applied up to it. All marks for one index
+Every node sends a `DigestReported` event at fixed index intervals (`cluster.core.kv.store.MARK_EVERY`). It holds the
+term of the entry at that index, and a *digest*: a checksum of all entries applied up to it. All reports for one index
 must have the same term and the same digest.
 """
 
@@ -13,7 +13,7 @@ from cluster.check.invariants.monitor import Handler, Monitor, forget_oldest
 from cluster.check.violation import Observation, Violation
 from cluster.telemetry.events import DigestReported
 
-MARKS_MAX = 16_384
+DIGESTS_KEPT_MAX = 16_384
 
 
 class StateMachineSafety(Monitor):
@@ -24,13 +24,13 @@ class StateMachineSafety(Monitor):
         self._marks: dict[int, DigestReported] = {}
 
     def handlers(self) -> Mapping[type, Handler]:
-        return {DigestReported: self._on_applied_mark}
+        return {DigestReported: self._on_digest_reported}
 
-    def _on_applied_mark(self, event: DigestReported) -> Violation | None:
+    def _on_digest_reported(self, event: DigestReported) -> Violation | None:
         self.checked += 1
         first_mark = self._marks.setdefault(event.index, event)
-        if len(self._marks) > MARKS_MAX:
-            forget_oldest(self._marks, MARKS_MAX)
+        if len(self._marks) > DIGESTS_KEPT_MAX:
+            forget_oldest(self._marks, DIGESTS_KEPT_MAX)
         if (first_mark.digest, first_mark.term) == (event.digest, event.term):
             return None
         if first_mark.node == event.node:

@@ -18,12 +18,12 @@ VOTES_KEPT_MAX = 64  # terms per node
 
 
 class _Vote:
-    __slots__ = ("at_us", "candidate", "durable")
+    __slots__ = ("at_us", "candidate", "is_durable")
 
     def __init__(self, candidate: NodeId, at_us: Micros) -> None:
         self.candidate = candidate
         self.at_us = at_us
-        self.durable = False
+        self.is_durable = False
 
 
 class VoteOnce(Monitor):
@@ -36,19 +36,19 @@ class VoteOnce(Monitor):
 
     def handlers(self) -> Mapping[type, Handler]:
         return {
-            VoteReported: self._on_vote_given,
-            RoleReported: self._on_role_taken,
+            VoteReported: self._on_vote_reported,
+            RoleReported: self._on_role_reported,
             NodeState: self._on_node_state,
             NodeReady: self._on_node_ready,
             FaultBegan: self._on_fault_began,
         }
 
-    def _on_vote_given(self, event: VoteReported) -> Violation | None:
+    def _on_vote_reported(self, event: VoteReported) -> Violation | None:
         if event.pre or not event.granted:
             return None
         return self._check_vote(event.node, event.term, event.candidate, event.at_us)
 
-    def _on_role_taken(self, event: RoleReported) -> Violation | None:
+    def _on_role_reported(self, event: RoleReported) -> Violation | None:
         if event.role != Role.CANDIDATE:
             return None
         return self._check_vote(event.node, event.term, event.node, event.at_us)
@@ -61,12 +61,12 @@ class VoteOnce(Monitor):
         violation = self._check_vote(event.node, event.term, event.vote, event.at_us)
         vote = self._votes[event.node].get(event.term)
         if vote is not None and event.disk_busy_us == 0 and event.at_us >= vote.at_us:
-            vote.durable = True
+            vote.is_durable = True
         return violation
 
     def _check_forgotten_vote(self, event: NodeState) -> Violation | None:
         vote = self._votes.get(event.node, {}).get(event.term)
-        if vote is None or not vote.durable or event.at_us < vote.at_us:
+        if vote is None or not vote.is_durable or event.at_us < vote.at_us:
             return None
         return self._violated(
             event.at_us,
@@ -79,7 +79,7 @@ class VoteOnce(Monitor):
         self._epochs[event.node] = event.epoch
         forget_oldest(self._epochs, NODES_KEPT_MAX)
         votes = self._votes.get(event.node, {})
-        self._votes[event.node] = {term: vote for term, vote in votes.items() if vote.durable}
+        self._votes[event.node] = {term: vote for term, vote in votes.items() if vote.is_durable}
 
     def _on_fault_began(self, event: FaultBegan) -> None:
         if event.kind == "wipe":

@@ -16,7 +16,7 @@ from cluster.check.models import State
 from cluster.check.operations import Operations
 from cluster.check.reasons import FAILED, INITIAL, LATER, OVERWRITTEN, UNWRITTEN, Reason
 from cluster.check.reporting.witness_diagram import (
-    WIDTH,
+    DEFAULT_WIDTH,
     describe_operation,
     draw_witness,
     format_alternatives,
@@ -25,7 +25,7 @@ from cluster.check.reporting.witness_diagram import (
 )
 from cluster.check.witness import Witness, build_witness
 
-_UNDECIDED_SHOWN = 5
+_UNDECIDED_KEYS_SHOWN_MAX = 5
 # Display names for the categories of skipped input. The JSON report keeps the original names, under `passed_over`.
 _SKIP_LABELS = {
     "lines of comment": "comment lines",
@@ -73,7 +73,7 @@ def format_details(
     operations: Operations,
     result: HistoryResult,
     witnesses: list[Witness],
-    width: int = WIDTH,
+    width: int = DEFAULT_WIDTH,
     has_several_histories: bool = False,
 ) -> list[str]:
     """Format the rest of the report: a diagram of the first violation, undecided keys and skipped records.
@@ -87,12 +87,12 @@ def format_details(
             if has_several_histories and witness.reason and witness.reason.kind == UNWRITTEN
             else []
         )
-        lines += ["", *_headline(witness, width), *hint, "", *draw_witness(witness, width)]
+        lines += ["", *_format_headline(witness, width), *hint, "", *draw_witness(witness, width)]
     others = [finding.key or "the register" for finding in result.findings[1:]]
     if others:
-        more = ", …" if len(others) > _UNDECIDED_SHOWN else ""
-        lines += ["", *wrap_to_width(f"also violated: {', '.join(others[:_UNDECIDED_SHOWN])}{more}", width)]
-    lines += _undecided_lines(operations, result, width)
+        more = ", …" if len(others) > _UNDECIDED_KEYS_SHOWN_MAX else ""
+        lines += ["", *wrap_to_width(f"also violated: {', '.join(others[:_UNDECIDED_KEYS_SHOWN_MAX])}{more}", width)]
+    lines += _format_undecided_keys(operations, result, width)
     return lines + format_skipped(operations.passed_over, width)
 
 
@@ -115,8 +115,8 @@ def _skip_label(category: str) -> str:
 # ---- violations -----------------------------------------------------------------------------------------------------
 
 
-def _headline(witness: Witness, width: int) -> list[str]:
-    culprit = next(entry for entry in witness.shown if entry.culprit)
+def _format_headline(witness: Witness, width: int) -> list[str]:
+    culprit = next(entry for entry in witness.operations if entry.is_culprit)
     operation = culprit.operation
     at = f" at {operation.node}" if operation.node else ""
     key = f"key {witness.key}: " if witness.key else ""
@@ -140,13 +140,13 @@ def _initial_value_note(witness: Witness) -> str:
 
 
 def _omission_note(witness: Witness) -> str:
-    if not witness.proven:
-        return f"; the diagram is incomplete: the proof needs {witness.omitted} more operations, too many to show"
-    if not witness.omitted:
+    if not witness.is_proven:
+        return f"; the diagram is incomplete: the proof needs {witness.omitted_count} more operations, too many to show"
+    if not witness.omitted_count:
         return ""
     return (
-        f"; {witness.omitted:,} irrelevant operations omitted"
-        if witness.omitted > 1
+        f"; {witness.omitted_count:,} irrelevant operations omitted"
+        if witness.omitted_count > 1
         else "; 1 irrelevant operation omitted"
     )
 
@@ -173,37 +173,37 @@ def _describe_reason(reason: Reason) -> str:
 # ---- undecided keys -------------------------------------------------------------------------------------------------
 
 
-def _undecided_lines(operations: Operations, result: HistoryResult, width: int) -> list[str]:
+def _format_undecided_keys(operations: Operations, result: HistoryResult, width: int) -> list[str]:
     lines: list[str] = []
     others = {key: reason for key, reason in result.undecided.items() if key not in result.first_values}
-    for key, reason in list(others.items())[:_UNDECIDED_SHOWN]:
+    for key, reason in list(others.items())[:_UNDECIDED_KEYS_SHOWN_MAX]:
         lines += wrap_to_width(f"undecided: {key or 'the register'}: {reason}", width)
-    if len(others) > _UNDECIDED_SHOWN:
-        lines.append(f"undecided: {_more_keys(len(others))}")
+    if len(others) > _UNDECIDED_KEYS_SHOWN_MAX:
+        lines.append(f"undecided: {_describe_omitted_keys(len(others))}")
     if not operations.completed:
         lines.append("the history cannot be checked because no operation succeeded")
     if result.first_values:
-        lines += _initial_value_lines(result.first_values, len(operations.by_key), width)
+        lines += _format_initial_values(result.first_values, len(operations.by_key), width)
     return lines
 
 
-def _more_keys(total: int) -> str:
-    omitted = total - _UNDECIDED_SHOWN
+def _describe_omitted_keys(key_count: int) -> str:
+    omitted = key_count - _UNDECIDED_KEYS_SHOWN_MAX
     return f"{omitted} more key{'s' * (omitted != 1)}"
 
 
-def _initial_value_lines(values_by_key: dict[str, tuple[State, ...]], keys: int, width: int) -> list[str]:
+def _format_initial_values(values_by_key: dict[str, tuple[State, ...]], key_count: int, width: int) -> list[str]:
     """Describe the keys whose verdict depends on the unknown initial value, and suggest `--initial` values."""
     lines = [""]
-    for key, values in list(values_by_key.items())[:_UNDECIDED_SHOWN]:
+    for key, values in list(values_by_key.items())[:_UNDECIDED_KEYS_SHOWN_MAX]:
         which = f"key {key}" if key else "the register"
         lines += wrap_to_width(
             f"the verdict for {which} depends on its unknown initial value: "
             f"the history is linearizable if that value was {format_alternatives(values)}",
             width,
         )
-    if len(values_by_key) > _UNDECIDED_SHOWN:
-        lines.append(f"the same applies to {_more_keys(len(values_by_key))}")
+    if len(values_by_key) > _UNDECIDED_KEYS_SHOWN_MAX:
+        lines.append(f"the same applies to {_describe_omitted_keys(len(values_by_key))}")
     common = next(
         (
             value
@@ -214,7 +214,7 @@ def _initial_value_lines(values_by_key: dict[str, tuple[State, ...]], keys: int,
     )
     advice = "pass `--initial nil` if the store started empty (the verdict will be: not linearizable)"
     if common is not None:
-        subject = "every key" if keys > 1 else "the key"
+        subject = "every key" if key_count > 1 else "the key"
         advice = f"pass `--initial {shlex.quote(common)}` if {subject} started with that value; {advice}"
     return [*lines, *wrap_to_width(advice, width)]
 
@@ -250,8 +250,8 @@ def _witness_document(witness: Witness) -> dict[str, Any]:
     return {
         "key": witness.key,
         "before": witness.value_before,
-        "left_out": witness.omitted,
-        "proven": witness.proven,
+        "left_out": witness.omitted_count,
+        "proven": witness.is_proven,
         "reason": None if witness.reason is None else _reason_document(witness.reason),
         "operations": [
             {
@@ -266,9 +266,9 @@ def _witness_document(witness: Witness) -> dict[str, Any]:
                 "line": entry.operation.line,
                 "could_see": entry.possible_values,
                 "could_see_more": entry.has_more_values,
-                "culprit": entry.culprit,
+                "culprit": entry.is_culprit,
             }
-            for entry in witness.shown
+            for entry in witness.operations
         ],
     }
 

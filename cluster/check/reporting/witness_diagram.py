@@ -19,22 +19,22 @@ from cluster.check.models import State
 from cluster.check.witness import Witness, WitnessOperation
 from cluster.text.wrapping import wrap_words
 
-WIDTH = 80
+DEFAULT_WIDTH = 80
 LANES_MAX = 12
 OPERATIONS_MAX = 24
-VALUE_MAX = 600  # characters of a value that are shown
-_LETTERS = "abcdefghijklmnopqrstuvwxyz"
-_NAME_MAX = 20
+VALUE_CHARS_MAX = 600  # characters of a value that are shown
+_OPERATION_LETTERS = "abcdefghijklmnopqrstuvwxyz"  # identify each operation in its lane and in the table
+_PROCESS_NAME_CHARS_MAX = 20
 # Minimum distance between columns, enough for ├a┤.
 _COLUMN_GAP_MIN = 2
 _UNITS_NS = ((1_000_000, "ms"), (1_000, "µs"), (1, "ns"))
 
 
-def draw_witness(witness: Witness, width: int = WIDTH) -> list[str]:
+def draw_witness(witness: Witness, width: int = DEFAULT_WIDTH) -> list[str]:
     """Return the lanes and the operation table. A large witness shows only its last operations, with a note."""
-    shown = witness.shown[-OPERATIONS_MAX:]
-    omitted = len(witness.shown) - len(shown)
-    lines = [*_draw_lanes(shown, width), "", *_operation_rows(shown, width)]
+    shown = witness.operations[-OPERATIONS_MAX:]
+    omitted = len(witness.operations) - len(shown)
+    lines = [*_draw_lanes(shown, width), "", *_format_operation_table(shown, width)]
     if omitted:
         lines += wrap_to_width(f"({omitted} earlier operation{'s' * (omitted != 1)} omitted; see --json)", width)
     return lines
@@ -43,18 +43,20 @@ def draw_witness(witness: Witness, width: int = WIDTH) -> list[str]:
 # ---- lanes ----------------------------------------------------------------------------------------------------------
 
 
-def _draw_lanes(shown: Sequence[WitnessOperation], width: int) -> list[str]:
-    processes = list(dict.fromkeys(entry.operation.process for entry in shown))
+def _draw_lanes(operations: Sequence[WitnessOperation], width: int) -> list[str]:
+    processes = list(dict.fromkeys(entry.operation.process for entry in operations))
     names = {process: _shorten_name(f"process {process}") for process in processes}
     margin = max(map(len, names.values())) + 2
     if len(processes) > LANES_MAX:
         return []
-    labels = [f" {letter} {describe_operation(entry)} " for letter, entry in zip(_LETTERS, shown, strict=False)]
-    labels, columns, end = _shorten_labels(shown, labels, width - margin)
+    labels = [
+        f" {letter} {describe_operation(entry)} " for letter, entry in zip(_OPERATION_LETTERS, operations, strict=False)
+    ]
+    labels, columns, end = _shorten_labels(operations, labels, width - margin)
     lines = []
     for process in processes:
         lane = [" "] * (end + 1)
-        for label, entry in zip(labels, shown, strict=True):
+        for label, entry in zip(labels, operations, strict=True):
             if entry.operation.process == process:
                 _draw_operation(lane, entry, label, columns)
         lines.append(f"{names[process]:<{margin}}{''.join(lane)}".rstrip())
@@ -63,19 +65,19 @@ def _draw_lanes(shown: Sequence[WitnessOperation], width: int) -> list[str]:
 
 def _shorten_name(name: str) -> str:
     """Shorten a process name for the margin. The table shows it in full."""
-    half = _NAME_MAX // 2
-    return name if len(name) <= _NAME_MAX else f"{name[:half]}…{name[1 - half :]}"
+    half = _PROCESS_NAME_CHARS_MAX // 2
+    return name if len(name) <= _PROCESS_NAME_CHARS_MAX else f"{name[:half]}…{name[1 - half :]}"
 
 
 def _shorten_labels(
-    shown: Sequence[WitnessOperation], labels: list[str], max_width: int
+    operations: Sequence[WitnessOperation], labels: list[str], max_width: int
 ) -> tuple[list[str], dict[int, int], int]:
     """Reduce the longest labels to their letters until the lanes fit in `max_width`.
 
     Return the labels, the column of each history position, and the last column.
     """
     while True:
-        columns, end = _assign_columns(shown, labels)
+        columns, end = _assign_columns(operations, labels)
         if end < max_width:
             return labels, columns, end
         longest = max(map(len, labels))
@@ -85,21 +87,24 @@ def _shorten_labels(
     return labels, {position: column * (max_width - 1) // end for position, column in columns.items()}, max_width - 1
 
 
-def _assign_columns(shown: Sequence[WitnessOperation], labels: Sequence[str]) -> tuple[dict[int, int], int]:
+def _assign_columns(operations: Sequence[WitnessOperation], labels: Sequence[str]) -> tuple[dict[int, int], int]:
     """Assign each history position the leftmost column that the labels allow. Also return the last column."""
     columns: dict[int, int] = {}
     last = -_COLUMN_GAP_MIN
     for position in sorted(
-        {entry.invoked_at for entry in shown} | {entry.returned_at for entry in shown if entry.returned_at is not None}
+        {entry.invoked_at for entry in operations}
+        | {entry.returned_at for entry in operations if entry.returned_at is not None}
     ):
         needed = [
             columns[e.invoked_at] + len(label) + 1
-            for e, label in zip(shown, labels, strict=True)
+            for e, label in zip(operations, labels, strict=True)
             if e.returned_at == position
         ]
         last = columns[position] = max(last + _COLUMN_GAP_MIN, *needed, 0)
     open_ = [
-        columns[e.invoked_at] + len(label) + 1 for e, label in zip(shown, labels, strict=True) if e.returned_at is None
+        columns[e.invoked_at] + len(label) + 1
+        for e, label in zip(operations, labels, strict=True)
+        if e.returned_at is None
     ]
     return columns, max(last, *open_, 0)
 
@@ -121,17 +126,17 @@ def _draw_operation(lane: list[str], entry: WitnessOperation, label: str, column
 # ---- operation table ------------------------------------------------------------------------------------------------
 
 
-def _operation_rows(shown: Sequence[WitnessOperation], width: int) -> list[str]:
+def _format_operation_table(operations: Sequence[WitnessOperation], width: int) -> list[str]:
     rows = []
     times = [
         time
-        for entry in shown
+        for entry in operations
         for time in (entry.operation.invoked_ns, entry.operation.returned_ns)
         if time is not None
     ]
     since_ns = min(times, default=0)
     unit = next(((size, name) for size, name in _UNITS_NS if max(times, default=0) - since_ns >= size), _UNITS_NS[0])
-    for letter, entry in zip(_LETTERS, shown, strict=False):
+    for letter, entry in zip(_OPERATION_LETTERS, operations, strict=False):
         operation = entry.operation
         caller = f"process {operation.process}" + (f" at {operation.node}" if operation.node else "")
         rows.append(
@@ -149,23 +154,25 @@ def _operation_rows(shown: Sequence[WitnessOperation], width: int) -> list[str]:
     if sum(widths) + 2 * len(widths) > width:
         widths = [0] * 5
     lines = []
-    for row, entry in zip(rows, shown, strict=True):
-        mark = "✗ " if entry.culprit else "  "
+    for row, entry in zip(rows, operations, strict=True):
+        mark = "✗ " if entry.is_culprit else "  "
         line = mark + "  ".join(f"{cell:<{size}}" for cell, size in zip(row, widths, strict=True)).rstrip()
         if len(line) > width:
-            lines += _indented(f"{row[0]}  {row[1]}", width, mark)
-            lines += _indented("  ".join(cell for cell in row[2:] if cell), width)
+            lines += _wrap_indented(f"{row[0]}  {row[1]}", width, mark)
+            lines += _wrap_indented("  ".join(cell for cell in row[2:] if cell), width)
         else:
             lines.append(line)
         if entry.possible_values is not None:
             label = "possible current values:" if entry.operation.f == "cas" else "valid results:"
-            lines += _indented(f"{label} {format_alternatives(entry.possible_values, entry.has_more_values)}", width)
+            lines += _wrap_indented(
+                f"{label} {format_alternatives(entry.possible_values, entry.has_more_values)}", width
+            )
     return lines
 
 
-def _indented(text: str, width: int, mark: str = "") -> list[str]:
+def _wrap_indented(text: str, width: int, prefix: str = "") -> list[str]:
     first, *rest = wrap_to_width(text, width - 5)
-    return [(mark or " " * 5) + first, *(" " * 5 + line for line in rest)]
+    return [(prefix or " " * 5) + first, *(" " * 5 + line for line in rest)]
 
 
 def describe_operation(entry: WitnessOperation) -> str:
@@ -184,33 +191,36 @@ def format_value(value: State) -> str:
     """Format a value, or `nil` for None. Elide the middle of a very long value."""
     if value is None:
         return "nil"
-    omitted = len(value) - VALUE_MAX
+    omitted = len(value) - VALUE_CHARS_MAX
     if omitted <= 0:
         return value
-    return f"{value[: VALUE_MAX // 2]} …({omitted:,} characters omitted; see --json)… {value[-VALUE_MAX // 2 :]}"
+    return (
+        f"{value[: VALUE_CHARS_MAX // 2]} …({omitted:,} characters omitted; "
+        f"see --json)… {value[-VALUE_CHARS_MAX // 2 :]}"
+    )
 
 
-def _format_interval(entry: WitnessOperation, since_ns: int, size: int, unit: str) -> str:
-    """Format an operation's invocation and return times, relative to `since_ns`. One `unit` is `size` nanoseconds."""
+def _format_interval(entry: WitnessOperation, since_ns: int, unit_ns: int, unit: str) -> str:
+    """Format an operation's invocation and return times, relative to `since_ns`."""
     operation = entry.operation
     end_text = "unknown" if operation.outcome == "info" else "open"
     if entry.returned_at is not None:
-        end_text = "" if operation.returned_ns is None else f"{(operation.returned_ns - since_ns) / size:.3f} {unit}"
+        end_text = "" if operation.returned_ns is None else f"{(operation.returned_ns - since_ns) / unit_ns:.3f} {unit}"
     if operation.invoked_ns is None:
         return end_text if entry.returned_at is None else ""
-    return f"{(operation.invoked_ns - since_ns) / size:.3f} – {end_text}"
+    return f"{(operation.invoked_ns - since_ns) / unit_ns:.3f} – {end_text}"
 
 
-def format_alternatives(values: Iterable[State], more: bool = False) -> str:
-    """Format values as `1, 2 or nil`. With `more`, end the list with "others"."""
+def format_alternatives(values: Iterable[State], has_more: bool = False) -> str:
+    """Format values as `1, 2 or nil`. With `has_more`, end the list with "others"."""
     formatted = [format_value(value) for value in values]
     if not formatted:
         return "none"
-    if more:
+    if has_more:
         formatted.append("others")
     return " or ".join((", ".join(formatted[:-1]), formatted[-1])) if len(formatted) > 1 else formatted[0]
 
 
-def wrap_to_width(text: str, width: int = WIDTH) -> list[str]:
+def wrap_to_width(text: str, width: int = DEFAULT_WIDTH) -> list[str]:
     """Wrap text to `width`, splitting words that are longer than a line."""
     return wrap_words(text, width, split_long=True)

@@ -18,7 +18,7 @@ class WorkloadReport(NamedTuple):
     """The result for one history. `skipped` counts the input that is not part of any operation, by category."""
 
     workload: str
-    operations: int
+    operation_count: int
     result: Result
     skipped: dict[str, int]
     elapsed_ms: float
@@ -26,7 +26,7 @@ class WorkloadReport(NamedTuple):
     def format_lines(self, source: str, width: int) -> list[str]:
         result = self.result
         facts = [
-            format_count(self.operations, "operation"),
+            format_count(self.operation_count, "operation"),
             f"workload {self.workload}",
             *result.consistency,
             format_elapsed(self.elapsed_ms),
@@ -52,7 +52,7 @@ class WorkloadReport(NamedTuple):
         return {
             **result_document(self.result),
             "workload": self.workload,
-            "ops": self.operations,
+            "ops": self.operation_count,
             "ms": self.elapsed_ms,
             "passed_over": self.skipped,
         }

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from cluster.core.errors import UsageError
 
 DEFAULT_MODEL = "strict-serializable"
-# Cycle anomalies. A model that prohibits one also prohibits those before it.
+# Cycle anomalies, most severe first. A model that prohibits one also prohibits those before it.
 CYCLES = ("G0", "G1c", "G-single", "G-nonadjacent", "G2")
 
 
@@ -19,17 +19,17 @@ class Model(NamedTuple):
     """A consistency model.
 
     Attributes:
-        last_cycle: The last entry of `CYCLES` that the model prohibits.
+        weakest_prohibited_cycle: The last entry of `CYCLES` that the model prohibits.
         order: The additional order that transactions must respect, or "" for none. With "process", each client's
             transactions take effect in the order in which it ran them. With "realtime", a transaction takes effect
             after all those that completed before it began.
     """
 
-    last_cycle: str
+    weakest_prohibited_cycle: str
     order: str = ""
 
     def prohibits(self, cycle: str) -> bool:
-        return CYCLES.index(cycle) <= CYCLES.index(self.last_cycle)
+        return CYCLES.index(cycle) <= CYCLES.index(self.weakest_prohibited_cycle)
 
 
 MODELS = {

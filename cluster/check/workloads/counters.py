@@ -17,7 +17,7 @@ from cluster.check.workloads.result import AnomalyLog, Reason, Result, build_res
 from cluster.check.workloads.values import malformed_value
 
 # The widest range of sums for which `SubsetSums` builds its bitset, in multiples of the deltas' GCD.
-WIDTH_MAX = 1_000_000
+SUM_RANGE_MAX = 1_000_000
 
 
 class SubsetSums:
@@ -28,7 +28,7 @@ class SubsetSums:
         self.highest = sum(delta for delta in deltas if delta > 0)
         self._unit = math.gcd(*deltas) or 1
         self._bits: int | None = None
-        if (self.highest - self.lowest) // self._unit <= WIDTH_MAX:
+        if (self.highest - self.lowest) // self._unit <= SUM_RANGE_MAX:
             # Starting from the lowest sum, omitting a negative delta adds its magnitude.
             self._bits = _build_bitset([abs(delta) // self._unit for delta in deltas])
 
@@ -42,6 +42,7 @@ class SubsetSums:
 
 
 def _build_bitset(magnitudes: Sequence[int]) -> int:
+    """Return an integer in which bit n is set if some subset of `magnitudes` adds up to n."""
     bits = 1
     for magnitude, count in Counter(magnitudes).items():
         # Batches of 1, 2, 4… equal values can form every count, with logarithmically many shifts.
@@ -105,9 +106,9 @@ def check_counter(operations: Sequence[Operation]) -> Result:
     return build_result(log.anomalies(), doubt, metrics)
 
 
-def _parse_integer(value: object, line: int, subject: str) -> int:
+def _parse_integer(value: object, line: int, description: str) -> int:
     if isinstance(value, float) and value.is_integer():
         return int(value)
     if type(value) is not int:
-        raise malformed_value(line, subject, value, "an integer")
+        raise malformed_value(line, description, value, "an integer")
     return value

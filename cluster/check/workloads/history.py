@@ -33,7 +33,7 @@ import msgspec
 from cluster.check.formats.entry import Malformed
 
 Outcome = Literal["ok", "fail", "info"]
-NEVER: Final = 1 << 62
+NEVER: Final = 1 << 62  # a position after every record
 
 
 class Operation(msgspec.Struct, gc=False, eq=False):

@@ -17,7 +17,7 @@ from cluster.check.workloads.values import is_array
 
 _PEEKED_MAX = 20_000  # the most entries that `peek_is_workload` examines
 _READ = "read"  # the only operation name that registers share with other workloads
-_FUNCTIONS = {f for workload in WORKLOADS.values() for f in workload.functions}
+_WORKLOAD_OPERATION_NAMES = {f for workload in WORKLOADS.values() for f in workload.functions}
 _OUTCOMES: Final[dict[str, Outcome]] = {"ok": "ok", "fail": "fail", "info": "info"}
 _SCALARS = frozenset((int, str, float, bool, type(None)))
 
@@ -32,7 +32,7 @@ def peek_is_workload(entries: Iterator[HistoryEntry]) -> tuple[bool, Iterator[Hi
     for entry in islice(entries, _PEEKED_MAX):
         peeked.append(entry)
         if entry.f != _READ:
-            return entry.f in _FUNCTIONS, chain(peeked, entries)
+            return entry.f in _WORKLOAD_OPERATION_NAMES, chain(peeked, entries)
     return False, chain(peeked, entries)
 
 
@@ -103,9 +103,11 @@ def _convert_map_key(text: str) -> str:
 
 def detect_workload(operations: Sequence[Operation]) -> str:
     """Return the workload of a history for which `peek_is_workload` is true."""
-    f = next(operation.f for operation in operations if operation.f != _READ and operation.f in _FUNCTIONS)
+    f = next(
+        operation.f for operation in operations if operation.f != _READ and operation.f in _WORKLOAD_OPERATION_NAMES
+    )
     if f == "txn":
-        return "txn-list-append" if _has_lists(operations) else "txn-rw-register"
+        return "txn-list-append" if _is_list_append(operations) else "txn-rw-register"
     if f != "add":
         return next(name for name, workload in WORKLOADS.items() if f in workload.functions)
     results = (operation.result for operation in operations if operation.f == _READ)
@@ -115,7 +117,7 @@ def detect_workload(operations: Sequence[Operation]) -> str:
     return "pn-counter" if any(isinstance(delta, int | float) and delta < 0 for delta in deltas) else "g-counter"
 
 
-def _has_lists(operations: Sequence[Operation]) -> bool:
+def _is_list_append(operations: Sequence[Operation]) -> bool:
     """Return whether the first write of any transaction is an append."""
     for operation in operations:
         for step in operation.value if is_array(operation.value) else ():

@@ -21,14 +21,14 @@ class LogRecord(NamedTuple):
 
 def parse_send_requests(send: Operation) -> list[tuple[str, Hashable]]:
     """Return the (key, message) pairs of a send, whose value is a list of `["send", key, message]` steps."""
-    if not _has_steps(send.value, "send", 3):
+    if not _is_step_list(send.value, "send", 3):
         raise malformed_value(send.line, "send", send.value, '[["send", key, message]]')
     return [(_key_name(key), identify(message)) for _, key, message in send.value]
 
 
 def parse_send_results(send: Operation) -> list[LogRecord]:
     """Return the records that a successful send wrote."""
-    if _has_steps(send.result, "send", 3) and all(_is_pair(pair) for _, _, pair in send.result):
+    if _is_step_list(send.result, "send", 3) and all(_is_offset_message_pair(pair) for _, _, pair in send.result):
         records = [LogRecord(_key_name(key), pair[0], identify(pair[1]), send) for _, key, pair in send.result]
         if [(record.key, record.message) for record in records] == parse_send_requests(send):
             return records
@@ -38,7 +38,7 @@ def parse_send_results(send: Operation) -> list[LogRecord]:
 
 def parse_poll_results(poll: Operation) -> Iterator[LogRecord]:
     """Yield the records that a successful poll returned, in order."""
-    if not _has_steps(poll.result, "poll", 2) or not all(_is_batch(batch) for _, batch in poll.result):
+    if not _is_step_list(poll.result, "poll", 2) or not all(_is_poll_result(batch) for _, batch in poll.result):
         expected = '[["poll", {key: [[offset, message], ...]}]]'
         raise malformed_value(poll.completion_line, "poll result", poll.result, expected)
     for _, batch in poll.result:
@@ -60,17 +60,17 @@ def _key_name(key: Any) -> str:
     return key if isinstance(key, str) else json.dumps(key)
 
 
-def _has_steps(value: Any, name: str, length: int) -> bool:
+def _is_step_list(value: Any, name: str, length: int) -> bool:
     return is_array(value) and all(is_array(step) and len(step) == length and step[0] == name for step in value)
 
 
-def _is_pair(pair: Any) -> bool:
+def _is_offset_message_pair(pair: Any) -> bool:
     return is_array(pair) and len(pair) == 2 and type(pair[0]) is int
 
 
-def _is_batch(batch: Any) -> bool:
+def _is_poll_result(batch: Any) -> bool:
     if batch is None:
         return True
     return isinstance(batch, dict) and all(
-        pairs is None or (is_array(pairs) and all(map(_is_pair, pairs))) for pairs in batch.values()
+        pairs is None or (is_array(pairs) and all(map(_is_offset_message_pair, pairs))) for pairs in batch.values()
     )

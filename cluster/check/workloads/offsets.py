@@ -30,8 +30,8 @@ from cluster.check.workloads.result import AnomalyLog, Reason, Result, build_res
 from cluster.check.workloads.values import value_of
 
 # The operations after which a client's next poll may start at any offset. Each begins a new *assignment*.
-_REPOSITIONING = ("assign", "subscribe", "crash")
-LOG_FUNCTIONS = ("send", "poll", *_REPOSITIONING, "commit_offsets", "list_committed_offsets")
+_REPOSITIONING_FUNCTIONS = ("assign", "subscribe", "crash")
+LOG_FUNCTIONS = ("send", "poll", *_REPOSITIONING_FUNCTIONS, "commit_offsets", "list_committed_offsets")
 
 
 def check_logs(operations: Sequence[Operation]) -> Result:
@@ -101,6 +101,7 @@ class _LogChecker:
             self._offsets.setdefault(key, []).append(offset)
 
     def _check_origins(self) -> None:
+        """Report polled messages that were never sent, or whose sends all failed."""
         first_polls: dict[tuple[str, Hashable], Operation] = {}
         for key, _, message, poll in self._polled.values():
             first_polls.setdefault((key, message), poll)
@@ -120,15 +121,15 @@ class _LogChecker:
                 is_subscribed[process] = operation.f == "subscribe"
             # A rebalance can move a subscriber at any time. Maelstrom's client advances even if its poll then fails.
             is_failed_poll = operation.f == "poll" and operation.outcome != "ok"
-            if operation.f in _REPOSITIONING or is_failed_poll or is_subscribed.get(process):
+            if operation.f in _REPOSITIONING_FUNCTIONS or is_failed_poll or is_subscribed.get(process):
                 positions.pop(process, None)
             position = positions.setdefault(process, {})
             for record in self._polls.get(operation, ()):
                 if record.key in position:
-                    self._check_successor(position[record.key], record)
+                    self._check_consecutive_records(position[record.key], record)
                 position[record.key] = record
 
-    def _check_successor(self, previous: LogRecord, record: LogRecord) -> None:
+    def _check_consecutive_records(self, previous: LogRecord, record: LogRecord) -> None:
         prefix = "int-" if previous.operation is record.operation else ""
         polls = (previous.operation, record.operation)
         key = record.key
@@ -147,8 +148,8 @@ class _LogChecker:
         """Report lost writes. Return whether a poll with an unknown outcome may explain another missing message."""
         indefinite_polls = (one for one in self._operations if one.f == "poll" and one.outcome == "info")
         certain_until = min((poll.invoked_at for poll in indefinite_polls), default=NEVER)
-        highest = _find_highest(self._polled.values())
-        highest_certain = _find_highest(
+        highest = _find_highest_offsets(self._polled.values())
+        highest_certain = _find_highest_offsets(
             record for record in self._polled.values() if record.operation.completed_at < certain_until
         )
         has_doubt = False
@@ -164,7 +165,7 @@ class _LogChecker:
         return has_doubt
 
 
-def _find_highest(records: Iterable[LogRecord]) -> dict[str, LogRecord]:
+def _find_highest_offsets(records: Iterable[LogRecord]) -> dict[str, LogRecord]:
     highest: dict[str, LogRecord] = {}
     for record in records:
         if record.key not in highest or record.offset > highest[record.key].offset:

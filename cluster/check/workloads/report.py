@@ -15,7 +15,7 @@ _STEPS_SHOWN_MAX = 8
 _VALUE_CHARS_MAX = 160
 
 # Templates for `Anomaly.details`. `on_key` is empty for a workload without keys.
-_SUMMARIES = {
+_ANOMALY_TEMPLATES = {
     "wrong-echo": "sent {sent}, received {received}",
     "duplicate-id": "ID {id} was generated twice",
     "lost": "acknowledged or read, but missing from a final read: {elements}",
@@ -48,7 +48,7 @@ _CYCLE_SUMMARIES = {
     "G-nonadjacent": "cycle with nonadjacent anti-dependencies",
     "G2": "cycle with adjacent anti-dependencies",
 }
-_REASONS = {
+_REASON_TEXTS = {
     Reason.NO_SUCCESS: "no operation succeeded",
     Reason.NO_WRITE: "no write succeeded",
     Reason.NO_READ: "no read returned any data",
@@ -63,7 +63,7 @@ _REASONS = {
     "read each key before writing it, so that the history shows the order",
 }
 # Templates for a `Dependency`, by kind and basis.
-_DEPENDENCIES: dict[tuple[str, Basis | None], str] = {
+_DEPENDENCY_TEMPLATES: dict[tuple[str, Basis | None], str] = {
     ("realtime", None): "{before} completed before {after} began",
     ("process", None): "the same process ran {before} before {after}",
     ("wr", None): "{after} read {earlier} in key {key}, which {before} wrote",
@@ -87,7 +87,7 @@ def summarize_result(result: Result) -> str:
     """Describe a result in one line: its first anomaly, or the reason why there is no verdict."""
     if result.anomalies:
         return summarize_anomaly(result.anomalies[0])
-    return _REASONS[result.reason] if result.reason else "no anomalies"
+    return _REASON_TEXTS[result.reason] if result.reason else "no anomalies"
 
 
 def summarize_anomaly(anomaly: Anomaly) -> str:
@@ -97,7 +97,7 @@ def summarize_anomaly(anomaly: Anomaly) -> str:
         return f"{name}: {_CYCLE_SUMMARIES[kind]} among {len(anomaly.cycle):,} transactions"
     details = {field: format_value(value, _VALUE_CHARS_MAX) for field, value in anomaly.details.items()}
     on_key = f" in key {details['key']}" if "key" in details else ""
-    summary = _SUMMARIES[anomaly.name].format(**details, on_key=on_key)
+    summary = _ANOMALY_TEMPLATES[anomaly.name].format(**details, on_key=on_key)
     if anomaly.details.get("indefinite"):
         summary += f", and no subset of the indefinite adds {details['indefinite']} makes up the difference"
     return f"{name}: {summary}"
@@ -135,7 +135,7 @@ def _explain_cycle(anomaly: Anomaly, locate: Callable[[Operation], str]) -> list
 def _describe_dependency(dependency: Dependency, names: dict[Operation, str]) -> str:
     before = names[dependency.before]
     after = names[dependency.after]
-    reason = _DEPENDENCIES[dependency.kind, dependency.basis].format(
+    reason = _DEPENDENCY_TEMPLATES[dependency.kind, dependency.basis].format(
         before=before,
         after=after,
         evidence=dependency.evidence and names[dependency.evidence],

@@ -37,13 +37,13 @@ class Reason(StrEnum):
 
 
 class Basis(StrEnum):
-    """How one value of a key is known to precede another. "The evidence" is the transaction `Dependency.evidence`."""
+    """How one value of a key is known to precede another. The comments call `Dependency.evidence` transaction E."""
 
-    LIST_ORDER = "list-order"  # the evidence read a list that has both elements
-    NOT_IN_LIST = "not-in-list"  # the evidence read a list that has only the earlier element
+    LIST_ORDER = "list-order"  # E read a list that has both elements
+    NOT_IN_LIST = "not-in-list"  # E read a list that has only the earlier element
     INITIAL = "initial"  # the earlier value is the initial state
     READ_THEN_WRITE = "read-then-write"  # the writer of the later value first read the earlier one
-    REALTIME = "realtime"  # the evidence wrote or read the earlier value, and completed before the later write began
+    REALTIME = "realtime"  # E wrote or read the earlier value, and completed before the later write began
 
 
 class Dependency(msgspec.Struct, frozen=True):

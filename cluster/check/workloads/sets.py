@@ -22,7 +22,7 @@ from cluster.check.workloads.values import identify, identify_all, is_array, mal
 _LOST_LISTED_MAX = 1_000
 _QUANTILES = {"p50": 0.5, "p99": 0.99, "max": 1.0}
 
-ByElement = dict[Hashable, Operation]
+OperationByElement = dict[Hashable, Operation]
 
 
 def check_set(operations: Sequence[Operation]) -> Result:
@@ -66,9 +66,9 @@ def _read_elements(read: Operation) -> tuple[Hashable, ...]:
     return identify_all(read.result)
 
 
-def _find_first_reads(reads: Iterable[Operation], log: AnomalyLog) -> ByElement:
+def _find_first_reads(reads: Iterable[Operation], log: AnomalyLog) -> OperationByElement:
     """Return the first read to complete with each element, and report duplicates."""
-    first_reads: ByElement = {}
+    first_reads: OperationByElement = {}
     for read in sorted(reads, key=lambda read: read.completed_at):
         elements = _read_elements(read)
         if len(set(elements)) < len(elements):
@@ -79,7 +79,8 @@ def _find_first_reads(reads: Iterable[Operation], log: AnomalyLog) -> ByElement:
     return first_reads
 
 
-def _check_origins(first_reads: ByElement, adds: Iterable[Operation], log: AnomalyLog) -> None:
+def _check_origins(first_reads: OperationByElement, adds: Iterable[Operation], log: AnomalyLog) -> None:
+    """Report elements that were read but never added, or whose adds all failed."""
     attempts: dict[Hashable, list[Operation]] = {}
     for add in adds:
         attempts.setdefault(identify(add.value), []).append(add)
@@ -91,12 +92,12 @@ def _check_origins(first_reads: ByElement, adds: Iterable[Operation], log: Anoma
             log.add("aborted-read", earlier[0], read, element=value_of(element))
 
 
-def _find_last_misses(known: ByElement, reads: Sequence[Operation]) -> ByElement:
+def _find_last_misses(known: OperationByElement, reads: Sequence[Operation]) -> OperationByElement:
     """Return, for each element, the last read that lacks it although it was known when that read began.
 
     Only the elements of one read are carried to the next, so the time is linear in the size of the history.
     """
-    misses: ByElement = {}
+    misses: OperationByElement = {}
     remaining = list(known)
     for read in reversed(reads):
         present = set(_read_elements(read))
@@ -109,7 +110,7 @@ def _find_last_misses(known: ByElement, reads: Sequence[Operation]) -> ByElement
     return misses
 
 
-def _report_lost(lost: ByElement, known: ByElement) -> list[Anomaly]:
+def _report_lost(lost: OperationByElement, known: OperationByElement) -> list[Anomaly]:
     if not lost:
         return []
     elements = sorted(lost, key=lambda element: known[element].completed_at)
@@ -118,7 +119,9 @@ def _report_lost(lost: ByElement, known: ByElement) -> list[Anomaly]:
     return [Anomaly("lost", (known[first], lost[first]), details, count=len(lost))]
 
 
-def _measure_propagation(elements: Iterable[Hashable], known: ByElement, last_misses: ByElement) -> dict[str, float]:
+def _measure_propagation(
+    elements: Iterable[Hashable], known: OperationByElement, last_misses: OperationByElement
+) -> dict[str, float]:
     """Return quantiles of the time from when an element is known until the last read that misses it begins.
 
     This is Maelstrom's `stable-latencies`. The result is empty if the history has no times.

@@ -16,7 +16,7 @@ from cluster.check.formats.entry import Malformed
 _SHOWN_CHARS_MAX = 60
 
 
-class _Compound(msgspec.Struct, frozen=True):
+class _JsonIdentity(msgspec.Struct, frozen=True):
     """The identity of a boolean, array or object: its canonical JSON text."""
 
     text: str
@@ -28,7 +28,7 @@ def identify(value: Any) -> Hashable:
     if kind is int or kind is str or kind is float or value is None:
         scalar: Hashable = value
         return scalar
-    return _Compound(json.dumps(_normalize_numbers(value), sort_keys=True))
+    return _JsonIdentity(json.dumps(_normalize_numbers(value), sort_keys=True))
 
 
 def identify_all(values: Sequence[Any]) -> tuple[Hashable, ...]:
@@ -40,7 +40,7 @@ def identify_all(values: Sequence[Any]) -> tuple[Hashable, ...]:
 
 def value_of(identity: Hashable) -> Any:
     """Return the JSON value that has this identity."""
-    return json.loads(identity.text) if isinstance(identity, _Compound) else identity
+    return json.loads(identity.text) if isinstance(identity, _JsonIdentity) else identity
 
 
 def _normalize_numbers(value: Any) -> Any:
@@ -57,9 +57,9 @@ def is_array(value: Any) -> TypeGuard[Sequence[Any]]:
     return type(value) is tuple or type(value) is list
 
 
-def malformed_value(line: int, subject: str, value: Any, expected: str) -> Malformed:
+def malformed_value(line: int, description: str, value: Any, expected: str) -> Malformed:
     """Build the error for a value that has the wrong shape."""
-    return Malformed(line, f"invalid {subject} {format_value(value)}: expected {expected}")
+    return Malformed(line, f"invalid {description} {format_value(value)}: expected {expected}")
 
 
 def format_value(value: Any, chars_max: int = _SHOWN_CHARS_MAX) -> str:

@@ -103,7 +103,7 @@ class RegisterCheck:
                 (culprit.node,), _unquote(finding.key) or "", _values_of(culprit), culprit.f, int(culprit.process)
             )
             return FinalResult(self._violated(detail), _describe_witness(witness), vacuous)
-        covers_all_unknown = len(keys) < VIOLATIONS_MAX and checker.keys < Bounds().keys_max
+        covers_all_unknown = len(keys) < VIOLATIONS_MAX and checker.key_count < Bounds().keys_max
         if result.verdict == LINEARIZABLE and not checker.violations and covers_all_unknown:
             status = CheckStatus(OK, status.checked, "")
         return FinalResult(status, live_witness, vacuous)
@@ -127,8 +127,10 @@ def _values_of(operation: Operation) -> tuple[str | None, ...]:
 
 def _describe_witness(witness: Witness) -> tuple[str, ...]:
     start = _unquote(witness.value_before) if isinstance(witness.value_before, str) else None
-    heading = f"key {_unquote(witness.key)}, starting with {start or 'no value'}; {witness.omitted} operations omitted"
-    return (heading, *map(_describe_entry, witness.shown))
+    heading = (
+        f"key {_unquote(witness.key)}, starting with {start or 'no value'}; {witness.omitted_count} operations omitted"
+    )
+    return (heading, *map(_describe_entry, witness.operations))
 
 
 def _describe_entry(entry: WitnessOperation) -> str:
@@ -136,7 +138,7 @@ def _describe_entry(entry: WitnessOperation) -> str:
     is_open = entry.returned_at is None
     end = "…" if is_open else f"{(operation.returned_ns or 0) / 1e9:.4f}"
     action = _describe_action(operation.f, _values_of(operation))
-    remark = "  ← not linearizable" if entry.culprit else ""
+    remark = "  ← not linearizable" if entry.is_culprit else ""
     outcome = " (outcome unknown)" if is_open else " (failed)" * (operation.outcome == "fail")
     begin = f"{(operation.invoked_ns or 0) / 1e9:.4f}"
     return f"{begin} to {end} s: c{operation.process} {action} on {operation.node}{outcome}{remark}"

@@ -15,7 +15,7 @@ def lines(text: str) -> list[HistoryLine]:
 
 def test_healthy_run_has_no_outage() -> None:
     measured = measure_availability(lines("0 1 invoke\n10 1 ok\n5000 1 invoke\n5020 1 ok"))
-    assert (measured.longest_us, measured.unavailable_ms, measured.outages) == (20 * MS, 0, ())
+    assert (measured.longest_gap_us, measured.unavailable_ms, measured.outages) == (20 * MS, 0, ())
 
 
 def test_gap_runs_from_first_invocation_to_next_ok() -> None:
@@ -48,8 +48,8 @@ def test_unfinished_gap_ends_at_the_last_record() -> None:
 def test_short_gaps_are_not_summed_but_the_longest_is_reported() -> None:
     text = "0 1 invoke\n80 1 ok\n90 1 invoke\n180 1 ok"
     measured = measure_availability(lines(text))
-    assert (measured.unavailable_ms, measured.longest_us) == (0, 90 * MS)
-    assert measure_availability(lines(text), floor_us=50 * MS).unavailable_ms == 170
+    assert (measured.unavailable_ms, measured.longest_gap_us) == (0, 90 * MS)
+    assert measure_availability(lines(text), outage_min_us=50 * MS).unavailable_ms == 170
 
 
 def test_slow_workload_that_always_fails_fast_is_an_outage() -> None:

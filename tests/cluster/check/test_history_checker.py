@@ -334,7 +334,7 @@ def test_excerpts_cause_no_false_verdict(size: int, monkeypatch: pytest.MonkeyPa
     ):
         monkeypatch.setattr(judging, name, value)
     monkeypatch.setattr(linearizations, "_SLICE_STEPS", 1)
-    monkeypatch.setattr(excerpt, "_NEARBY_OPERATIONS", 2 * size)
+    monkeypatch.setattr(excerpt, "_PRECEDING_OPERATIONS_KEPT", 2 * size)
     for seed in range(202_000, 202_000 + seeds):
         rng = random.Random(seed)
         values = list("abc")[: rng.randrange(1, 4)]
@@ -387,7 +387,7 @@ def test_hard_register_falls_back_to_search(monkeypatch: pytest.MonkeyPatch) -> 
         ("HIGH_CONCURRENCY_STEPS_MAX", 1),
     ):
         monkeypatch.setattr(register, name, value)
-    monkeypatch.setattr(burst, "BUDGET_STEPS", 1)
+    monkeypatch.setattr(burst, "SEARCH_STEPS_MAX", 1)
     search_started = 0
     for seed in range(300):
         rng = random.Random(seed)

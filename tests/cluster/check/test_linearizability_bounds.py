@@ -66,7 +66,7 @@ def test_keys_beyond_the_limit_are_unknown() -> None:
     for key in ("a", "b", "c"):
         for line in history("1 invoke w v\n1 ok w v", key):
             checker.feed(line)
-    assert (checker.keys, checker.state) == (2, "unknown")
+    assert (checker.key_count, checker.state) == (2, "unknown")
 
 
 def test_retired_key_is_restored_with_its_value() -> None:
@@ -74,7 +74,7 @@ def test_retired_key_is_restored_with_its_value() -> None:
     for line in history("1 invoke w a\n1 ok w a"):
         checker.feed(line)
     checker.retire("x")
-    assert (checker.keys, checker.checked) == (0, 1)
+    assert (checker.key_count, checker.checked) == (0, 1)
     for line in history("1 invoke r\n1 ok r a"):
         assert checker.feed(line) is None
     checker.retire("x")
@@ -87,7 +87,7 @@ def test_unsettled_key_is_not_retired(open_end: str) -> None:
     for line in history(f"1 invoke w a\n1 ok w a\n{open_end}"):
         checker.feed(line)
     checker.retire("x")
-    assert checker.keys == 1
+    assert checker.key_count == 1
 
 
 def test_evicted_retired_key_is_unknown() -> None:
@@ -105,16 +105,16 @@ def test_forgotten_key_is_freed_despite_an_indeterminate_write() -> None:
     checker = LiveChecker()
     for line in history("1 invoke w a\n1 ok w a\n2 invoke w b\n2 info w b"):
         checker.feed(line)
-    assert checker.idle("x")
+    assert checker.is_idle("x")
     assert checker.forget("x") is None
-    assert (checker.keys, checker.checked, checker.state) == (0, 2, "ok")
+    assert (checker.key_count, checker.checked, checker.state) == (0, 2, "ok")
 
 
 def test_key_with_a_pending_operation_is_not_idle() -> None:
     checker = LiveChecker()
     for line in history("1 invoke w a\n1 ok w a\n2 invoke w b"):
         checker.feed(line)
-    assert not checker.idle("x")
+    assert not checker.is_idle("x")
 
 
 def test_buffered_operations_are_checked_when_a_key_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -128,7 +128,7 @@ def test_buffered_operations_are_checked_when_a_key_is_forgotten(monkeypatch: py
         lines = history(f"{CROWD}\n4 invoke r\n4 ok r {answer}")
         assert [checker.feed(line) for line in lines] == [None] * len(lines)
         verdicts.append(checker.forget("x"))
-        assert checker.keys == 0
+        assert checker.key_count == 0
     assert verdicts[0] is None
     assert verdicts[1] is not None
     assert "nonsense" in verdicts[1].evidence

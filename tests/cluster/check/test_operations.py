@@ -52,8 +52,8 @@ def test_records_are_paired_with_outcomes() -> None:
     assert (write.value, write.outcome, write.returned_at, write.completed_at) == ("5", "info", NEVER, 4)
     assert (read.value, read.outcome, read.invoked_at, read.returned_at, read.node) == ("5", "ok", 2, 3, "n3")
     assert (cas.expect, cas.value, cas.outcome, cas.returned_at) == ("5", None, "", NEVER)
-    assert [operation.constrains for operation in (write, read, cas)] == [True, True, True]
-    assert (read.as_of(2).outcome, read.as_of(2).constrains, read.as_of(3)) == ("", False, read)
+    assert [operation.affects_linearizability for operation in (write, read, cas)] == [True, True, True]
+    assert (read.as_of(2).outcome, read.as_of(2).affects_linearizability, read.as_of(3)) == ("", False, read)
 
 
 def test_pairs_are_keyed_only_if_all_values_are_pairs() -> None:

@@ -51,17 +51,20 @@ def test_stale_read_witness_has_two_operations() -> None:
         )
     )
     assert found is not None
-    assert [words(shown.operation) for shown in found.shown] == ['write "b" at n3', 'read "a" at n1']
-    assert (found.key, found.value_before, found.omitted) == ('"x"', '"a"', 5)
-    culprit = found.shown[-1]
-    assert (culprit.culprit, culprit.possible_values) == (True, ('"b"', '"open"'))
+    assert [words(shown.operation) for shown in found.operations] == ['write "b" at n3', 'read "a" at n1']
+    assert (found.key, found.value_before, found.omitted_count) == ('"x"', '"a"', 5)
+    culprit = found.operations[-1]
+    assert (culprit.is_culprit, culprit.possible_values) == (True, ('"b"', '"open"'))
     assert culprit.operation.node == "n1"
 
 
 def test_witness_includes_a_failed_write_that_was_observed() -> None:
     found = first_witness(entries(history("1 invoke w a\n2 invoke r\n2 ok r a\n1 fail w a")))
     assert found is not None
-    assert [(shown.operation.outcome, shown.culprit) for shown in found.shown] == [("fail", True), ("ok", False)]
+    assert [(shown.operation.outcome, shown.is_culprit) for shown in found.operations] == [
+        ("fail", True),
+        ("ok", False),
+    ]
 
 
 def test_witness_starts_from_a_possible_value() -> None:
@@ -85,12 +88,12 @@ def test_witness_starts_from_a_possible_value() -> None:
         )
     )
     assert found is not None
-    assert (found.value_before, [words(shown.operation) for shown in found.shown]) == (
+    assert (found.value_before, [words(shown.operation) for shown in found.operations]) == (
         '"b"',
         ['write "c" at n2', 'read "b" at n3'],
     )
     assert found.reason is not None
-    assert (found.reason.kind, found.reason.operation) == ("overwritten", found.shown[0].operation)
+    assert (found.reason.kind, found.reason.operation) == ("overwritten", found.operations[0].operation)
 
 
 REASONS = {
@@ -107,13 +110,13 @@ def test_witness_states_its_reason(kind: str) -> None:
     assert found is not None
     assert found.reason is not None
     assert (found.reason.kind, found.reason.value) == (kind, '"z"')
-    shown = [entry.operation for entry in found.shown]
+    shown = [entry.operation for entry in found.operations]
     assert (found.reason.operation in shown) == (kind in ("failed", "overwritten"))
 
 
 def proves(found: Witness) -> bool:
     """Return whether the operations shown are non-linearizable by themselves."""
-    shown = [entry.operation for entry in found.shown if entry.operation.outcome != "fail"]
+    shown = [entry.operation for entry in found.operations if entry.operation.outcome != "fail"]
     return LinearizationSearch(LinearizationGraph(shown), found.value_before).advance(100_000) is False
 
 
@@ -126,13 +129,13 @@ def test_witness_is_non_linearizable_by_itself(seeds: int) -> None:
         found = first_witness(entries(lines))
         if found is not None:
             assert proves(found), seed
-            culprit = next(entry for entry in found.shown if entry.culprit).operation
-            possible_values = next(entry.possible_values for entry in found.shown if entry.culprit)
+            culprit = next(entry for entry in found.operations if entry.is_culprit).operation
+            possible_values = next(entry.possible_values for entry in found.operations if entry.is_culprit)
             assert (
                 possible_values is None
                 or (culprit.value if culprit.f == "read" else culprit.expect) not in possible_values
             ), seed
-            sizes.append(len(found.shown))
+            sizes.append(len(found.operations))
     assert len(sizes) > seeds // 2
     assert sum(sizes) / len(sizes) < 4
 
@@ -148,8 +151,8 @@ def test_witness_from_a_long_history_is_small(clients: int) -> None:
     found = first_witness(entries(lines))
     assert found is not None
     assert proves(found)
-    assert len(found.shown) <= 4
-    assert found.shown[-1].operation.node == "n9"
+    assert len(found.operations) <= 4
+    assert found.operations[-1].operation.node == "n9"
 
 
 @pytest.mark.parametrize("operations", exhaustive_except([100, 600], [100]))
@@ -160,7 +163,7 @@ def test_witness_of_an_append_history_is_small(operations: int) -> None:
     found = first_witness(read(objects.text(records)))
     assert found is not None
     assert proves(found)
-    assert len(found.shown) <= 8
+    assert len(found.operations) <= 8
 
 
 def test_cost_is_independent_of_history_length(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -180,7 +183,7 @@ def test_cost_is_independent_of_history_length(monkeypatch: pytest.MonkeyPatch) 
         lines[reads[0]] = type(lines[0])(lines[reads[0]].process, "ok", "read", lines[reads[0]].key, old, 0, "n9")
         found = first_witness(entries(lines))
         assert found is not None
-        assert (found.proven, proves(found)) == (True, True)
-        assert len(found.shown) <= 4
+        assert (found.is_proven, proves(found)) == (True, True)
+        assert len(found.operations) <= 4
         work.append(sum(looked))
     assert work[1] < 2 * work[0] + 1_000, work

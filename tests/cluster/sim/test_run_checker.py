@@ -36,7 +36,7 @@ def use_generations(judge: RunChecker, first: int, count: int) -> None:
 def test_old_keys_are_retired_despite_indeterminate_writes() -> None:
     checker = judge()
     use_generations(checker, 0, 10 * HOT_KEYS_KEPT)
-    assert checker._checker.keys == HOT_KEYS_KEPT
+    assert checker._checker.key_count == HOT_KEYS_KEPT
     assert checker._checker.checked == 2 * 10 * HOT_KEYS_KEPT
 
 
@@ -73,4 +73,4 @@ def test_long_run_with_faults_tracks_only_recent_keys() -> None:
     world.run(200_000)
     assert world.checker.counters.unknown > 20, "some keys must have indeterminate writes"
     assert world.keys.key_generation > 20
-    assert world.checker._checker.keys <= HOT_KEYS_KEPT
+    assert world.checker._checker.key_count <= HOT_KEYS_KEPT

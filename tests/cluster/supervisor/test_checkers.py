@@ -287,7 +287,7 @@ def _eras(bench: Bench, count: int) -> int:
             now=at_us,
         )
         bench.judges.tick(at_us + 1_000_000)
-        most = max(most, bench.judges._checker.keys)
+        most = max(most, bench.judges._checker.key_count)
     return most
 
 
@@ -309,7 +309,7 @@ def test_old_key_is_fully_checked_and_its_violation_is_kept() -> None:
     )
     bench.judges.tick(1_000_000)
     bench.judges.tick(200_000_000)
-    assert bench.judges._checker.keys == 0
+    assert bench.judges._checker.key_count == 0
     assert bench.light("linearizable")[0] == "violated"
 
 

@@ -9,7 +9,7 @@ import pytest
 from cluster.check.formats import read
 from cluster.check.history_checker import check_history
 from cluster.check.operations import build_operations
-from cluster.check.reporting.witness_diagram import VALUE_MAX, draw_witness
+from cluster.check.reporting.witness_diagram import VALUE_CHARS_MAX, draw_witness
 from cluster.check.witness import Witness, build_witness
 
 
@@ -48,7 +48,7 @@ def test_labels_appear_in_the_lanes_when_they_fit() -> None:
 
 def test_very_long_value_is_elided_with_a_note() -> None:
     text = " ".join(draw_witness(stale("1" * 900, "2"), 80))
-    assert f"({900 - VALUE_MAX:,} characters omitted" in re.sub(r"\s+", " ", text)
+    assert f"({900 - VALUE_CHARS_MAX:,} characters omitted" in re.sub(r"\s+", " ", text)
 
 
 def test_long_names_leave_room_for_the_lanes() -> None:

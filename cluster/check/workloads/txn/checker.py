@@ -26,7 +26,7 @@ from cluster.check.workloads.txn.versions import UnorderedWrites
 
 # Maps an anomaly to the cycle class of equal severity: a model prohibits both or neither. An anomaly that is not listed
 # is always prohibited.
-_SEVERITY = {
+_EQUIVALENT_CYCLE = {
     "G1a": "G1c",
     "G1b": "G1c",
     "lost-update": "G-single",
@@ -36,23 +36,23 @@ _SEVERITY = {
 
 
 def check_list_append(operations: Sequence[Operation], consistency: Sequence[str] = ()) -> Result:
-    return _Checker(operations, resolve_models(consistency), has_lists=True).check()
+    return _Checker(operations, resolve_models(consistency), is_list_append=True).check()
 
 
 def check_rw_register(operations: Sequence[Operation], consistency: Sequence[str] = ()) -> Result:
-    return _Checker(operations, resolve_models(consistency), has_lists=False).check()
+    return _Checker(operations, resolve_models(consistency), is_list_append=False).check()
 
 
-def _severity(anomaly: Anomaly) -> str:
-    return _SEVERITY.get(anomaly.name, CYCLES[0])
+def _equivalent_cycle(anomaly: Anomaly) -> str:
+    return _EQUIVALENT_CYCLE.get(anomaly.name, CYCLES[0])
 
 
 class _Checker:
-    def __init__(self, operations: Sequence[Operation], model_names: tuple[str, ...], *, has_lists: bool) -> None:
+    def __init__(self, operations: Sequence[Operation], model_names: tuple[str, ...], *, is_list_append: bool) -> None:
         self._model_names = model_names
         self._models = [MODELS[name] for name in model_names]
-        self._has_lists = has_lists
-        self._transactions, self._keys = parse_transactions(operations, "append" if has_lists else "w")
+        self._has_lists = is_list_append
+        self._transactions, self._keys = parse_transactions(operations, "append" if is_list_append else "w")
         self._graph = Graph(self._transactions)
         self._orders_added = {""}
         self._unordered: dict[Hashable, UnorderedWrites] = {}
@@ -64,9 +64,9 @@ class _Checker:
             models = [model for model in self._models if model.order == order]
             # A cycle without these edges is stronger evidence, and would be found again.
             if models and not any(anomaly.cycle for anomaly in prohibited):
-                self._add_order(order)
+                self._add_order_edges(order)
                 prohibited += _select_prohibited(find_cycles(self._graph, order), models)
-        prohibited.sort(key=lambda anomaly: CYCLES.index(_severity(anomaly)))
+        prohibited.sort(key=lambda anomaly: CYCLES.index(_equivalent_cycle(anomaly)))
         metrics: dict[str, int | float] = {
             "committed": sum(transaction.is_committed for transaction in self._transactions),
             "keys": len(self._keys),
@@ -94,7 +94,7 @@ class _Checker:
                 self._unordered[history.key] = writes
         return log.anomalies()
 
-    def _add_order(self, order: str) -> None:
+    def _add_order_edges(self, order: str) -> None:
         if order in self._orders_added:
             return
         self._orders_added.add(order)
@@ -122,13 +122,13 @@ class _Checker:
         if not self._unordered or not model.prohibits("G-single") or (self._has_lists and not is_snapshot):
             return True
         # A schedule for a stricter model is also one for this model, and real time narrows the search the most.
-        self._add_order("realtime")
+        self._add_order_edges("realtime")
         attempts = dict.fromkeys([("realtime", False), ("realtime", is_snapshot), (model.order, is_snapshot)])
         return any(
-            find_schedule(self._graph, self._unordered.values(), order, is_snapshot=has_snapshots)
+            find_schedule(self._graph, self._unordered.values(), order, is_snapshot_isolation=has_snapshots)
             for order, has_snapshots in attempts
         )
 
 
 def _select_prohibited(anomalies: list[Anomaly], models: Sequence[Model]) -> list[Anomaly]:
-    return [anomaly for anomaly in anomalies if any(model.prohibits(_severity(anomaly)) for model in models)]
+    return [anomaly for anomaly in anomalies if any(model.prohibits(_equivalent_cycle(anomaly)) for model in models)]

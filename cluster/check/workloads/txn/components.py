@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-Successors = dict[int, list[int]]
-_FINISHED = 1 << 62
+Successors = dict[int, list[int]]  # a graph: each node with the targets of its edges
+_FINISHED = 1 << 62  # the low-link value of a node whose component is complete
 
 
 def find_cyclic_components(successors: Successors) -> Iterator[list[int]]:

@@ -37,19 +37,19 @@ _VISITS_PER_VERTEX = 8
 _VISITS_RESERVE = 1_000_000
 
 Pattern = tuple[dict[int, int], ...]  # for each state, the next state by edge kind
-# The transitions of an automaton state: the edge kinds that G0 allows (`_WRITES`), and those that G1c allows
-# (`_FLOWS`). All of them lead to state 0.
-_WRITES = dict.fromkeys((WW, PROCESS, REALTIME), 0)
-_FLOWS = {**_WRITES, WR: 0}
-_G0: Pattern = (_WRITES,)
-_G1C: Pattern = (_FLOWS,)
+# The transitions of an automaton state, from edge kind to next state. These two lead to state 0 on every kind of edge
+# that G0 or G1c allows.
+_G0_TRANSITIONS = dict.fromkeys((WW, PROCESS, REALTIME), 0)
+_G1C_TRANSITIONS = {**_G0_TRANSITIONS, WR: 0}
+_G0: Pattern = (_G0_TRANSITIONS,)
+_G1C: Pattern = (_G1C_TRANSITIONS,)
 # State 1: the path has an rw edge.
-_SINGLE: Pattern = (_FLOWS | dict.fromkeys(ANTI_DEPENDENCIES, 1), dict.fromkeys(_FLOWS, 1))
+_G_SINGLE: Pattern = (_G1C_TRANSITIONS | dict.fromkeys(ANTI_DEPENDENCIES, 1), dict.fromkeys(_G1C_TRANSITIONS, 1))
 # State 1: the last edge was rw.
-_NONADJACENT: Pattern = (_FLOWS | dict.fromkeys(ANTI_DEPENDENCIES, 1), _FLOWS)
-_ANY: Pattern = (_FLOWS | dict.fromkeys(ANTI_DEPENDENCIES, 0),)
+_G_NONADJACENT: Pattern = (_G1C_TRANSITIONS | dict.fromkeys(ANTI_DEPENDENCIES, 1), _G1C_TRANSITIONS)
+_ANY_CYCLE: Pattern = (_G1C_TRANSITIONS | dict.fromkeys(ANTI_DEPENDENCIES, 0),)
 
-Step = tuple[int, Edge, int]  # a dependency: its source, its first edge and its target
+CycleEdge = tuple[int, Edge, int]  # a dependency: its source, its first edge and its target
 
 
 def find_cycles(graph: Graph, order: str) -> list[Anomaly]:
@@ -58,7 +58,7 @@ def find_cycles(graph: Graph, order: str) -> list[Anomaly]:
     `order` selects the edges to follow besides ww, wr and rw: "" (none), "process" or "realtime".
     """
     search = _CycleSearch(graph, KINDS_BY_ORDER[order])
-    cycles: dict[str, list[list[Step]]] = {}
+    cycles: dict[str, list[list[CycleEdge]]] = {}
     for nodes in search.find_components():
         cycle = search.find_most_severe(nodes)
         cycles.setdefault(_classify(cycle), []).append(cycle)
@@ -66,10 +66,10 @@ def find_cycles(graph: Graph, order: str) -> list[Anomaly]:
 
 
 class _CycleSearch:
-    def __init__(self, graph: Graph, kinds: Sequence[int]) -> None:
+    def __init__(self, graph: Graph, edge_kinds: Sequence[int]) -> None:
         self._edges = graph.edges
         self._first_junction = len(graph.transactions)
-        self._kinds = kinds
+        self._kinds = edge_kinds
         self._visits_left = _VISITS_RESERVE
 
     def find_components(self) -> Iterator[list[int]]:
@@ -79,22 +79,22 @@ class _CycleSearch:
         }
         return find_cyclic_components(successors)
 
-    def find_most_severe(self, nodes: list[int]) -> list[Step]:
+    def find_most_severe(self, nodes: list[int]) -> list[CycleEdge]:
         """Return a short cycle of the most severe class in a strongly connected component."""
         self._visits_left = max(self._visits_left, 0) + _VISITS_PER_VERTEX * len(nodes)
         # Each pattern includes the more severe ones, so each search can be confined to the cycles of the previous one.
-        pattern = _ANY
-        product = self._build_product(nodes, _ANY)
-        for stricter in (_NONADJACENT, _G1C, _G0):
+        pattern = _ANY_CYCLE
+        product = self._build_product(nodes, _ANY_CYCLE)
+        for stricter in (_G_NONADJACENT, _G1C, _G0):
             cyclic = _keep_cycles(self._build_product(_nodes_of(product), stricter))
             if not cyclic:
                 break
             pattern = stricter
             product = cyclic
-        cycle = self._find_shortest(product, pattern)
-        if pattern is _NONADJACENT and _count_anti_dependencies(cycle) > 1:
+        cycle = self._find_shortest_cycle(product, pattern)
+        if pattern is _G_NONADJACENT and _count_anti_dependencies(cycle) > 1:
             self._visits_left = max(self._visits_left, 0) + _VISITS_PER_VERTEX * len(nodes)
-            return self._find_shortest(self._build_product(_nodes_of(product), _SINGLE), _SINGLE) or cycle
+            return self._find_shortest_cycle(self._build_product(_nodes_of(product), _G_SINGLE), _G_SINGLE) or cycle
         return cycle
 
     def _build_product(self, nodes: list[int], pattern: Pattern) -> Successors:
@@ -112,20 +112,20 @@ class _CycleSearch:
                 ]
         return product
 
-    def _find_shortest(self, product: Successors, pattern: Pattern) -> list[Step]:
-        """Search from one transaction after another, until the work limit. Only `_SINGLE` can have no result."""
+    def _find_shortest_cycle(self, product: Successors, pattern: Pattern) -> list[CycleEdge]:
+        """Search from one transaction after another, until the work limit. Only `_G_SINGLE` can have no result."""
         starts = deque(vertex for vertex in product if vertex % 2 == 0 and vertex // 2 < self._first_junction)
         tried: set[int] = set()
-        best: list[Step] = []
+        best: list[CycleEdge] = []
         while starts and len(best) != 2 and (self._visits_left > 0 or not tried):
             start = starts.popleft()
             if start in tried or start not in product:
                 continue
             tried.add(start)
-            goal = start + 1 if pattern is _SINGLE else start
+            goal = start + 1 if pattern is _G_SINGLE else start
             path = self._find_path(product, start, goal, len(best) - 1 if best else len(product))
             if path:
-                best = _remove_detour(self._to_steps(path, pattern))
+                best = _remove_detour(self._to_cycle_edges(path, pattern))
                 # A shorter cycle is most likely to share a transaction with this one.
                 starts.extendleft(2 * source for source, _, _ in best)
         return best
@@ -150,7 +150,7 @@ class _CycleSearch:
             frontier = following
         return []
 
-    def _to_steps(self, path: list[int], pattern: Pattern) -> list[Step]:
+    def _to_cycle_edges(self, path: list[int], pattern: Pattern) -> list[CycleEdge]:
         """Convert a path of vertices to dependencies between transactions."""
         departures = []
         for vertex, following in pairwise(path):
@@ -187,24 +187,24 @@ def _trace_back(parents: dict[int, int], end: int) -> list[int]:
     return path[::-1]
 
 
-def _remove_detour(steps: list[Step]) -> list[Step]:
+def _remove_detour(walk: list[CycleEdge]) -> list[CycleEdge]:
     """Return a simple cycle from a closed walk, which may reach a transaction once in each state.
 
     A shortest walk does so first by an rw edge and then by another kind. The loop in between thus matches the pattern.
     """
     arrivals: dict[int, int] = {}
-    for index, (_, _, target) in enumerate(steps):
+    for index, (_, _, target) in enumerate(walk):
         if target in arrivals:
-            return steps[arrivals[target] + 1 : index + 1]
+            return walk[arrivals[target] + 1 : index + 1]
         arrivals[target] = index
-    return steps
+    return walk
 
 
-def _count_anti_dependencies(cycle: list[Step]) -> int:
+def _count_anti_dependencies(cycle: list[CycleEdge]) -> int:
     return sum(edge[1] in ANTI_DEPENDENCIES for _, edge, _ in cycle)
 
 
-def _classify(cycle: list[Step]) -> str:
+def _classify(cycle: list[CycleEdge]) -> str:
     kinds = [edge[1] for _, edge, _ in cycle]
     anti_dependencies = _count_anti_dependencies(cycle)
     if not anti_dependencies:
@@ -220,7 +220,7 @@ def _classify(cycle: list[Step]) -> str:
     return name if all(kind in KINDS_BY_ORDER[""] for kind in kinds) else f"{name}-realtime"
 
 
-def _build_anomaly(graph: Graph, name: str, cycle: list[Step], count: int) -> Anomaly:
+def _build_anomaly(graph: Graph, name: str, cycle: list[CycleEdge], count: int) -> Anomaly:
     first = min(range(len(cycle)), key=lambda index: cycle[index][0])
     dependencies: list[Dependency] = []
     for step in cycle[first:] + cycle[:first]:
@@ -233,8 +233,8 @@ def _build_anomaly(graph: Graph, name: str, cycle: list[Step], count: int) -> An
     return Anomaly(name, tuple(dict.fromkeys(operations)), cycle=tuple(dependencies), count=count)
 
 
-def _build_dependency(graph: Graph, step: Step) -> Dependency:
-    source, (_, kind, label), target = step
+def _build_dependency(graph: Graph, cycle_edge: CycleEdge) -> Dependency:
+    source, (_, kind, label), target = cycle_edge
     before = graph.transactions[source]
     after = graph.transactions[target]
     if label is None:

@@ -33,8 +33,11 @@ KINDS_BY_ORDER: Final = {
 }
 
 
-class Label(NamedTuple):
-    """The facts behind a data dependency; see `Dependency`. If `later` is None, it is the target's last write."""
+class EdgeLabel(NamedTuple):
+    """The key and the two values that a ww, wr or rw edge is based on. `result.Dependency` describes the fields.
+
+    If `later` is None, the later value is the target transaction's last write to the key.
+    """
 
     key: Hashable
     earlier: Hashable
@@ -43,7 +46,7 @@ class Label(NamedTuple):
     evidence: Transaction | None = None
 
 
-Edge = tuple[int, int, Label | None]  # target, kind, label
+Edge = tuple[int, int, EdgeLabel | None]  # target, kind, label
 
 
 class Graph:
@@ -53,7 +56,7 @@ class Graph:
         self.transactions = transactions
         self.edges: list[list[Edge]] = [[] for _ in transactions]
 
-    def add(self, source: int, target: int, kind: int, label: Label | None = None) -> None:
+    def add_edge(self, source: int, target: int, kind: int, label: EdgeLabel | None = None) -> None:
         if source != target:
             self.edges[source].append((target, kind, label))
 
@@ -70,7 +73,7 @@ class Graph:
         return junctions[::-1]
 
     def add_anti_dependencies(
-        self, readers: Sequence[Transaction], writers: Sequence[Transaction], label: Label
+        self, readers: Sequence[Transaction], writers: Sequence[Transaction], label: EdgeLabel
     ) -> None:
         """Add rw dependencies from the readers of one version to the writers of later versions.
 
@@ -86,10 +89,10 @@ class Graph:
             if reader.node in nodes:
                 updaters.append(reader)
             else:
-                self.add(reader.node, junction, RW, label)
+                self.add_edge(reader.node, junction, RW, label)
         if len(updaters) == 1:  # it bypasses the junction, which leads back to it
             for node in nodes:
-                self.add(updaters[0].node, node, RW, label)
+                self.add_edge(updaters[0].node, node, RW, label)
 
     def add_process_order(self) -> None:
         """Order each acknowledged transaction before the later ones of its process."""
@@ -97,7 +100,7 @@ class Graph:
         for transaction in self.transactions:
             process = transaction.operation.process
             if transaction.is_committed and process in last_acknowledged:
-                self.add(last_acknowledged[process], transaction.node, PROCESS)
+                self.add_edge(last_acknowledged[process], transaction.node, PROCESS)
             if transaction.operation.outcome == "ok":
                 last_acknowledged[process] = transaction.node
 
@@ -109,4 +112,4 @@ class Graph:
         for transaction in committed:
             first_later = bisect_right(starts, transaction.operation.completed_at)
             if first_later < len(junctions):
-                self.add(transaction.node, junctions[first_later], REALTIME)
+                self.add_edge(transaction.node, junctions[first_later], REALTIME)

@@ -12,7 +12,7 @@ from itertools import pairwise
 from typing import Any
 
 from cluster.check.workloads.result import AnomalyLog, Basis
-from cluster.check.workloads.txn.graph import RW, WR, WW, Graph, Label
+from cluster.check.workloads.txn.graph import RW, WR, WW, EdgeLabel, Graph
 from cluster.check.workloads.txn.transactions import KeyHistory, Read, Transaction
 from cluster.check.workloads.txn.versions import UnorderedWrites, check_final_write, check_lost_update, check_origin
 from cluster.check.workloads.values import value_of
@@ -93,7 +93,7 @@ def _external_reads(history: KeyHistory, log: AnomalyLog) -> Iterator[Read]:
         if appends is None:
             yield read
             continue
-        earlier = tuple(appends[: read.own_writes])
+        earlier = tuple(appends[: read.prior_write_count])
         prefix = read.value[: max(0, len(read.value) - len(earlier))]
         if prefix + earlier != read.value or any(history.writers.get(element) is read.reader for element in prefix):
             details = {"key": value_of(history.key), "value": _to_json(read.value), "own_writes": _to_json(earlier)}
@@ -111,7 +111,7 @@ def _add_read_dependency(history: KeyHistory, read: Read, graph: Graph, log: Ano
     writer = history.writers.get(element)
     if writer is None or not writer.is_committed:
         return False
-    graph.add(writer.node, read.reader.node, WR, Label(history.key, element, element))
+    graph.add_edge(writer.node, read.reader.node, WR, EdgeLabel(history.key, element, element))
     return check_final_write(history.key, element, writer, read.reader, log)
 
 
@@ -127,15 +127,16 @@ def _committed_appends(history: KeyHistory, read: Read) -> list[tuple[int, Hasha
 def _add_observed_order(
     history: KeyHistory, longest: Read, readers_by_length: dict[int, list[Transaction]], graph: Graph
 ) -> None:
+    """Add the ww and rw dependencies that follow from the order of the elements in the longest read."""
     key = history.key
     appends = _committed_appends(history, longest)
     for (_, earlier, before), (_, later, after) in pairwise(appends):
-        graph.add(before.node, after.node, WW, Label(key, earlier, later, Basis.LIST_ORDER, longest.reader))
+        graph.add_edge(before.node, after.node, WW, EdgeLabel(key, earlier, later, Basis.LIST_ORDER, longest.reader))
     for index, element, writer in appends:
         if index in readers_by_length:
-            label = Label(key, longest.value[index - 1] if index else None, element, Basis.NOT_IN_LIST)
+            label = EdgeLabel(key, longest.value[index - 1] if index else None, element, Basis.NOT_IN_LIST)
             for reader in readers_by_length[index]:
-                graph.add(reader.node, writer.node, RW, label)
+                graph.add_edge(reader.node, writer.node, RW, label)
 
 
 def _add_unobserved_order(
@@ -146,9 +147,9 @@ def _add_unobserved_order(
     observed = set(longest.value)
     writers = [writer for writer in history.committed_writers() if writer.writes[key][-1] not in observed]
     for _, element, last_writer in _committed_appends(history, longest)[-1:]:
-        label = Label(key, element, None, Basis.NOT_IN_LIST, longest.reader)
+        label = EdgeLabel(key, element, None, Basis.NOT_IN_LIST, longest.reader)
         for writer in writers:
-            graph.add(last_writer.node, writer.node, WW, label)
+            graph.add_edge(last_writer.node, writer.node, WW, label)
     last_element = longest.value[-1] if longest.value else None
-    graph.add_anti_dependencies(readers, writers, Label(key, last_element, None, Basis.NOT_IN_LIST))
+    graph.add_anti_dependencies(readers, writers, EdgeLabel(key, last_element, None, Basis.NOT_IN_LIST))
     return writers

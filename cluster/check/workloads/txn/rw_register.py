@@ -12,7 +12,7 @@ from bisect import bisect_right
 from collections.abc import Hashable, Iterable, Iterator
 
 from cluster.check.workloads.result import AnomalyLog, Basis
-from cluster.check.workloads.txn.graph import RW_REALTIME, WR, WW, Graph, Label
+from cluster.check.workloads.txn.graph import RW_REALTIME, WR, WW, EdgeLabel, Graph
 from cluster.check.workloads.txn.transactions import KeyHistory, Read, Transaction
 from cluster.check.workloads.txn.versions import UnorderedWrites, check_final_write, check_lost_update, check_origin
 from cluster.check.workloads.values import value_of
@@ -35,7 +35,7 @@ def analyze_register(history: KeyHistory, graph: Graph, log: AnomalyLog) -> Unor
             continue
         writer = check_origin(history, read.value, read.reader, log)
         if writer is not None and writer.is_committed:
-            graph.add(writer.node, read.reader.node, WR, Label(key, read.value, read.value))
+            graph.add_edge(writer.node, read.reader.node, WR, EdgeLabel(key, read.value, read.value))
             if check_final_write(key, read.value, writer, read.reader, log):
                 readers.setdefault(writer, []).append(read.reader)
 
@@ -44,12 +44,12 @@ def analyze_register(history: KeyHistory, graph: Graph, log: AnomalyLog) -> Unor
         value = None if writer is None else writer.writes[key][-1]
         check_lost_update(key, value_of(value), its_readers, log)
         if writer is None:
-            graph.add_anti_dependencies(its_readers, writers, Label(key, None, None, Basis.INITIAL))
+            graph.add_anti_dependencies(its_readers, writers, EdgeLabel(key, None, None, Basis.INITIAL))
             continue
         updaters = [reader for reader in its_readers if key in reader.writes]
-        label = Label(key, value, None, Basis.READ_THEN_WRITE)
+        label = EdgeLabel(key, value, None, Basis.READ_THEN_WRITE)
         for updater in updaters:
-            graph.add(writer.node, updater.node, WW, label)
+            graph.add_edge(writer.node, updater.node, WW, label)
         graph.add_anti_dependencies(its_readers, updaters, label)
     return UnorderedWrites(writers, readers)
 
@@ -60,8 +60,8 @@ def _external_reads(history: KeyHistory, log: AnomalyLog) -> Iterator[Read]:
     previous: Read | None = None
     for read in history.reads:
         reader = read.reader
-        if read.own_writes or history.writers.get(read.value) is reader:
-            latest = [reader.writes[key][read.own_writes - 1]] if read.own_writes else []
+        if read.prior_write_count or history.writers.get(read.value) is reader:
+            latest = [reader.writes[key][read.prior_write_count - 1]] if read.prior_write_count else []
             if latest != [read.value]:
                 details = {"value": value_of(read.value), "own_writes": [value_of(value) for value in latest]}
                 log.add_once((key, reader), "internal", reader.operation, key=value_of(key), **details)
@@ -90,12 +90,12 @@ def add_realtime_overwrites(key: Hashable, writes: UnorderedWrites, graph: Graph
         if not indexes[writer] < first_later < len(writers):
             continue
         junctions = junctions or graph.add_suffix_junctions(writers, RW_REALTIME)
-        label = Label(key, writer.writes[key][-1], None, Basis.REALTIME, evidence)
+        label = EdgeLabel(key, writer.writes[key][-1], None, Basis.REALTIME, evidence)
         for reader in readers:
             # A reader that is itself a later writer must bypass the junctions that lead back to it.
             own_index = indexes.get(reader, -1)
             for index in range(first_later, own_index)[:_DIRECT_EDGES_MAX]:
-                graph.add(reader.node, writers[index].node, RW_REALTIME, label)
+                graph.add_edge(reader.node, writers[index].node, RW_REALTIME, label)
             rest = max(first_later, own_index + 1)
             if rest < len(writers):
-                graph.add(reader.node, junctions[rest], RW_REALTIME, label)
+                graph.add_edge(reader.node, junctions[rest], RW_REALTIME, label)

@@ -27,9 +27,11 @@ _WORK_PER_EVENT = 20
 _WORK_RESERVE = 1_000_000
 
 
-def find_schedule(graph: Graph, unordered: Iterable[UnorderedWrites], order: str, *, is_snapshot: bool) -> bool:
+def find_schedule(
+    graph: Graph, unordered: Iterable[UnorderedWrites], order: str, *, is_snapshot_isolation: bool
+) -> bool:
     """Return whether an execution was found. False does not prove that there is none."""
-    events = _Events(graph, order, is_snapshot)
+    events = _Events(graph, order, is_snapshot_isolation)
     if any(find_cyclic_components(dict(enumerate(events.successors)))):
         return False
     for writes in unordered:
@@ -47,13 +49,13 @@ class _Events:
         deadlines: The position by which each event has probably happened. The search tries earlier events first.
     """
 
-    def __init__(self, graph: Graph, order: str, is_snapshot: bool) -> None:
+    def __init__(self, graph: Graph, order: str, is_snapshot_isolation: bool) -> None:
         transactions = len(graph.transactions)
         nodes = len(graph.edges)
         # A node's number is its start event. A junction has no other event.
-        self._commit_offset = nodes if is_snapshot else 0
+        self._commit_offset = nodes if is_snapshot_isolation else 0
         self.successors: list[list[int]] = [
-            [] for _ in range(self._commit_offset + transactions if is_snapshot else nodes)
+            [] for _ in range(self._commit_offset + transactions if is_snapshot_isolation else nodes)
         ]
         self.reads: dict[int, dict[int, None]] = {}
         self.writes: dict[int, list[tuple[int, int]]] = {}
@@ -106,7 +108,7 @@ class _Search:
             for target in targets:
                 self._waiting[target] += 1
         # Sorted so that the next event to try is last, where removal is cheap.
-        self._ready = sorted(self._rank(event) for event in range(count) if not self._waiting[event])
+        self._ready = sorted(self._priority(event) for event in range(count) if not self._waiting[event])
         self._unread = list(events.initial_readers)  # remaining readers of each slot's current version
         self._executed: list[int] = []
         self._fingerprint = 0  # of the executed set; a collision can only hide a schedule
@@ -116,7 +118,7 @@ class _Search:
     def run(self) -> bool:
         resume_at: int | None = None  # after backtracking, the index in `_ready` of the event that was undone
         while self._ready and self._work_left > 0:
-            index = self._choose(resume_at)
+            index = self._choose_next_event(resume_at)
             if index is not None:
                 self._execute(index)
                 resume_at = None
@@ -127,7 +129,7 @@ class _Search:
                 return False
         return not self._ready
 
-    def _rank(self, event: int) -> tuple[bool, int, int]:
+    def _priority(self, event: int) -> tuple[bool, int, int]:
         return self._is_harmless(event), -self._events.deadlines[event], event
 
     def _is_harmless(self, event: int) -> bool:
@@ -135,7 +137,7 @@ class _Search:
         reads = self._events.reads.get(event, ())
         return all(not readers or slot in reads for slot, readers in self._events.writes.get(event, ()))
 
-    def _choose(self, resume_at: int | None) -> int | None:
+    def _choose_next_event(self, resume_at: int | None) -> int | None:
         """Return the index in `_ready` of the next event to try, or None at a dead end."""
         if resume_at is None:
             if self._fingerprint in self._failed:
@@ -154,27 +156,28 @@ class _Search:
     def _execute(self, index: int) -> None:
         event = self._ready.pop(index)[2]
         self._executed.append(event)
-        self._apply(event, 1)
+        self._update_reader_counts(event, 1)
         for target in self._events.successors[event]:
             self._waiting[target] -= 1
             if not self._waiting[target]:
-                insort(self._ready, self._rank(target))
+                insort(self._ready, self._priority(target))
 
     def _undo(self) -> int:
         """Undo the last event, and return its index in `_ready`."""
         event = self._executed.pop()
-        self._apply(event, -1)
+        self._update_reader_counts(event, -1)
         self._work_left -= len(self._events.successors[event])
         for target in self._events.successors[event]:
             if not self._waiting[target]:
-                del self._ready[bisect_left(self._ready, self._rank(target))]
+                del self._ready[bisect_left(self._ready, self._priority(target))]
             self._waiting[target] += 1
-        rank = self._rank(event)
+        rank = self._priority(event)
         index = bisect_left(self._ready, rank)
         self._ready.insert(index, rank)
         return index
 
-    def _apply(self, event: int, sign: int) -> None:
+    def _update_reader_counts(self, event: int, sign: int) -> None:
+        """Update the fingerprint and the unread counts for an event that is executed (`sign` 1) or undone (-1)."""
         self._fingerprint ^= int.from_bytes(blake2b(event.to_bytes(8), digest_size=8).digest())
         for slot in self._events.reads.get(event, ()):
             self._unread[slot] -= sign

@@ -27,11 +27,14 @@ class Transaction(msgspec.Struct, eq=False, gc=False):
 
 
 class Read(msgspec.Struct, frozen=True, gc=False):
-    """A read by an acknowledged transaction, which had by then written to the key `own_writes` times."""
+    """A read by an acknowledged transaction.
+
+    `prior_write_count` counts that transaction's earlier writes to the key.
+    """
 
     reader: Transaction
     value: Any
-    own_writes: int
+    prior_write_count: int
 
 
 class KeyHistory(msgspec.Struct, gc=False):
@@ -86,7 +89,7 @@ def _validate_steps(operation: Operation, write_name: str) -> Sequence[Any]:
     if operation.outcome != "ok":
         return request
     result = operation.result
-    if not is_array(result) or len(result) != len(request) or not all(map(_completes_step, result, request)):
+    if not is_array(result) or len(result) != len(request) or not all(map(_matches_request, result, request)):
         expected = f"the steps of the request on line {operation.line}, with the reads filled in"
         raise malformed_value(operation.completion_line, "transaction result", result, expected)
     return result
@@ -96,7 +99,7 @@ def _is_step(step: Any, write_name: str) -> bool:
     return is_array(step) and len(step) == 3 and (step[0] == "r" or (step[0] == write_name and step[2] is not None))
 
 
-def _completes_step(step: Any, request: Sequence[Any]) -> bool:
+def _matches_request(step: Any, request: Sequence[Any]) -> bool:
     if not is_array(step) or len(step) != 3 or step[0] != request[0] or identify(step[1]) != identify(request[1]):
         return False
     return step[0] == "r" or identify(step[2]) == identify(request[2])

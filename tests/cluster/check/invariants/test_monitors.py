@@ -6,7 +6,7 @@ import pytest
 
 from cluster.check.invariants import MONITORS, Monitors
 from cluster.check.invariants.monitor import TERMS_MAX
-from cluster.check.invariants.state_machine_safety import MARKS_MAX
+from cluster.check.invariants.state_machine_safety import DIGESTS_KEPT_MAX
 from cluster.core.raft.reasons import RoleReason
 from cluster.core.raft.roles import RoleEvent
 from cluster.telemetry.control import HistoryLine
@@ -390,7 +390,7 @@ def test_violation_persists_with_its_first_evidence() -> None:
 
 def test_records_are_bounded_and_evicted_ones_are_not_checked() -> None:
     monitors = Monitors()
-    for number in range(1, MARKS_MAX + 100):
+    for number in range(1, DIGESTS_KEPT_MAX + 100):
         monitors.feed(mark("n1", number, number, 1, number))
     for term in range(1, TERMS_MAX + 100):
         monitors.feed(role("n1", term, "leader", term))
@@ -404,4 +404,4 @@ def test_records_are_bounded_and_evicted_ones_are_not_checked() -> None:
         for field, value in vars(monitor).items()
         if isinstance(value, (dict, list))
     }
-    assert max(sizes.values()) <= MARKS_MAX
+    assert max(sizes.values()) <= DIGESTS_KEPT_MAX
