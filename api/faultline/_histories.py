@@ -129,7 +129,7 @@ def _convert_workload(source: str, report: WorkloadReport) -> CheckReport:
         details=msgspec.json.decode(msgspec.json.encode(report.build_document())),
         linearizable=None,
         workload=report.workload,
-        operations=report.operations,
+        operations=report.operation_count,
         anomalies=tuple(anomaly.name for anomaly in report.result.anomalies),
     )
 

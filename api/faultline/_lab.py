@@ -17,7 +17,7 @@ from cluster.commands.words import ParseError, did_you_mean
 from cluster.session.journal import check_recording_path
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.servers import ServerInfo
 from faultline._client import LabClient
@@ -239,7 +239,7 @@ class Lab:
             raise UsageError(f"unknown node {other_than!r}{did_you_mean(str(other_than), self.nodes)}")
 
         def find_leader() -> str:
-            leader = client.view.name_of(leader_of(client.view) or "")
+            leader = client.view.name_of(find_running_leader(client.view) or "")
             return "" if leader == other_than else leader
 
         wanted = "no leader" if other_than is None else f"no leader other than {other_than}"

@@ -8,7 +8,7 @@ from typing import cast
 
 from cluster.session.driver import LabDriver
 from cluster.telemetry.check_names import display_check
-from cluster.telemetry.own_report import build_own_document, derive_own_verdict, name_verdict
+from cluster.telemetry.own_report import build_own_document, derive_own_verdict, verdict_name
 from cluster.telemetry.script.verdict import ExitCode
 from cluster.telemetry.server_names import name_servers
 from faultline._events import CheckState
@@ -58,12 +58,12 @@ def build_report(driver: LabDriver) -> Report:
     view = reporter.view
     if view.is_own:
         environment = driver.lost or ("" if view.clean else f"the lab did not shut down cleanly: {view.closed}")
-        verdict = derive_own_verdict(view, (), environment=environment)
+        verdict = derive_own_verdict(view, (), environment_error=environment)
         details = build_own_document(reporter, verdict, int(verdict.code))
     else:
         verdict = driver.derive_verdict()
         details = {**reporter.document(), "exit_code": int(verdict.code)}
-    name = cast("Verdict", name_verdict(view, verdict.code))
+    name = cast("Verdict", verdict_name(view, verdict.code))
     ops = details["ops"]
     if verdict.code is ExitCode.UNKNOWN and not ops["ok"]:
         name = "vacuous"

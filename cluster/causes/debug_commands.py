@@ -178,7 +178,7 @@ DebuggerCommand = (
 
 def parse_command(text: str, protocols: ProtocolSet) -> DebuggerCommand:
     """Parse one line of debugger input. Raise `UsageError` for an unknown command or invalid arguments."""
-    words = split(text, signs=False)
+    words = split(text, split_separators=False)
     if not words:
         raise incomplete_command(text, "a command such as 'why'")
     parser = _PARSERS.get(command_name(text))
@@ -205,7 +205,7 @@ def command_name(text: str) -> str:
 
 def parse_pattern_line(text: str, protocols: ProtocolSet) -> Pattern:
     """Parse a line that contains only a pattern. Raise `UsageError` if it is invalid or more words follow."""
-    line = WordReader(text, split(text, signs=False))
+    line = WordReader(text, split(text, split_separators=False))
     pattern = read_pattern(line, protocols)
     line.expect_end()
     return pattern

@@ -235,7 +235,12 @@ class Diagram:
         delivery = self.trace.find_message(turn.trigger) if turn.sender else None
         if delivery is None:
             changes_role = role is not None and turn.input_kind not in (START, RECORD)
-            if changes_role or turn.truncated is not None or turn.input_kind == WAKE or protocols.event_claims(turn):
+            if (
+                changes_role
+                or turn.truncated_range is not None
+                or turn.input_kind == WAKE
+                or protocols.event_claims(turn)
+            ):
                 row = self._new_row(NOTE, turn.step, turn.at_us)
                 row.turns.append(turn)
                 self._row_of[turn.node] = row.index
@@ -344,7 +349,7 @@ def is_violation_row(row: DiagramRow) -> bool:
 def _has_visible_effect(protocols: ProtocolSet, turn: Turn) -> bool:
     """Check whether the node truncated its log, changed a notable field such as its role, or reported an event."""
     changes_notable_field = not protocols.notable_fields.isdisjoint([changed.field for changed in turn.changed])
-    return changes_notable_field or turn.truncated is not None or bool(protocols.event_claims(turn))
+    return changes_notable_field or turn.truncated_range is not None or bool(protocols.event_claims(turn))
 
 
 # ---- folds -----------------------------------------------------------------------------------------------------------

@@ -135,7 +135,7 @@ def _lines_of_turn(trace: RunTrace, turn: Turn) -> Iterator[str]:
 
 def _describe_changes(trace: RunTrace, turn: Turn) -> str:
     """Describe the effects if the node changed its role or leader or truncated its log. Otherwise return ""."""
-    changed = turn.change("role") is not None or turn.change("leader") is not None or turn.truncated is not None
+    changed = turn.change("role") is not None or turn.change("leader") is not None or turn.truncated_range is not None
     return describe_effects(trace.protocols, turn) if changed else ""
 
 

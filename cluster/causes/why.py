@@ -153,4 +153,4 @@ def explain_step(trace: RunTrace, step: int) -> list[Claim]:
 def _significance_key(trace: RunTrace, turn: Turn) -> tuple[bool, bool, bool]:
     """Rank a turn: a change of role first, then a log truncation, then any other effect or protocol event."""
     has_effects = describe_effects(trace.protocols, turn) or trace.protocols.event_claims(turn)
-    return turn.change("role") is not None, turn.truncated is not None, bool(has_effects)
+    return turn.change("role") is not None, turn.truncated_range is not None, bool(has_effects)

@@ -214,8 +214,7 @@ def find_first_violation(
 ) -> int:
     """Return the index of the event that ends the shortest non-linearizable prefix.
 
-    The whole burst must be non-linearizable. Raise `SearchLimitExceeded` if a prefix needs over `SEARCH_STEPS_MAX`
-    steps.
+    The whole burst must be non-linearizable. Raise `SearchLimitExceeded` if a prefix needs too many steps.
     """
     return (
         find_shortest_failing_prefix(

@@ -48,10 +48,9 @@ class Excerpt(msgspec.Struct, frozen=True):
 
 
 def build_excerpt(history: Sequence[Operation], start_index: int, initial_values: tuple[State, ...] | None) -> Excerpt:
-    """Return the history from index `start_index` on, plus the mutations that were pending then.
+    """Return the history from `start_index` on, plus the mutations that were pending then.
 
-    `history` is in invocation order. `initial_values` applies only if the excerpt is the whole history (it starts at
-    0).
+    `history` is in invocation order. `initial_values` applies only if the excerpt is the whole history.
     """
     if start_index <= 0:
         return Excerpt(tuple(o for o in history if o.affects_linearizability), initial_values)
@@ -67,8 +66,7 @@ def build_excerpt(history: Sequence[Operation], start_index: int, initial_values
 
 
 def drop_older_operations(history: Sequence[Operation], start_index: int) -> tuple[list[Operation], int]:
-    """Drop the operations more than `_PRECEDING_OPERATIONS_KEPT` before index `start_index`. Return the rest and the
-    number dropped.
+    """Drop the operations long before `start_index`. Return the remaining ones and the number dropped.
 
     An older operation that was still pending at the cutoff is kept, as an indeterminate one.
     """

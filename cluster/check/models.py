@@ -22,9 +22,8 @@ EMPTY_VALUES = ('""', "[]")
 # Replaces every state that no remaining operation can observe, so that the search visits such states only once.
 # It is not valid EDN, so it matches no value.
 UNOBSERVABLE = "\0"
-ALWAYS_OBSERVABLE = (
-    1 << 62
-)  # an index after every operation: a piece with this index stays observable, and is never pruned
+# An index after every operation. A piece with this index stays observable, and is never pruned.
+ALWAYS_OBSERVABLE = 1 << 62
 OBSERVED_CHARS_MAX = 1_000_000  # with more observed text than this, the checks that scan it are skipped
 
 

@@ -34,14 +34,14 @@ class BaseCommand(msgspec.Struct, frozen=True):
         """The verb as events and files store it, which can differ from the name in help: "cut" for `partition`."""
         return self.canonical().split(" ", 1)[0]
 
-    def expressions(self) -> tuple[Targets, ...]:
+    def target_expressions(self) -> tuple[Targets, ...]:
         """Return all target expressions of the command."""
         return ()
 
     @property
     def has_random_target(self) -> bool:
         """Whether a target is `any`, which picks a random node when the command runs."""
-        return any("any" in targets for targets in self.expressions())
+        return any("any" in targets for targets in self.target_expressions())
 
     def resolved(self, roster: Roster) -> Self:
         """Return a copy with roles replaced by nodes. Raises `UsageError` if a target matches nothing."""
@@ -78,7 +78,7 @@ class NodeCommand(BaseCommand, frozen=True):
 
     targets: Targets
 
-    def expressions(self) -> tuple[Targets, ...]:
+    def target_expressions(self) -> tuple[Targets, ...]:
         return (self.targets,)
 
     def resolved(self, roster: Roster) -> Self:

@@ -20,15 +20,15 @@ from cluster.core.errors import UsageError
 
 COMPLETIONS_MAX = 30
 _LAST_WORD = re.compile(r"[^\s,|>]*\Z")
-_REPEATED = re.compile(r"\s*every\s+\S+\s+(?:for\s+\S+\s+)?(?!for\b)")
+_EVERY_PREFIX = re.compile(r"\s*every\s+\S+\s+(?:for\s+\S+\s+)?(?!for\b)")
 
 
 def complete(text: str, roster: Roster, dialect: Dialect = LAB) -> list[str]:
     """Return up to `COMPLETIONS_MAX` completed lines that start with `text`, most useful first."""
     if len(text) > 500:
         return []
-    if repeated := _REPEATED.match(text):
-        return _complete_repeated(repeated.group(), text[repeated.end() :], roster, dialect)
+    if repeated := _EVERY_PREFIX.match(text):
+        return _complete_after_every(repeated.group(), text[repeated.end() :], roster, dialect)
     partial = _LAST_WORD.search(text)
     assert partial is not None, "the pattern also matches the empty end"
     stem = text[: partial.start()]
@@ -50,11 +50,11 @@ def complete(text: str, roster: Roster, dialect: Dialect = LAB) -> list[str]:
     if verb.lasts and "for" not in words and stem[-1].isspace():
         offers.append("for")
     lines = [stem + offer for offer in dict.fromkeys(offers) if offer.startswith(prefix) and offer != prefix]
-    return [line for line in lines if _is_command_or_beginning(line, dialect)][:COMPLETIONS_MAX]
+    return [line for line in lines if _is_command_or_prefix(line, dialect)][:COMPLETIONS_MAX]
 
 
 def verbs_of(dialect: Dialect) -> tuple[Verb, ...]:
-    """Return the verbs of a built-in lab, of a lab of message nodes or of a lab of servers."""
+    """Return the verbs that a lab accepts. They depend on whether it runs built-in nodes, a user's nodes or servers."""
     if not dialect.is_own:
         return VERBS
     from cluster.commands.verbs import own
@@ -68,13 +68,19 @@ def _verbs_starting_with(prefix: str, verbs: tuple[Verb, ...]) -> list[str]:
     return names or [spelling for verb in verbs for spelling in verb.spellings if spelling.startswith(prefix)]
 
 
-def _complete_repeated(stem: str, prefix: str, roster: Roster, dialect: Dialect) -> list[str]:
+def _complete_after_every(complete_words: str, partial_word: str, roster: Roster, dialect: Dialect) -> list[str]:
     """Complete the text after `every 5s`: an optional `for`, then any command except another `every`."""
-    commands = [stem + line for line in complete(prefix, roster, dialect) if not line.startswith("every")]
-    return [*commands, stem + "for"] if " for " not in stem and prefix in ("", "f", "fo") else commands
+    commands = [
+        complete_words + line for line in complete(partial_word, roster, dialect) if not line.startswith("every")
+    ]
+    return (
+        [*commands, complete_words + "for"]
+        if " for " not in complete_words and partial_word in ("", "f", "fo")
+        else commands
+    )
 
 
-def _is_command_or_beginning(line: str, dialect: Dialect) -> bool:
+def _is_command_or_prefix(line: str, dialect: Dialect) -> bool:
     """Return whether `line` is a valid command or the prefix of one."""
     try:
         parse(f"{line} 3s" if line.endswith(" for") else line, dialect)
@@ -85,11 +91,12 @@ def _is_command_or_beginning(line: str, dialect: Dialect) -> bool:
     return True
 
 
-def _next_words(slots: tuple[str, ...], words: list[str], roster: Roster, dialect: Dialect) -> list[str]:
+def _next_words(argument_hints: tuple[str, ...], words: list[str], roster: Roster, dialect: Dialect) -> list[str]:
+    """Return the candidates for the word after `words`. `argument_hints` is the verb's `Verb.words`."""
     if words[-1] in ("for", "within", "every"):
         return ["1s", "3s", "5s", "10s", "30s"]
     offers: list[str] = []
-    for slot in slots:
+    for slot in argument_hints:
         if slot == "T":
             named = {atom for word in words[1:] for atom in re.split(r"[,|>]", word)}
             offers += [atom for atom in (*ROLES, *dialect.server_names, *roster.nodes) if atom not in named]

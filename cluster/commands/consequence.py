@@ -24,7 +24,7 @@ def consequence(command: BaseCommand, roster: Roster) -> str | None:
         command.resolved(roster)
         return consequence(command.command, roster)
     if not command.has_random_target:
-        return _consequence_for_one_choice(command, roster)
+        return _warning_for_one_choice(command, roster)
     if isinstance(command, model.Wipe):
         return "Erases the disk of a randomly chosen node. This cannot be undone."
     warnings = list[str]()
@@ -32,7 +32,7 @@ def consequence(command: BaseCommand, roster: Roster) -> str | None:
     choices = range(max(1, len(roster.running)))
     for choice in choices:
         try:
-            warnings += filter(None, [_consequence_for_one_choice(command, replace(roster, draw=choice))])
+            warnings += filter(None, [_warning_for_one_choice(command, replace(roster, draw=choice))])
         except UsageError as error:
             errors.append(error)
     if len(errors) == len(choices):
@@ -40,18 +40,18 @@ def consequence(command: BaseCommand, roster: Roster) -> str | None:
     return f"'any' picks a random node. Worst case: {warnings[0]}" if warnings else None
 
 
-def _consequence_for_one_choice(command: BaseCommand, roster: Roster) -> str | None:
+def _warning_for_one_choice(command: BaseCommand, roster: Roster) -> str | None:
     """Return the warning for one resolution of the command, in which `roster.draw` selects the node for `any`."""
     resolved = command.resolved(roster)
     match resolved:
         case model.Wipe(targets=targets):
-            return _consequence_of_wipe(targets, roster)
+            return _warning_for_wipe(targets, roster)
         case model.Reset():
             return "Deletes all data on every node and restarts all processes. This cannot be undone."
         case model.Freeze():
             return None
         case model.Remove(targets=targets):
-            return _consequence_of_remove(targets, roster)
+            return _warning_for_remove(targets, roster)
     severed = (*roster.severed, *(resolved.affected_links(roster) if resolved.blocks_links else ()))
     after = replace(
         roster,
@@ -63,22 +63,22 @@ def _consequence_for_one_choice(command: BaseCommand, roster: Roster) -> str | N
     voters = len(roster.voters)
     until = "enough nodes restart" if isinstance(resolved, model.Crash) else "the fault ends"
     impact = f"and {needed} are needed. No write can commit until {until}."
-    connected = _largest_connected_group(after)
-    if connected < needed <= _largest_connected_group(roster):
+    connected = _largest_connected_group_size(after)
+    if connected < needed <= _largest_connected_group_size(roster):
         left = (
             f"at most {connected} of {voters} voters will stay connected"
             if connected
             else "no voters will be available"
         )
         return f"Quorum will be lost: {left}, {impact}"
-    writable = _largest_writable_group(after)
-    if writable < needed <= _largest_writable_group(roster):
+    writable = _largest_writable_group_size(after)
+    if writable < needed <= _largest_writable_group_size(roster):
         count = f"Only {writable} of {voters}" if writable else f"None of the {voters}"
         return f"{count} voters will be able to write to disk, {impact}"
     return None
 
 
-def _consequence_of_remove(targets: tuple[NodeId, ...], roster: Roster) -> str | None:
+def _warning_for_remove(targets: tuple[NodeId, ...], roster: Roster) -> str | None:
     """Return a warning if too few of the remaining voters are running to form a quorum."""
     staying = [node for node in roster.voters if node not in targets]
     running = [node for node in staying if node in roster.running]
@@ -88,12 +88,12 @@ def _consequence_of_remove(targets: tuple[NodeId, ...], roster: Roster) -> str |
     return f"Quorum will be lost (remaining voters: {len(staying)}, running: {len(running)}, needed: {needed})."
 
 
-def _largest_connected_group(roster: Roster) -> int:
+def _largest_connected_group_size(roster: Roster) -> int:
     """Return the most voters that any running voter reaches in both directions, including itself."""
     return max(map(len, _voters_reached(roster)), default=0)
 
 
-def _largest_writable_group(roster: Roster) -> int:
+def _largest_writable_group_size(roster: Roster) -> int:
     """Return the most voters with a working disk that any running voter reaches. Its own disk need not work."""
     return max((sum(node not in roster.diskless for node in group) for group in _voters_reached(roster)), default=0)
 
@@ -105,7 +105,7 @@ def _voters_reached(roster: Roster) -> list[list[NodeId]]:
     return [reachable_both_ways(node, working, blocked) for node in working]
 
 
-def _consequence_of_wipe(targets: tuple[NodeId, ...], roster: Roster) -> str:
+def _warning_for_wipe(targets: tuple[NodeId, ...], roster: Roster) -> str:
     voters = [node for node in targets if node in roster.voters]
     names = ", ".join(targets)
     disks = "disk" if len(targets) == 1 else "disks"

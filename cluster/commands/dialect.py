@@ -1,9 +1,11 @@
-"""Defines the dialects of the command language, which tell the parser which target and setting names are valid.
+"""Defines the dialects of the command language, which determine the valid targets, settings and verbs.
 
-In a lab (`LAB`), targets are nodes and roles. In an incident run (`incident_dialect`), they are the incident's
-processes. Dialects share the syntax and the verbs, except that an incident run also accepts `verbs.RUN_VERBS`, and a
-lab of user-supplied nodes (`OWN_LAB`) counts nodes from n0 and accepts `verbs.own.VERBS`. A lab of
-servers (`server_dialect`) also accepts the servers' names as targets, and its verbs are `verbs.own.SERVER_VERBS`.
+All dialects have the same syntax. A *target* is what a command acts on.
+
+- `LAB`, for the built-in nodes: targets are nodes, such as n1, and roles, such as `leader`.
+- `OWN_LAB`, for user-supplied nodes: nodes are numbered from n0, and the verbs are `verbs.own.VERBS`.
+- `server_dialect`, for a server file: server names are targets too, and the verbs are `verbs.own.SERVER_VERBS`.
+- `incident_dialect`, for an incident run: targets are the incident's processes, and `verbs.RUN_VERBS` are added.
 """
 
 from __future__ import annotations
@@ -19,8 +21,8 @@ from cluster.commands.targets import ROLES
 from cluster.commands.words import Word, invalid_word
 from cluster.core.types import NODE_ID_PATTERN, NODES_MAX, NodeId
 
-_SPAN = re.compile(r"n(0|[1-9][0-9]{0,2})-n?([1-9][0-9]{0,2})\Z")
-_NUMBERED = re.compile(r"(?:n|node)?[ _-]?0*([1-9][0-9]{0,2})\Z")
+_NODE_RANGE = re.compile(r"n(0|[1-9][0-9]{0,2})-n?([1-9][0-9]{0,2})\Z")
+_NODE_NUMBER_VARIANT = re.compile(r"(?:n|node)?[ _-]?0*([1-9][0-9]{0,2})\Z")
 _EXAMPLE_NAMES_MAX = 4
 
 
@@ -35,8 +37,8 @@ class Dialect(msgspec.Struct, frozen=True):
         suggested_targets: The candidates for "did you mean" hints.
         check_setting: Returns the canonical name and value of a setting, or raises `UsageError`.
         is_incident: Whether this is the dialect of an incident run.
-        failpoints: The failpoints that `arm` accepts, such as "pay.before_charge@w1".
-        editors: The processes that `type` accepts.
+        failpoints: The places in an incident's code at which `arm` can inject a fault, such as "pay.before_charge@w1".
+        editors: The incident's text editor processes, into which the `type` command can insert text.
         is_own: Whether this is the dialect of a lab of user-supplied nodes, which includes servers.
         servers: With a server file, the name of each server and of each group of servers, with its nodes.
     """
@@ -69,7 +71,7 @@ class Dialect(msgspec.Struct, frozen=True):
             return (name,)
         if nodes := dict(self.servers).get(name):
             return nodes
-        span = None if self.is_incident else _SPAN.match(name)
+        span = None if self.is_incident else _NODE_RANGE.match(name)
         if span is None or (span[1] == "0" and not self.target_pattern.match("n0")):
             return ()
         first = int(span[1])
@@ -78,7 +80,7 @@ class Dialect(msgspec.Struct, frozen=True):
 
     def suggestions_for(self, text: str) -> tuple[str, ...]:
         """Return the "did you mean" candidates for an invalid target."""
-        number = None if self.is_incident else _NUMBERED.match(text.lower())
+        number = None if self.is_incident else _NODE_NUMBER_VARIANT.match(text.lower())
         return (f"n{number[1]}", *self.suggested_targets) if number is not None else self.suggested_targets
 
 

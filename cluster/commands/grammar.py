@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import cast
 
 from cluster.commands.dialect import LAB, Dialect
-from cluster.commands.line_reader import LEASE_MAX_US, Line, invalid_quantity
+from cluster.commands.line_reader import DURATION_MAX_US, Line, invalid_quantity
 from cluster.commands.model import Command
 from cluster.commands.normalization import normalize_characters, strip_outer_quotes, strip_quotes, strip_zero_width
 from cluster.commands.quantities import read_duration
@@ -21,7 +21,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 
 # Words that are too ambiguous to accept as aliases, with the command to suggest for each.
-_VERB_SYNONYMS = {
+_SUGGESTED_VERBS = {
     "stop": "pause",
     "cont": "resume",
     "continue": "resume",
@@ -51,14 +51,14 @@ class UnknownVerb(ParseError):
 def parse(text: str, dialect: Dialect = LAB) -> Command:
     """Parse one command in the dialect of a lab or an incident run. Raise `UsageError` if the text is invalid."""
     text = strip_zero_width(strip_outer_quotes(text))
-    words = _words(text, dialect)
+    words = _split_line(text, dialect)
     if not words:
         raise incomplete_command(text, "a command such as 'pause leader 2s'")
     first, *rest = words
     name = _verb_name(first)
     if name in _VERBS_WITH_FREE_TEXT:
         end = first.column - 1 + len(first.text)
-        rest = split(" " * end + text[end:], signs=False)
+        rest = split(" " * end + text[end:], split_separators=False)
     if dialect.is_servers:
         verb = _find_server_verb(name)
     elif name == "reject":
@@ -68,7 +68,7 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
     else:
         verb = BY_SPELLING.get(name) or (RUN_BY_NAME.get(name) if dialect.is_incident else None)
     if verb is None:
-        raise UnknownVerb(first, _suggested_verb(name, dialect))
+        raise UnknownVerb(first, _suggest_verb(name, dialect))
     line = Line(
         text,
         Word(name, first.column),
@@ -90,7 +90,11 @@ def _find_own_verb(name: str, arguments: list[Word]) -> Verb | None:
         raise UsageError(f"'{BY_SPELLING[name].name}' is supported only by the built-in nodes")
     if name == "dup" and (not arguments or own.is_message_id(arguments[0])):
         return own.DUPLICATE
-    if name == BY_SPELLING["delay"].verb and arguments and (own.is_message_id(arguments[0]) or _is_duration(arguments)):
+    if (
+        name == BY_SPELLING["delay"].verb
+        and arguments
+        and (own.is_message_id(arguments[0]) or _is_single_duration(arguments))
+    ):
         return own.BY_SPELLING["late"]  # `delay` with a target is the link fault
     return own.BY_SPELLING.get(name)
 
@@ -109,21 +113,21 @@ def _find_server_verb(name: str) -> Verb | None:
     return None
 
 
-def _is_duration(arguments: list[Word]) -> bool:
+def _is_single_duration(arguments: list[Word]) -> bool:
     return len(arguments) == 1 and read_duration(arguments[0].text) is not None
 
 
-def _words(text: str, dialect: Dialect) -> list[Word]:
+def _split_line(text: str, dialect: Dialect) -> list[Word]:
     """Normalize quotes and typographic characters, and split the line into words."""
     normalized = strip_quotes(normalize_characters(text))
     words = split(normalized)
     verb = _verb_name(words[0]) if words else ""
     is_set = verb == "set"
     if is_set:  # a value may contain `|` or `>`, and `set fencing=on` is accepted too
-        words = split(normalized.replace("=", " ", 1), signs=False)
+        words = split(normalized.replace("=", " ", 1), split_separators=False)
     elif verb == "tune":  # `tune threshold=12` is accepted too, as for `--set`
         normalized = normalized.replace("=", " ")
-        words = split(normalized, signs=False)
+        words = split(normalized, split_separators=False)
     # The verb is never merged with the next word, even in `rumor , he said`.
     rest = merge_words(normalized, words[1:], lambda word: bool(dialect.parse_target(word)))
     return [*words[:1], *(Word(">", word.column) if word.text == "->" and not is_set else word for word in rest)]
@@ -135,14 +139,14 @@ def _verb_name(word: Word) -> str:
     return BY_SPELLING[name].verb if name in BY_SPELLING else name
 
 
-def _suggested_verb(verb: str, dialect: Dialect) -> str:
+def _suggest_verb(verb: str, dialect: Dialect) -> str:
     if verb in RUN_BY_NAME:
         return " (available only in an incident run)"
     if verb == "why" and not (dialect.is_incident or dialect.is_own):
         return (
             " (available only in the debugger: record with --record FILE --messages, then run 'faultline debug FILE')"
         )
-    suggested = _VERB_SYNONYMS.get(verb.lower())
+    suggested = _SUGGESTED_VERBS.get(verb.lower())
     if dialect.is_own and suggested not in ("pause", "resume", "crash", "heal"):
         from cluster.commands.verbs import own
 
@@ -162,20 +166,20 @@ def _take_duration_at_end(line: Line) -> None:
     if len(words) >= 1 and words[-1].key == "for":
         raise incomplete_command(line.text, "a duration such as 3s")
     if len(words) >= 2 and words[-2].key == "for":
-        line.for_us = _lease_length(words[-1])
+        line.for_us = _parse_fault_duration(words[-1])
         del words[-2:]
     elif words and line.verb.text not in ("slow", "skew", "disk") and read_duration(words[-1].text) is not None:
-        line.for_us = _lease_length(words.pop())
+        line.for_us = _parse_fault_duration(words.pop())
     for word in words:
         if word.key == "for":
             raise ParseError(word.column, "misplaced 'for': put the duration, such as 'for 3s', at the end")
 
 
-def _lease_length(word: Word) -> Micros:
+def _parse_fault_duration(word: Word) -> Micros:
     """Parse the duration of a fault."""
     duration = read_duration(word.text)
     if duration is None or duration <= 0 or word.text[0] in "+-":
         raise invalid_quantity(word, "a duration such as 3s or 500ms", "s", "ms")
-    if duration > LEASE_MAX_US:
+    if duration > DURATION_MAX_US:
         raise invalid_word(word, "a duration of at most 1h")
     return duration

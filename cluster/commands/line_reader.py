@@ -17,7 +17,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 
 # The longest duration that any command accepts.
-LEASE_MAX_US: Micros = 3_600_000_000
+DURATION_MAX_US: Micros = 3_600_000_000
 _Command = TypeVar("_Command", bound=BaseCommand)
 
 
@@ -35,7 +35,7 @@ class Line:
         self,
         text: str,
         verb: Word,
-        rest: list[Word],
+        arguments: list[Word],
         dialect: Dialect,
         *,
         accepts_duration: bool,
@@ -44,7 +44,7 @@ class Line:
         self.text = text
         self.dialect = dialect
         self.verb = verb
-        self.words = rest
+        self.words = arguments
         self.accepts_duration = accepts_duration
         self.parse = parse
         self.for_us = 0
@@ -55,7 +55,7 @@ class Line:
             raise incomplete_command(self.text, expected)
         return self.words.pop(0)
 
-    def end(self) -> None:
+    def expect_end(self) -> None:
         """Raise `ParseError` if any word is left."""
         if self.words:
             extra = self.words[0]
@@ -63,17 +63,17 @@ class Line:
 
     def end_with(self, command: _Command) -> _Command:
         """Return `command`, or raise `ParseError` if any word is left."""
-        self.end()
+        self.expect_end()
         return command
 
-    def _duration_hint(self, extra: str) -> str:
+    def _duration_hint(self, surplus_word: str) -> str:
         """Return a hint for a surplus word that may have been meant as the fault's duration."""
         if not self.accepts_duration:
             return ""
         if self.for_us:
-            return " (give one duration, such as 90s)" if read_duration(extra) is not None else ""
-        bare = len(self.words) == 1 and read_number(extra) is not None
-        spellings = (f"{extra}s", f"{extra}ms") if bare else ambiguous_readings(extra)
+            return " (give one duration, such as 90s)" if read_duration(surplus_word) is not None else ""
+        bare = len(self.words) == 1 and read_number(surplus_word) is not None
+        spellings = (f"{surplus_word}s", f"{surplus_word}ms") if bare else ambiguous_readings(surplus_word)
         if spellings:
             return f" (for a duration, write {' or '.join(spellings)})"
         return " (only a duration such as 'for 3s' can follow)"
@@ -128,7 +128,7 @@ def take_links(line: Line) -> Links:
 def parse_duration_word(word: Word, expected: str) -> Micros:
     """Parse an unsigned, nonzero duration of at most an hour."""
     duration = read_duration(word.text)
-    if duration is None or duration <= 0 or word.text[0] == "+" or duration > LEASE_MAX_US:
+    if duration is None or duration <= 0 or word.text[0] == "+" or duration > DURATION_MAX_US:
         raise invalid_quantity(word, expected, "ms", "s")
     return duration
 

@@ -28,7 +28,8 @@ from cluster.commands.verbs.scripting import Every, Expect
 from cluster.commands.verbs.settings import SetSetting, Tune
 from cluster.core.types import Micros
 
-# Every fault expires. The default is long enough for a demo, and short enough that it is not forgotten.
+# The default duration of a fault. Every fault expires, and is tracked as a *lease* until then. The default is long
+# enough for a demo, and short enough that a forgotten fault ends.
 LEASE_DEFAULT_US: Micros = 600_000_000
 PAUSE_DEFAULT_US: Micros = 10_000_000  # a pause models a GC or a stalled VM, which are short
 

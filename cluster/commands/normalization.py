@@ -27,7 +27,7 @@ _REPLACEMENTS = {
     **{full: chr(full - 0xFEE0) for full in range(0xFF01, 0xFF5F)},  # fullwidth forms -> ASCII
 }
 ON_OFF_WORDS = {"on": "on", "true": "on", "yes": "on", "off": "off", "false": "off", "no": "off"}
-_QUOTED = re.compile(r"""(\s*)(["'])(.*)\2\s*\Z""")
+_QUOTED_LINE = re.compile(r"""(\s*)(["'])(.*)\2\s*\Z""")
 # A quote at the edge of a word is not part of the word. In `field="a b"` it is part of the value.
 _QUOTES_AT_WORD_EDGE = re.compile(r"""(?<![^\s,|>])["']|["'](?![^\s,|>])""")
 _TOKEN = re.compile(r"\S+")
@@ -53,7 +53,7 @@ def strip_quotes(text: str) -> str:
 
 def strip_outer_quotes(text: str) -> str:
     """Remove quotes that enclose the whole line, and keep the columns unchanged."""
-    found = _QUOTED.match(normalize_characters(text))
+    found = _QUOTED_LINE.match(normalize_characters(text))
     if found is None:
         return text
     begin, end = found.span(3)

@@ -15,7 +15,7 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId, node_number, sorted_by_number
 
-Pair = tuple[NodeId, NodeId]
+Pair = tuple[NodeId, NodeId]  # a directed link: (source, target)
 
 
 class Roster(msgspec.Struct, frozen=True, kw_only=True):
@@ -63,13 +63,13 @@ def reachable_both_ways(node: NodeId, others: Iterable[NodeId], blocked: Contain
 def resolve(targets: Targets, roster: Roster, named: Iterable[NodeId] = ()) -> tuple[NodeId, ...]:
     """Return the nodes that `targets` name, in order and without duplicates.
 
-    `rest` is every node that is neither another target nor in `named`. Raises `UsageError` for an unknown node or a
-    role that is currently empty.
+    The target `rest` means all other nodes: those that are neither in `targets` nor in `named`, the nodes that other
+    parts of the command name. Raises `UsageError` for an unknown node or a role that is currently empty.
     """
     found: list[NodeId] = []
     for atom in targets:
         if atom != "rest":
-            found += [node for node in _nodes_of_target(atom, roster) if node not in found]
+            found += [node for node in _resolve_target(atom, roster) if node not in found]
     if "rest" not in targets:
         return tuple(found)
     taken = {*found, *named}
@@ -81,76 +81,78 @@ def resolve(targets: Targets, roster: Roster, named: Iterable[NodeId] = ()) -> t
     return tuple(found + rest)
 
 
-def _nodes_of_target(atom: str, roster: Roster) -> tuple[NodeId, ...]:
-    word, plus, offset = atom.partition("+")
+def _resolve_target(target: str, roster: Roster) -> tuple[NodeId, ...]:
+    word, plus, offset = target.partition("+")
     if plus:
-        return (_after_leader(int(offset), roster),)
-    word, dot, position = atom.partition(".")
+        return (_resolve_leader_offset(int(offset), roster),)
+    word, dot, position = target.partition(".")
     if dot:
-        return (_nth_follower(int(position), roster),)
+        return (_resolve_nth_follower(int(position), roster),)
     match word:
         case "leader":
-            return (_leader(roster),)
+            return (_resolve_leader(roster),)
         case "followers":
-            return _at_least_one(_followers(roster), "no follower is running")
+            return _require_nodes(_resolve_followers(roster), "no follower is running")
         case "any":
-            running = _at_least_one(roster.running, "no node is running")
+            running = _require_nodes(roster.running, "no node is running")
             return (running[roster.draw % len(running)],)
         case "minority":
-            return _at_least_one(
-                _minority(roster),
+            return _require_nodes(
+                _resolve_minority(roster),
                 f"'minority' is empty: it needs at least 3 voters, but the cluster has {len(roster.voters)}",
             )
         case "majority":
-            minority = _minority(roster)
+            minority = _resolve_minority(roster)
             return tuple(node for node in roster.voters if node not in minority)
         case "all":
             return roster.nodes
-    if atom not in roster.nodes:
-        raise UsageError(f"unknown node {atom}{did_you_mean(atom, roster.nodes)}: {_existing_nodes_text(roster.nodes)}")
-    return (atom,)
+    if target not in roster.nodes:
+        raise UsageError(
+            f"unknown node {target}{did_you_mean(target, roster.nodes)}: {_describe_existing_nodes(roster.nodes)}"
+        )
+    return (target,)
 
 
-def _existing_nodes_text(nodes: tuple[NodeId, ...]) -> str:
+def _describe_existing_nodes(nodes: tuple[NodeId, ...]) -> str:
     if not nodes:
         return "the lab has no nodes"
     ordered = sorted_by_number(nodes)
     return f"the nodes are {ordered[0]} to {ordered[-1]}" if len(ordered) > 3 else f"the nodes are {', '.join(ordered)}"
 
 
-def _at_least_one(nodes: tuple[NodeId, ...], error_message: str) -> tuple[NodeId, ...]:
+def _require_nodes(nodes: tuple[NodeId, ...], error_message: str) -> tuple[NodeId, ...]:
     if not nodes:
         raise UsageError(error_message)
     return nodes
 
 
-def _leader(roster: Roster) -> NodeId:
+def _resolve_leader(roster: Roster) -> NodeId:
     if roster.leader is None:
         raise UsageError("there is no leader: name a node, or wait for an election")
     return roster.leader
 
 
-def _followers(roster: Roster) -> tuple[NodeId, ...]:
+def _resolve_followers(roster: Roster) -> tuple[NodeId, ...]:
     running = roster.running
     return tuple(node for node in roster.voters if node in running and node != roster.leader)
 
 
-def _nth_follower(position: int, roster: Roster) -> NodeId:
-    followers = _at_least_one(_followers(roster), "no follower is running")
+def _resolve_nth_follower(position: int, roster: Roster) -> NodeId:
+    followers = _require_nodes(_resolve_followers(roster), "no follower is running")
     if position > len(followers):
         raise UsageError(f"no node matches 'followers.{position}' (running followers: {', '.join(followers)})")
     return followers[position - 1]
 
 
-def _after_leader(offset: int, roster: Roster) -> NodeId:
+def _resolve_leader_offset(offset: int, roster: Roster) -> NodeId:
     """Return the node for the target `leader+OFFSET`: the voter that many places after the leader."""
-    leader = _leader(roster)
+    leader = _resolve_leader(roster)
     if leader not in roster.voters:
         raise UsageError(f"leader {leader} is not a voter: name a node instead")
     return roster.voters[(roster.voters.index(leader) + offset) % len(roster.voters)]
 
 
-def _minority(roster: Roster) -> tuple[NodeId, ...]:
+def _resolve_minority(roster: Roster) -> tuple[NodeId, ...]:
     """Return the most voters that can fail without losing quorum, starting with the leader as the most instructive."""
     first = roster.voters.index(roster.leader) if roster.leader in roster.voters else 0
     ring = roster.voters[first:] + roster.voters[:first]

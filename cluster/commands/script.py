@@ -29,15 +29,15 @@ from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros, NodeId
 
 SCRIPT_LINES_MAX = 10_000
-AT_MAX_US: Micros = 86_400 * SECOND
-_BAD_LINES_SHOWN = 50
-_PROBLEM_CHARS_MAX = 300
-_AT = re.compile(r"(\s*at\s+)(\S+)(\s+|\Z)", re.IGNORECASE)
-_UNIT = re.compile(r"([a-zµ]+)[:,;]?(\s+|\Z)", re.IGNORECASE)
+LINE_TIME_MAX_US: Micros = 86_400 * SECOND
+_ERRORS_SHOWN_MAX = 50
+_ERROR_CHARS_MAX = 300
+_AT_PREFIX = re.compile(r"(\s*at\s+)(\S+)(\s+|\Z)", re.IGNORECASE)
+_TIME_UNIT = re.compile(r"([a-zµ]+)[:,;]?(\s+|\Z)", re.IGNORECASE)
 _COMMENT = re.compile(r"^\s*#|\s#(?!\d)")
 # NEL and the Unicode line and paragraph separators. They end lines only in a text without newlines.
 _UNICODE_LINE_ENDS = re.compile("[\x85\u2028\u2029](?=\\s*(?:at\\s|every\\s|#|\\Z))", re.IGNORECASE)
-_EVERY = re.compile(r"\s*every\s", re.IGNORECASE)
+_EVERY_PREFIX = re.compile(r"\s*every\s", re.IGNORECASE)
 
 
 class ScriptLine(msgspec.Struct, frozen=True):
@@ -89,7 +89,7 @@ def _parse_lines(text: str, name: str, nodes: Sequence[NodeId], dialect: Dialect
         try:
             parsed.append(ScriptLine(number, *_parse_line(line, dialect)))
         except ParseError as error:
-            errors.append(f"{name}:{number}:{error.column}: {_shorten(error.problem)}")
+            errors.append(f"{name}:{number}:{error.column}: {_shorten_error(error.problem)}")
         except UsageError as error:
             errors.append(f"{name}:{number}:1: {error}")
     if nodes:
@@ -99,18 +99,18 @@ def _parse_lines(text: str, name: str, nodes: Sequence[NodeId], dialect: Dialect
     return sorted(parsed, key=lambda line: line.at_us)
 
 
-def _shorten(problem: str) -> str:
+def _shorten_error(message: str) -> str:
     """Drop the middle of a message that quotes a very long word."""
-    half = _PROBLEM_CHARS_MAX // 2
-    return problem if len(problem) <= _PROBLEM_CHARS_MAX else f"{problem[:half]}…{problem[-half:]}"
+    half = _ERROR_CHARS_MAX // 2
+    return message if len(message) <= _ERROR_CHARS_MAX else f"{message[:half]}…{message[-half:]}"
 
 
 def reject_bad_lines(errors: list[str]) -> None:
     """Raise `UsageError` with the first of these errors, one per line, if there are any."""
     if errors:
-        hidden = len(errors) - _BAD_LINES_SHOWN
+        hidden = len(errors) - _ERRORS_SHOWN_MAX
         more = [f"… and {hidden} more invalid {'line' if hidden == 1 else 'lines'}"] if hidden > 0 else []
-        raise UsageError("\n".join(errors[:_BAD_LINES_SHOWN] + more))
+        raise UsageError("\n".join(errors[:_ERRORS_SHOWN_MAX] + more))
 
 
 def unrolled(steps: Sequence[tuple[Micros, Command]], until_us: Micros) -> Iterator[tuple[Micros, Command]]:
@@ -169,8 +169,8 @@ def _without_comment(line: str) -> str:
 
 def _parse_line(line: str, dialect: Dialect) -> tuple[Micros, Command]:
     normalized = normalize_characters(line)
-    match = _AT.match(normalized)
-    if match is None and _EVERY.match(normalized):
+    match = _AT_PREFIX.match(normalized)
+    if match is None and _EVERY_PREFIX.match(normalized):
         return 0, parse(line, dialect)
     if match is None:
         split(line)  # raises a more specific error for control characters, such as terminal colors
@@ -178,11 +178,11 @@ def _parse_line(line: str, dialect: Dialect) -> tuple[Micros, Command]:
         raise ParseError(start, "a line must start with a time, as in 'at 3.0 pause leader 2s'")
     time = match[2]
     end = match.end()
-    unit = _UNIT.match(normalized, end)
+    unit = _TIME_UNIT.match(normalized, end)
     if unit is not None and read_number(time) is not None and is_unit(unit[1]):  # at 3 s
         time = f"{time} {unit[1]}"
         end = unit.end()
-    at_us = _time_us(time.rstrip(":,;"))
+    at_us = _parse_time_us(time.rstrip(":,;"))
     if at_us is None:
         spellings = " or ".join(ambiguous_readings(time))
         hint = f" (write {spellings})" if spellings else ""
@@ -195,7 +195,7 @@ def _parse_line(line: str, dialect: Dialect) -> tuple[Micros, Command]:
     return at_us, parse(" " * end + line[end:], dialect)
 
 
-def _time_us(text: str) -> Micros | None:
+def _parse_time_us(text: str) -> Micros | None:
     seconds = read_number(text)
     if seconds is not None:
         at_us: Micros | None = round(seconds * SECOND)
@@ -203,4 +203,4 @@ def _time_us(text: str) -> Micros | None:
         return None
     else:
         at_us = read_duration(text)
-    return at_us if at_us is not None and at_us <= AT_MAX_US else None
+    return at_us if at_us is not None and at_us <= LINE_TIME_MAX_US else None

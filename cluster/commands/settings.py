@@ -37,8 +37,8 @@ DETECTOR_NAMES = ("akka", "normal", "cassandra", "timeout")
 _VERBATIM_VALUE = re.compile(r"[A-Za-z0-9.µ]+\Z")
 
 # Inclusive limits. With a timer below a millisecond, a node would do nothing else.
-_DURATION_US = (MS, 3_600 * SECOND)
-_RANGES: dict[str, tuple[float, float]] = {
+_DURATION_RANGE_US = (MS, 3_600 * SECOND)
+_NUMERIC_RANGES: dict[str, tuple[float, float]] = {
     "inflight_max": (1, 4_096),
     "snapshot_every": (1, 10_000_000),
     "snapshot_trailing": (0, 10_000_000),
@@ -66,7 +66,7 @@ def validate_setting(setting: Word, value: Word) -> tuple[str, str]:
         raise invalid_word(setting, "a setting name", known)
     parsed = _parse_value(field, value.text)
     if parsed is None:
-        raise invalid_word(value, _expected_values_text(field))
+        raise invalid_word(value, _describe_valid_values(field))
     if _VERBATIM_VALUE.match(value.text) and not isinstance(parsed, str):
         return field, value.text
     return field, _format_value(field, parsed)
@@ -85,7 +85,7 @@ def with_setting(policy: Policy, setting: str, value: str) -> Policy:
     section = setting_sections()[setting]
     parsed = _parse_value(setting, value)
     if parsed is None:
-        raise UsageError(f"invalid value {value!r} for {setting}: expected {_expected_values_text(setting)}")
+        raise UsageError(f"invalid value {value!r} for {setting}: expected {_describe_valid_values(setting)}")
     changed = msgspec.structs.replace(getattr(policy, section), **{setting: parsed})
     if isinstance(changed, RaftPolicy) and changed.election_min_us > changed.election_max_us:
         minimum = write_duration(changed.election_min_us)
@@ -128,21 +128,21 @@ def bugs_in(policy: Policy) -> tuple[str, ...]:
     )
 
 
-def _default(setting: str) -> bool | int | float | str:
+def _default_value(setting: str) -> bool | int | float | str:
     found: bool | int | float | str = getattr(_DEFAULT_POLICIES[setting_sections()[setting]], setting)
     return found
 
 
 def _parse_value(setting: str, text: str) -> bool | int | float | str | None:
-    default = _default(setting)
+    default = _default_value(setting)
     if isinstance(default, bool):
         on_or_off = ON_OFF_WORDS.get(text.lower())
         return None if on_or_off is None else on_or_off == "on"
     if isinstance(default, str):
         return match_name(text, DETECTOR_NAMES)
     if setting.endswith("_us"):
-        return _in_range_or_none(read_duration(text), _DURATION_US)
-    number = _in_range_or_none(read_number(text), _RANGES[setting])
+        return _in_range_or_none(read_duration(text), _DURATION_RANGE_US)
+    number = _in_range_or_none(read_number(text), _NUMERIC_RANGES[setting])
     if number is None or isinstance(default, float):
         return number
     return int(number) if number == int(number) else None
@@ -152,8 +152,8 @@ def _in_range_or_none(value: float | None, limits: tuple[float, float]) -> float
     return value if value is not None and limits[0] <= value <= limits[1] else None
 
 
-def _expected_values_text(setting: str) -> str:
-    default = _default(setting)
+def _describe_valid_values(setting: str) -> str:
+    default = _default_value(setting)
     if isinstance(default, bool):
         return "'on' or 'off'"
     if isinstance(default, str):
@@ -161,12 +161,12 @@ def _expected_values_text(setting: str) -> str:
     if setting.endswith("_us"):
         return "a duration between 1ms and 1h, such as 150ms"
     kind = "a number" if isinstance(default, float) else "a whole number"
-    return f"{kind} between {_RANGES[setting][0]:g} and {_RANGES[setting][1]:g}"
+    return f"{kind} between {_NUMERIC_RANGES[setting][0]:g} and {_NUMERIC_RANGES[setting][1]:g}"
 
 
 def setting_values(setting: str) -> tuple[str, ...]:
     """Return a setting's possible values for completion, or () if it is numeric."""
-    default = _default(setting)
+    default = _default_value(setting)
     if isinstance(default, bool):
         return ("on", "off")
     return DETECTOR_NAMES if isinstance(default, str) else ()

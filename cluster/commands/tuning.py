@@ -3,6 +3,8 @@
 A *tuning* is one value for each of these fields. A *change* is a `(field, value)` pair in canonical text form, such as
 `("acceptable-pause", "500ms")`, which is how commands, options and stored files carry it.
 
+The φ (phi accrual) detectors compute a suspicion level from the mean and the deviation of past heartbeat intervals.
+
 Invariant: an unknown field or an invalid value is rejected, with the valid choices, before anything changes.
 """
 
@@ -76,13 +78,13 @@ class Tuning(msgspec.Struct, frozen=True, array_like=True):
         value: TuningValue = getattr(self, TUNABLE_FIELDS[field].attribute)
         return value
 
-    def text(self, field: str) -> str:
+    def format_value(self, field: str) -> str:
         """Format the value of a field as `tune` accepts it."""
         return TUNABLE_FIELDS[field].format(self.value(field))
 
     def describe(self) -> str:
         """Format every field: "detector akka, threshold 8, acceptable-pause 150ms, …"."""
-        return ", ".join(f"{field} {self.text(field)}" for field in TUNABLE_FIELDS)
+        return ", ".join(f"{field} {self.format_value(field)}" for field in TUNABLE_FIELDS)
 
     def changed_fields(self, other: Tuning) -> tuple[str, ...]:
         """Return the fields whose values differ in `other`."""
@@ -90,7 +92,9 @@ class Tuning(msgspec.Struct, frozen=True, array_like=True):
 
     def describe_change(self, after: Tuning) -> str:
         """Format the fields that differ in `after`: "threshold 12 (was 8)". Return "" if none does."""
-        return ", ".join(f"{name} {after.text(name)} (was {self.text(name)})" for name in self.changed_fields(after))
+        return ", ".join(
+            f"{name} {after.format_value(name)} (was {self.format_value(name)})" for name in self.changed_fields(after)
+        )
 
 
 class TunableField(msgspec.Struct, frozen=True, kw_only=True):
@@ -215,8 +219,8 @@ _FIELDS = (
 )
 TUNABLE_FIELDS: dict[str, TunableField] = {field.name: field for field in _FIELDS}
 # The detector settings that follow the interval, and all fields of `GossipPolicy` and `DetectPolicy` that can be tuned.
-_DERIVED_SETTINGS = ("first_estimate_us", "std_floor_us")
-TUNABLE_SETTINGS = (*(field.setting for field in _FIELDS), *_DERIVED_SETTINGS)
+_INTERVAL_DEPENDENT_SETTINGS = ("first_estimate_us", "std_floor_us")
+TUNABLE_SETTINGS = (*(field.setting for field in _FIELDS), *_INTERVAL_DEPENDENT_SETTINGS)
 # Every accepted spelling of a field. `match_name` also ignores case and the choice of "-" or "_".
 _SPELLINGS: dict[str, TunableField] = {
     **{field.setting: field for field in _FIELDS},
@@ -293,7 +297,7 @@ def _with_interval(policy: Policy, interval_us: Micros) -> Policy:
 def settings_changed_by(changes: Iterable[TuningChange]) -> tuple[str, ...]:
     """Return the fields of `GossipPolicy` and `DetectPolicy` that `with_tuning` sets for these changes."""
     settings = [find_field(name).setting for name, _ in changes]
-    return (*settings, *_DERIVED_SETTINGS) if "interval_us" in settings else tuple(settings)
+    return (*settings, *_INTERVAL_DEPENDENT_SETTINGS) if "interval_us" in settings else tuple(settings)
 
 
 def check_interval_fits_timeout(before: Tuning, after: Tuning) -> None:
@@ -305,6 +309,7 @@ def check_interval_fits_timeout(before: Tuning, after: Tuning) -> None:
     is_timeout_unchanged = after.detector == "timeout" and after.timeout_us == before.timeout_us
     if is_timeout_unchanged and after.interval_us > before.interval_us and after.timeout_us < needed_us:
         raise UsageError(
-            f"with interval {after.text('interval')}, the fixed timeout of {after.text('timeout')} would suspect "
+            f"with interval {after.format_value('interval')}, "
+            f"the fixed timeout of {after.format_value('timeout')} would suspect "
             f"healthy nodes: also raise timeout to at least {write_duration(needed_us)}"
         )

@@ -21,8 +21,9 @@ class Verb(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         verb: The stored form, used in events, JSON and repro files. It never changes.
-        read: Parses the arguments into a command. Raises `UsageError` if they are invalid.
-        danger: "none", "reversible" (undo restores everything), "residue" (in-memory state is lost) or "data".
+        read: The parser. It turns the arguments into a command, and raises `UsageError` if they are invalid.
+        danger: "none", "reversible" (undo restores everything), "residue" (in-memory state is lost) or "data" (data
+            on disk can be lost).
         group: The section of the help that lists the verb.
         undo: What undoing the command does.
         words: The completions for its arguments. "T" expands to targets, "N" to non-voters and the next new node, and

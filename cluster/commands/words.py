@@ -19,17 +19,17 @@ from cluster.core.errors import UsageError
 LINE_CHARS_MAX = 2_000
 WORDS_MAX = 400
 
-# One word in `split`, with and without `signs`. The signs are the separators `|`, `>` and `->`.
-_WORD_OR_SIGN = re.compile(r"[|>]|->|(?:(?!->)[^\s|>])+")
-_PLAIN_PIECE = re.compile(r"\S+")
+# One word in `split`, with and without `split_separators`. The separators are `|`, `>` and `->`.
+_WORD_OR_SEPARATOR = re.compile(r"[|>]|->|(?:(?!->)[^\s|>])+")
+_PLAIN_WORD = re.compile(r"\S+")
 # The sign of a number, and a number that a unit may follow. `merge_words` uses them to join `± 20 ms`.
-_SIGN = re.compile(r"\+|-|±|\+/?-")
-_AMOUNT = re.compile(r"(?:\+/?-|[+±-])?\s*[0-9.,]*[0-9]\Z")
+_NUMBER_SIGN = re.compile(r"\+|-|±|\+/?-")
+_NUMBER_BEFORE_UNIT = re.compile(r"(?:\+/?-|[+±-])?\s*[0-9.,]*[0-9]\Z")
 # C0 and C1 controls except tab, line and paragraph separators, and lone surrogates (bytes that were not UTF-8).
 _UNPRINTABLE = re.compile(r"[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff]")
 
 # Role names from other systems, which fuzzy matching would not find.
-_OTHER_ROLES = {
+_ROLE_SYNONYMS = {
     "primary": "leader",
     "master": "leader",
     "replicas": "followers",
@@ -71,15 +71,16 @@ class IncompleteCommand(ParseError):
     """The line is a valid prefix of a command, but ends too early."""
 
 
-def split(text: str, *, signs: bool = True) -> list[Word]:
-    """Split a line at whitespace. With `signs`, `|`, `>` and `->` are separate words even without spaces."""
+def split(text: str, *, split_separators: bool = True) -> list[Word]:
+    """Split a line at whitespace. With `split_separators`, `|`, `>` and `->` are words even without spaces."""
     if len(text) > LINE_CHARS_MAX:
         raise UsageError(f"line too long: {len(text)} characters (maximum {LINE_CHARS_MAX})")
     unprintable = _UNPRINTABLE.search(text)
     if unprintable is not None:
         raise ParseError(unprintable.start() + 1, f"{unprintable.group()!r} is not a printable character")
     words = [
-        Word(match.group(), match.start() + 1) for match in (_WORD_OR_SIGN if signs else _PLAIN_PIECE).finditer(text)
+        Word(match.group(), match.start() + 1)
+        for match in (_WORD_OR_SEPARATOR if split_separators else _PLAIN_WORD).finditer(text)
     ]
     if len(words) > WORDS_MAX:
         raise UsageError(f"line too long: {len(words)} words (maximum {WORDS_MAX})")
@@ -98,20 +99,20 @@ def merge_words(text: str, words: list[Word], is_name: Callable[[str], bool]) ->
     return merged
 
 
-def _belong_together(before: str, word: str, is_name: Callable[[str], bool]) -> bool:
-    if before in ("|", ">", "->") or word in ("|", ">", "->"):
+def _belong_together(previous_word: str, word: str, is_name: Callable[[str], bool]) -> bool:
+    if previous_word in ("|", ">", "->") or word in ("|", ">", "->"):
         return False
-    if before[-1] == "," or word[0] == ",":
-        return word.lower() not in ("for", "within") and not is_unit(before.lstrip("0123456789., ").rstrip(","))
-    if _SIGN.fullmatch(before):
+    if previous_word[-1] == "," or word[0] == ",":
+        return word.lower() not in ("for", "within") and not is_unit(previous_word.lstrip("0123456789., ").rstrip(","))
+    if _NUMBER_SIGN.fullmatch(previous_word):
         return word[0].isdigit()
-    return _AMOUNT.match(before) is not None and is_unit(word) and not is_name(word)
+    return _NUMBER_BEFORE_UNIT.match(previous_word) is not None and is_unit(word) and not is_name(word)
 
 
-def invalid_word(word: Word, expected: str, among: Iterable[str] = ()) -> UsageError:
-    """Build the error for an invalid word. It suggests a close match in `among`, or how to disambiguate a number."""
+def invalid_word(word: Word, expected: str, choices: Iterable[str] = ()) -> UsageError:
+    """Build the error for an invalid word. It suggests one of `choices`, or how to disambiguate a number."""
     spellings = " or ".join(ambiguous_readings(word.text))
-    hint = f" (write {spellings})" if spellings else did_you_mean(word.text, among)
+    hint = f" (write {spellings})" if spellings else did_you_mean(word.text, choices)
     return ParseError(word.column, f"invalid argument {word.text!r}: expected {expected}{hint}")
 
 
@@ -120,10 +121,10 @@ def incomplete_command(line: str, expected: str) -> IncompleteCommand:
     return IncompleteCommand(len(line.rstrip()) + 1, f"incomplete command: expected {expected}")
 
 
-def did_you_mean(text: str, among: Iterable[str]) -> str:
-    """Return a " (did you mean …?)" suffix with the name in `among` that is closest to `text`, or ""."""
-    known = {name.lower(): name for name in among}
-    role = _OTHER_ROLES.get(text.lower(), "")
+def did_you_mean(text: str, choices: Iterable[str]) -> str:
+    """Return a " (did you mean …?)" suffix with the name in `choices` that is closest to `text`, or ""."""
+    known = {name.lower(): name for name in choices}
+    role = _ROLE_SYNONYMS.get(text.lower(), "")
     close = (
         [role] if role.partition(".")[0] in known else difflib.get_close_matches(text.lower(), known, n=1, cutoff=0.5)
     )

@@ -32,7 +32,7 @@ class Lease(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         requested_text: The command as it was requested, before its targets were resolved.
-        by: The client that requested it.
+        client_name: The client that requested it.
         until_us: The deadline, or 0 if only an operator ends the lease.
         plan: This lease's part of the fault plan. Empty for pauses and crashes.
     """
@@ -40,7 +40,7 @@ class Lease(msgspec.Struct, frozen=True, kw_only=True):
     id: int
     command: model.Leased
     requested_text: str
-    by: str
+    client_name: str
     targets: tuple[NodeId, ...]
     began_us: Micros
     until_us: Micros
@@ -82,17 +82,17 @@ class LeaseTable:
         """Return all leases, oldest first."""
         return tuple(self._leases.values())
 
-    def paused(self, node: NodeId) -> bool:
+    def is_paused(self, node: NodeId) -> bool:
         return any(isinstance(lease.command, model.Pause) and node in lease.targets for lease in self._leases.values())
 
-    def crashed(self, node: NodeId) -> bool:
+    def is_crashed(self, node: NodeId) -> bool:
         return any(isinstance(lease.command, model.Crash) and node in lease.targets for lease in self._leases.values())
 
     def plan(self) -> FaultPlan:
         """Return the combined link, clock and disk faults of all leases."""
         return compose((lease.plan for lease in self._leases.values()), self._version, self.pace)
 
-    def deadline(self) -> Micros | None:
+    def next_deadline(self) -> Micros | None:
         """Return the next expiry time, or None if the lab is frozen or no lease expires."""
         if self._frozen_since is not None:
             return None
@@ -107,7 +107,7 @@ class LeaseTable:
 
     def newest_of(self, client: str) -> Lease | None:
         """Return the newest active lease that `client` requested, if any."""
-        return next((lease for lease in reversed(self._leases.values()) if lease.by == client), None)
+        return next((lease for lease in reversed(self._leases.values()) if lease.client_name == client), None)
 
     def matching(self, heal: model.Heal) -> tuple[Lease, ...]:
         """Return the leases that a resolved `heal` ends. Raises `UsageError` for an id that is not active."""
@@ -133,15 +133,15 @@ class LeaseTable:
         self._last_id += 1
         return self._last_id
 
-    def grant(self, command: model.Leased, roster: Roster, requested_text: str, by: str, now: Micros) -> Lease:
-        """Create the lease of a resolved fault, which the client `by` submitted as `requested_text`.
+    def grant(self, command: model.Leased, roster: Roster, requested_text: str, client_name: str, now: Micros) -> Lease:
+        """Create the lease of a resolved fault, which a client submitted as `requested_text`.
 
         Raises `UsageError` if `LEASES_MAX` faults are active, or if the fault has no effect.
         """
         if len(self._leases) >= LEASES_MAX:
             raise UsageError(f"too many active faults (maximum {LEASES_MAX}): heal a fault first")
         fault_id = self._last_id + 1
-        plan = _plan_of(command, roster, fault_id)
+        plan = _build_plan(command, roster, fault_id)
         if not plan.links and not plan.nodes and not isinstance(command, model.Pause | model.Crash | model.Every):
             raise UsageError(
                 f"{display_command(command.canonical())} does not affect any network link: choose other nodes"
@@ -152,7 +152,7 @@ class LeaseTable:
             id=fault_id,
             command=command,
             requested_text=requested_text,
-            by=by,
+            client_name=client_name,
             targets=command.affected_nodes(roster),
             began_us=now,
             until_us=self._now_or_freeze_time(now) + round(duration_us / self.pace) if duration_us else 0,
@@ -236,10 +236,14 @@ def describe_ended(leases: tuple[Lease, ...]) -> str:
     return text + more + (f" ({'; '.join(residues)})" if residues else "")
 
 
-def _plan_of(command: model.Leased, roster: Roster, fault_id: int) -> FaultPlan:
+def _build_plan(command: model.Leased, roster: Roster, fault_id: int) -> FaultPlan:
     """Build the link and node faults of a single resolved command."""
-    nodes = tuple(_node_fault(command, node) for node in getattr(command, "targets", ()) if _is_node_fault(command))
-    links = tuple(_link_fault(command, source, target, fault_id) for source, target in command.affected_links(roster))
+    nodes = tuple(
+        _build_node_fault(command, node) for node in getattr(command, "targets", ()) if _is_node_fault(command)
+    )
+    links = tuple(
+        _build_link_fault(command, source, target, fault_id) for source, target in command.affected_links(roster)
+    )
     return FaultPlan(links=links, nodes=nodes)
 
 
@@ -247,7 +251,7 @@ def _is_node_fault(command: model.Leased) -> bool:
     return isinstance(command, model.Skew | model.Drift | model.Disk)
 
 
-def _link_fault(command: model.Leased, source: NodeId, target: NodeId, fault_id: int) -> LinkFault:
+def _build_link_fault(command: model.Leased, source: NodeId, target: NodeId, fault_id: int) -> LinkFault:
     match command:
         case model.Latency(delay_us=delay, jitter_us=jitter):
             return LinkFault(source, target, delay_us=delay, jitter_us=jitter, lease=fault_id)
@@ -264,7 +268,7 @@ def _link_fault(command: model.Leased, source: NodeId, target: NodeId, fault_id:
     return LinkFault(source, target, cut=True, lease=fault_id)
 
 
-def _node_fault(command: model.Leased, node: NodeId) -> NodeFault:
+def _build_node_fault(command: model.Leased, node: NodeId) -> NodeFault:
     match command:
         case model.Skew(skew_us=skew):
             return NodeFault(node, skew_us=skew)

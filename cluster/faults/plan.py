@@ -61,7 +61,7 @@ class Decision(msgspec.Struct, frozen=True):
 DRIFT_MIN = 0.01
 DRIFT_MAX = 100.0
 
-PASS = Decision(delays_us=(0,))
+PASS = Decision(delays_us=(0,))  # the message is delivered once, without delay
 
 
 def decide(fault: LinkFault | None, size_bytes: int, dice: Rng) -> Decision:
@@ -71,10 +71,10 @@ def decide(fault: LinkFault | None, size_bytes: int, dice: Rng) -> Decision:
     if fault.cut or (fault.loss > 0 and dice.random() < fault.loss):
         return Decision(delays_us=(), fault_id=fault.lease)
     copies = 2 if fault.duplicate > 0 and dice.random() < fault.duplicate else 1
-    return Decision(delays_us=tuple(_delay(fault, dice) for _ in range(copies)), fault_id=fault.lease)
+    return Decision(delays_us=tuple(_sample_delay(fault, dice) for _ in range(copies)), fault_id=fault.lease)
 
 
-def _delay(fault: LinkFault, rng: Rng) -> Micros:
+def _sample_delay(fault: LinkFault, rng: Rng) -> Micros:
     delay = fault.delay_us
     if fault.jitter_us:
         delay += rng.randrange(2 * fault.jitter_us + 1) - fault.jitter_us
@@ -96,13 +96,13 @@ def compose(plans: Iterable[FaultPlan], version: int = 0, pace: float = 1.0) -> 
             nodes[fault.node] = _compose_node_faults(nodes[fault.node], fault) if fault.node in nodes else fault
     return FaultPlan(
         version=version,
-        links=tuple(links[key] for key in sorted(links, key=_link_order)),
+        links=tuple(links[key] for key in sorted(links, key=_link_sort_key)),
         nodes=tuple(nodes[node] for node in sorted_by_number(nodes)),
         pace=pace,
     )
 
 
-def _link_order(key: tuple[NodeId, NodeId]) -> list[tuple[int, str]]:
+def _link_sort_key(key: tuple[NodeId, NodeId]) -> list[tuple[int, str]]:
     """Return a natural sort key for any naming scheme: n2 before n10, db2 before db10."""
     return [(len(node), node) for node in key]
 
@@ -163,18 +163,18 @@ def partition_sides(plan: FaultPlan, nodes: Iterable[NodeId]) -> tuple[tuple[Nod
     unassigned = sorted_by_number(nodes)
     sides: list[tuple[NodeId, ...]] = []
     while unassigned:
-        side = _reachable(unassigned[0], unassigned, blocked)
+        side = _find_reachable(unassigned[0], unassigned, blocked)
         sides.append(tuple(node for node in unassigned if node in side))
         unassigned = [node for node in unassigned if node not in side]
     return tuple(sorted(sides, key=lambda side: (-len(side), node_number(side[0]))))
 
 
-def _reachable(start: NodeId, among: list[NodeId], blocked: set[tuple[NodeId, NodeId]]) -> set[NodeId]:
+def _find_reachable(start: NodeId, nodes: list[NodeId], blocked: set[tuple[NodeId, NodeId]]) -> set[NodeId]:
     seen = {start}
     frontier = [start]
     while frontier:
         node = frontier.pop()
-        for other in among:
+        for other in nodes:
             if other not in seen and not ((node, other) in blocked and (other, node) in blocked):
                 seen.add(other)
                 frontier.append(other)

@@ -51,7 +51,7 @@ class StepRecorder:
         self._field_tracker = FieldTracker()
         self.recent_steps: list[Turn] | None = None  # steps since the last breakpoint check; None without breakpoints
         self._gossip_tracer = GossipTracer(replica, is_new_process=first_step_kind == START)
-        reports = self._gossip_tracer.reports(Tick(), (), now)
+        reports = self._gossip_tracer.trace_turn(Tick(), (), now)
         self._add(capture_turn(true_us(), now, first_step_kind, self._fields, events=reports))
 
     def __getattr__(self, name: str) -> Any:
@@ -76,7 +76,7 @@ class StepRecorder:
         events: list[TraceReport] = [
             effect.event for effect in effects if type(effect) is Report and isinstance(effect.event, RaftEvent)
         ]
-        events += self._gossip_tracer.reports(input, effects, now)
+        events += self._gossip_tracer.trace_turn(input, effects, now)
         self._add(capture_turn(at_us, now, input, fields, sent, writes, events))
         if self.recent_steps is not None:
             self.recent_steps.append(self._build_step(input, tuple(events)))
@@ -84,14 +84,14 @@ class StepRecorder:
 
     def keep_recent_steps(self) -> None:
         """Start keeping recent steps in memory for breakpoint checks."""
-        self._field_tracker.changes(self._fields, 0)
+        self._field_tracker.update(self._fields, 0)
         self.recent_steps = []
 
     def _build_step(self, input: ReplicaInput, events: tuple[TraceReport, ...]) -> Turn:
         """Build the parts of a step that breakpoints match on. Its sequence numbers are all 0."""
         kind = "" if isinstance(input, FromPeer | FromGossip) else input_kind(input)
         return Turn(
-            0, 0, self.replica.node, kind, 0, input, self._field_tracker.changes(self._fields, 0), (), (), events
+            0, 0, self.replica.node, kind, 0, input, self._field_tracker.update(self._fields, 0), (), (), events
         )
 
     def record_drop(self, sender: NodeId, receiver: NodeId, message: Any, reason: str, fault_id: int) -> None:

@@ -77,7 +77,7 @@ ROOT: Final = Path(__file__).resolve().parents[2]
 ENV_VAR: Final = "FAULTLINE_NATIVE"
 MANIFEST: Final = "manifest"
 # Identifies the Python version and platform that an extension module was built for.
-_SUFFIX: Final = EXTENSION_SUFFIXES[0]
+_EXTENSION_SUFFIX: Final = EXTENSION_SUFFIXES[0]
 
 # The states of the compiled modules: in use, disabled by `ENV_VAR`, not built, or out of date.
 USED = "used"
@@ -102,8 +102,8 @@ def source_path(module: str) -> Path:
 
 def build_manifest(files: Mapping[str, str], sources: Path) -> str:
     """Build the manifest for compiled `files` (module -> file name), with digests of the sources in `sources`."""
-    lines = [f"for {_SUFFIX}"]
-    lines += [f"source {module} {_digest(sources / source_path(module))}" for module in MODULES]
+    lines = [f"for {_EXTENSION_SUFFIX}"]
+    lines += [f"source {module} {_file_digest(sources / source_path(module))}" for module in MODULES]
     lines += [f"module {module} {name}" for module, name in files.items()]
     return "\n".join((*lines, ""))
 
@@ -116,14 +116,18 @@ def inspect_build(folder: Path, sources: Path) -> tuple[str, dict[str, Path]]:
         return NONE, {}
     digests = {line[1]: line[2] for line in lines if line[0] == "source" and len(line) == 3}
     files = {line[1]: folder / line[2] for line in lines if line[0] == "module" and len(line) == 3}
-    if lines[:1] != [["for", _SUFFIX]] or digests.keys() != set(MODULES) or not digests.keys() <= files.keys():
+    if (
+        lines[:1] != [["for", _EXTENSION_SUFFIX]]
+        or digests.keys() != set(MODULES)
+        or not digests.keys() <= files.keys()
+    ):
         return STALE, {}
-    if any(_digest(sources / source_path(module)) != digest for module, digest in digests.items()):
+    if any(_file_digest(sources / source_path(module)) != digest for module, digest in digests.items()):
         return STALE, {}
     return (USED, files) if all(path.is_file() for path in files.values()) else (STALE, {})
 
 
-def _digest(path: Path) -> str:
+def _file_digest(path: Path) -> str:
     try:
         return hashlib.blake2b(path.read_bytes(), digest_size=16).hexdigest()
     except OSError:

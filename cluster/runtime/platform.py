@@ -61,8 +61,8 @@ _PR_SET_PDEATHSIG: Final = 1
 _WATCHDOG_INTERVAL_S: Final = 0.1
 
 
-def die_with_parent(parent: int, *, watchdog: bool = True) -> None:
-    """Have this process killed when `parent` exits, even after an exec. Call this while the process has one thread.
+def die_with_parent(parent_pid: int, *, watchdog: bool = True) -> None:
+    """Have this process killed when its parent exits, even after an exec. Call this while it has one thread.
 
     Linux has a parent-death signal; elsewhere a watchdog process is forked. Pass `watchdog=False` if the caller has its
     own fallback.
@@ -74,41 +74,41 @@ def die_with_parent(parent: int, *, watchdog: bool = True) -> None:
         if libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0) != 0:
             raise OSError(ctypes.get_errno(), "prctl(PR_SET_PDEATHSIG)")
     elif watchdog:
-        _fork_watchdog(parent)
-    if os.getppid() != parent:  # the parent exited before the signal was requested
+        _fork_watchdog(parent_pid)
+    if os.getppid() != parent_pid:  # the parent exited before the signal was requested
         os._exit(1)
 
 
-def _fork_watchdog(parent: int) -> None:
-    """Fork a child that kills this process once it is no longer a child of `parent`, and exits with it."""
+def _fork_watchdog(parent_pid: int) -> None:
+    """Fork a child that kills this process once it is no longer a child of `parent_pid`, and exits with it."""
     import psutil
 
     watched = psutil.Process()
     if os.fork() != 0:
         return
     try:
-        close_all_but(-1, lowest=0)  # readers of the watched process's pipes must see EOF when it exits
+        close_all_but(-1, lowest_fd=0)  # readers of the watched process's pipes must see EOF when it exits
         for signum in (signal.SIGINT, signal.SIGHUP):
             signal.signal(signum, signal.SIG_IGN)
         while os.getppid() == watched.pid:
-            if watched.ppid() != parent:
+            if watched.ppid() != parent_pid:
                 watched.kill()
             time.sleep(_WATCHDOG_INTERVAL_S)
     finally:
         os._exit(0)  # never return into the caller's stack
 
 
-def close_all_but(kept: int, *, lowest: int = 3) -> None:
-    """Close every descriptor from `lowest` up except `kept` (-1 for none), so that no socket outlives its owner."""
+def close_all_but(kept_fd: int, *, lowest_fd: int = 3) -> None:
+    """Close all descriptors from `lowest_fd` up except `kept_fd` (-1: none), so no socket outlives its owner."""
     import resource
 
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
     highest = limit if 0 < limit < 65_536 else 65_536
-    if kept < 0:
-        os.closerange(lowest, highest)
+    if kept_fd < 0:
+        os.closerange(lowest_fd, highest)
         return
-    os.closerange(lowest, kept)
-    os.closerange(kept + 1, highest)
+    os.closerange(lowest_fd, kept_fd)
+    os.closerange(kept_fd + 1, highest)
 
 
 def is_running(pid: int) -> bool:

@@ -16,13 +16,13 @@ from typing import Any, Final, TextIO
 
 from cluster.text.escaping import escape_controls
 
-OUTPUT: Final = 1
-ERROR: Final = 2
+STDOUT_FD: Final = 1
+STDERR_FD: Final = 2
 _ERASE_TO_END_OF_LINE: Final = "\x1b[K"
 
 
 class LossyFile(io.FileIO):
-    """A file that discards data it cannot write, and stores the reason in `lost`.
+    """A file that discards data it cannot write, and stores the reason in `write_error`.
 
     With `raises_broken_pipe`, a closed pipe still raises `BrokenPipeError`, so that the writer can stop.
     """
@@ -30,7 +30,7 @@ class LossyFile(io.FileIO):
     def __init__(self, descriptor: int, *, raises_broken_pipe: bool = False) -> None:
         super().__init__(descriptor, "w", closefd=False)
         self._raises_broken_pipe = raises_broken_pipe
-        self.lost = ""
+        self.write_error = ""
 
     def write(self, data: Any, /) -> int:
         try:
@@ -41,7 +41,7 @@ class LossyFile(io.FileIO):
         except OSError as error:
             if self._raises_broken_pipe and error.errno == errno.EPIPE:
                 raise
-            self.lost = error.strerror or str(error)
+            self.write_error = error.strerror or str(error)
             return memoryview(data).nbytes
 
 
@@ -62,14 +62,14 @@ class EscapingText(io.TextIOWrapper):
 
 def install_lossy_stdout(errors: str = "strict") -> LossyFile:
     """Replace `sys.stdout` with a lossy stream of the same encoding. `errors` handles unencodable characters."""
-    raw = LossyFile(OUTPUT, raises_broken_pipe=True)
+    raw = LossyFile(STDOUT_FD, raises_broken_pipe=True)
     sys.stdout = _wrap_as_text(raw, sys.stdout, errors)
     return raw
 
 
 def install_lossy_stderr() -> None:
     """Replace `sys.stderr` with a lossy stream."""
-    sys.stderr = _wrap_as_text(LossyFile(ERROR), sys.stderr, "backslashreplace")
+    sys.stderr = _wrap_as_text(LossyFile(STDERR_FD), sys.stderr, "backslashreplace")
 
 
 def _wrap_as_text(raw: LossyFile, original: TextIO, errors: str) -> TextIO:
@@ -78,5 +78,5 @@ def _wrap_as_text(raw: LossyFile, original: TextIO, errors: str) -> TextIO:
         io.BufferedWriter(raw),
         encoding=original.encoding,
         errors=errors,
-        line_buffering=bool(original.line_buffering) or raw.fileno() == ERROR,
+        line_buffering=bool(original.line_buffering) or raw.fileno() == STDERR_FD,
     )

@@ -88,7 +88,10 @@ class LabDriver:
         unknown = reporter.inconclusive_reason and f"the run could not be fully checked: {reporter.inconclusive_reason}"
         lines = reporter.script.results.snapshot()
         return derive_verdict(
-            lines, violated=reporter.violated, environment=self._describe_environment_failure(), unknown=unknown
+            lines,
+            violated=reporter.violated,
+            environment_error=self._describe_environment_failure(),
+            inconclusive_reason=unknown,
         )
 
     def _describe_environment_failure(self) -> str:

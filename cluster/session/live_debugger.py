@@ -35,7 +35,7 @@ from cluster.session.live import LiveSession, LostSupervisor
 from cluster.telemetry.control import BreakpointReached, LabSpec, TraceBatch
 from cluster.telemetry.events import CommandDone, Event, FreezeChanged, LabClosed, ProcessChanged
 from cluster.telemetry.fold import fold
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 
 END_OF_TIME_US: Final = 1 << 62
 _READY_WITHIN_S: Final = 20.0
@@ -92,7 +92,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
 
     @property
     def _is_ready(self) -> bool:
-        return leader_of(self.view) is not None and all(node.state for node in self.view.nodes.values())
+        return find_running_leader(self.view) is not None and all(node.state for node in self.view.nodes.values())
 
     # ---- events -------------------------------------------------------------------------------------------------
 

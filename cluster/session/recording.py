@@ -31,7 +31,7 @@ from cluster.session.recording_format import (
 )
 from cluster.telemetry.chapters import ChapterEventFilter, Outline, build_outline
 from cluster.telemetry.control import HistoryLine, TraceBatch
-from cluster.telemetry.event_validation import batches_with_wrong_times, nodes_if_plausible
+from cluster.telemetry.event_validation import find_batches_with_wrong_times, validate_batch
 from cluster.telemetry.events import Event, LabOpened
 from cluster.text.input_files import RejectedFile, open_file
 from cluster.text.input_limits import RECORDING_BYTES_MAX
@@ -88,7 +88,7 @@ class _Index:
         events, so that skipping it leaves no gap in the client history.
         """
         batch = () if content is None else content.events
-        known = nodes_if_plausible(batch, self._known, is_complete=not self.damaged)
+        known = validate_batch(batch, self._known, is_complete=not self.damaged)
         if content is None or known is None or self.offset in self.excluded_offsets:
             self.damaged_from = self.damaged_from if self.damaged else self.offset
             self.damaged += 1
@@ -114,7 +114,9 @@ class _Index:
 
     def implausible_frames(self) -> frozenset[int]:
         """Return the offsets of the frames with implausible timestamps."""
-        return frozenset(self.frames[frame_index].offset for frame_index in batches_with_wrong_times(self._frame_times))
+        return frozenset(
+            self.frames[frame_index].offset for frame_index in find_batches_with_wrong_times(self._frame_times)
+        )
 
 
 class Recording:

@@ -18,7 +18,7 @@ from cluster.servers.config import check_workload
 from cluster.servers.loading import load_server_file, require_programs
 from cluster.servers.model import Server, ServerFile
 from cluster.telemetry.control import LabSpec, OwnSpec
-from cluster.telemetry.servers import count_ports, map_targets
+from cluster.telemetry.servers import count_ports, nodes_by_target_name
 
 NO_WORKLOAD: Final = "none"
 READY_TIMEOUT_US: Final[Micros] = 30 * SECOND
@@ -84,7 +84,7 @@ def dialect_of(spec: LabSpec) -> Dialect:
     """Return the dialect in which to parse a script for a lab that has not started yet."""
     if spec.own is None:
         return LAB
-    return OWN_LAB if spec.own.servers is None else server_dialect(map_targets(spec.own.servers.servers))
+    return OWN_LAB if spec.own.servers is None else server_dialect(nodes_by_target_name(spec.own.servers.servers))
 
 
 def _select_workload(file: ServerFile, workload: str | None) -> ServerFile:

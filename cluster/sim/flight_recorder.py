@@ -25,7 +25,17 @@ from cluster.telemetry import events as e
 from cluster.telemetry.control import HistoryLine, TraceBatch
 from cluster.telemetry.observed import ObservedInput, ObservedMessage
 from cluster.telemetry.turn_reports import LossReport, RawTurn, capture_turn, encode_turn_reports
-from cluster.telemetry.turns import FIELDS, NEW_NODE, RECORD, START, LostMessage, Record, SentMessage, Turn, Value
+from cluster.telemetry.turns import (
+    FIELDS,
+    INITIAL_FIELD_VALUES,
+    RECORD,
+    START,
+    LostMessage,
+    Record,
+    SentMessage,
+    Turn,
+    Value,
+)
 
 ITEMS_MAX: Final = 10_000  # events, node steps and lost messages
 RECORDING_BYTES_MAX: Final = 8 * 1024 * 1024  # before compression
@@ -98,7 +108,7 @@ class _FlightRecorder:
             )
 
     def _add_turn(self, turn: Turn) -> None:
-        fields = list(self._fields.get(turn.node, NEW_NODE))
+        fields = list(self._fields.get(turn.node, INITIAL_FIELD_VALUES))
         for change in turn.changed:
             fields[FIELDS.index(change.field)] = change.after
         self._fields[turn.node] = tuple(fields)

@@ -14,7 +14,7 @@ from cluster.commands import model
 from cluster.core.errors import TemporarilyUnavailable, UsageError
 from cluster.core.types import Micros
 from cluster.telemetry.command_outcome import CommandResult
-from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US, RETRY_US, LeaderCommand, LeaderRequest
+from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US, RETRY_INTERVAL_US, LeaderCommand, LeaderRequest
 from cluster.telemetry.view import ClusterView
 
 if TYPE_CHECKING:
@@ -70,7 +70,7 @@ class LeaderRequests:
                 entry.finished(result)
             elif not entry.is_attempt_due and entry.request.recipient(view) is not None:
                 entry.is_attempt_due = True
-                self._world.later(RETRY_US, self._attempt, entry)
+                self._world.later(RETRY_INTERVAL_US, self._attempt, entry)
 
     def stop(self) -> None:
         """Report the results that are already known, and abandon the other requests."""
@@ -93,7 +93,7 @@ class LeaderRequests:
             try:
                 self._world.send_to_leader(leader, request.command)
             except UsageError as error:
-                request.record_refused(str(error), temporary=isinstance(error, TemporarilyUnavailable))
+                request.record_rejected(str(error), temporary=isinstance(error, TemporarilyUnavailable))
             else:
                 request.record_accepted()
         entry.is_attempt_due = False

@@ -113,7 +113,7 @@ class TurnRecorder:
             reports += tuple(self._gossip_reports)
             self._gossip_reports = ()
             writes = tuple([effect.token for effect in effects if type(effect) is Persist])
-            changed = self._nodes[host.node].fields.changes(read_fields(replica), self._ahead_us)
+            changed = self._nodes[host.node].fields.update(read_fields(replica), self._ahead_us)
             self._on_record(
                 Turn(
                     self._step,
@@ -157,7 +157,7 @@ class TurnRecorder:
         assert self._host is not None, "`begin_turn` came first"
         self._effects = effects
         tracer = self._nodes[self._host.node].gossip_tracer
-        self._gossip_reports = tracer.reports(self._input, effects, self._now + self._ahead_us)
+        self._gossip_reports = tracer.trace_turn(self._input, effects, self._now + self._ahead_us)
 
     def note_input_queued(self, host: Host) -> None:
         """Note that the arriving input is queued until `host` resumes."""
@@ -189,7 +189,7 @@ class TurnRecorder:
     def message_sent(self, link: Link, message: RaftMessage | GossipMessage, number: int) -> None:
         """Add a message with the id `number` to the current turn, and track it until it is handled or lost."""
         kind = self._in_flight[number] = message_kind(
-            message, beat=link.source.handling_heartbeat or not getattr(message, "entries", True)
+            message, is_heartbeat=link.source.handling_heartbeat or not getattr(message, "entries", True)
         )
         self._sent.append(SentMessage(number, self._step, self._now, link.source.node, link.target.node, kind, message))
 

@@ -299,7 +299,7 @@ class World:
     def resume(self, command: model.Resume, roster: Roster) -> tuple[NodeId, ...]:
         """Resume the command's targets and return those that were paused. Raise `UsageError` if none was."""
         nodes = select_resume_targets(
-            command, command.resolved(roster), [node for node in self.hosts if self.leases.paused(node)]
+            command, command.resolved(roster), [node for node in self.hosts if self.leases.is_paused(node)]
         )
         self._release(model.Pause, nodes, "healed")
         return nodes
@@ -479,7 +479,15 @@ def _build_script_run(world: World, setup: Setup) -> ScriptRun | None:
 
 def _fault_began_event(lease: Lease, changed_us: Micros = 0) -> FaultBegan:
     return FaultBegan(
-        lease.began_us, lease.id, lease.kind, lease.text, "", lease.targets, lease.until_us, lease.by, changed_us
+        lease.began_us,
+        lease.id,
+        lease.kind,
+        lease.text,
+        "",
+        lease.targets,
+        lease.until_us,
+        lease.client_name,
+        changed_us,
     )
 
 

@@ -20,7 +20,7 @@ from cluster.supervisor.control_connection import ConnectionHandler, ControlConn
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.nodes import ConnectedNodes, NodeConnection
 from cluster.telemetry.control import Batch, BreakpointReached, Hello, TraceBatch
-from cluster.telemetry.event_validation import CLOCK_TOLERANCE_US, nodes_if_plausible
+from cluster.telemetry.event_validation import CLOCK_TOLERANCE_US, validate_batch
 from cluster.telemetry.events import NodeReady, NodeWarning
 
 _WARN_EVERY_US: Micros = 1_000_000
@@ -133,7 +133,7 @@ class Collector:
         for event in batch.events:
             if event.node != node.node:
                 raise ProtocolError(f"node {node.node} sent an event that belongs to node {event.node}")
-            if event.at_us > now_us() + CLOCK_TOLERANCE_US or nodes_if_plausible((event,), known) is None:
+            if event.at_us > now_us() + CLOCK_TOLERANCE_US or validate_batch((event,), known) is None:
                 self._report_rejection(f"ignored an invalid {type(event).__name__} from node {node.node}")
                 continue
             self._event_hub.emit(event)

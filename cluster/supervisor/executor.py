@@ -187,7 +187,7 @@ class CommandExecutor:
         return f"restarting {', '.join(down)} from disk"
 
     def _resume(self, unresolved: model.Resume, resume: model.Resume) -> str:
-        paused = [node for node in resume.targets if self._lab.leases.paused(node)]
+        paused = [node for node in resume.targets if self._lab.leases.is_paused(node)]
         if not paused:
             self._check_not_frozen()
         nodes = preconditions.select_resume_targets(unresolved, resume, paused)
@@ -238,7 +238,7 @@ class CommandExecutor:
         return "message recording on" if command.on else "message recording off"
 
     def _pace(self, command: model.Pace | model.PaceStep, issuer: str) -> str:
-        pace = command.pace if isinstance(command, model.Pace) else command.after(self._lab.leases.pace)
+        pace = command.pace if isinstance(command, model.Pace) else command.apply_to(self._lab.leases.pace)
         self._lab.time.set_pace(pace)
         return "running in real time" if pace == 1 else f"running at {pace_text(pace)} speed"
 

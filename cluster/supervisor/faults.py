@@ -62,7 +62,7 @@ class FaultInjector:
                 requested_text=lease.requested_text,
                 targets=lease.targets,
                 until_us=lease.until_us,
-                by=lease.by,
+                by=lease.client_name,
                 changed_us=changed_us,
             )
         )
@@ -105,13 +105,13 @@ class FaultInjector:
         """
         leases = self._leases
         for node in self._members.nodes:
-            if leases.crashed(node):
+            if leases.is_crashed(node):
                 self._crash(node)
                 continue
             if not self._fleet.should_run(node) and node in self._crashed:
                 self._crashed.discard(node)
                 self._members.start_node(node, f"restarted: {because}" if because else "restarted")
-            self._fleet.set_paused(node, leases.frozen or leases.paused(node), because or self._pause_reason(node))
+            self._fleet.set_paused(node, leases.frozen or leases.is_paused(node), because or self._pause_reason(node))
         for client in self._fleet.clients:
             self._fleet.set_paused(client, leases.frozen, "freeze")
         if leases.plan().version != self._plan_version:
@@ -142,7 +142,7 @@ class FaultInjector:
     def schedule_expiry(self) -> None:
         """Set the timer for the earliest lease deadline."""
         self.cancel_expiry()
-        deadline_us = self._leases.deadline()
+        deadline_us = self._leases.next_deadline()
         if deadline_us is not None:
             wait_s = max(0, deadline_us - now_us()) / SECOND
             self._expiry_timer = asyncio.get_running_loop().call_later(wait_s, self._expire)

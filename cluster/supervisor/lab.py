@@ -31,7 +31,7 @@ from cluster.supervisor.tuning import Tuner
 from cluster.supervisor.workload import Workload
 from cluster.telemetry.control import HistoryLine, LabSpec
 from cluster.telemetry.events import Event, LabKept, LabOpened, MembershipReported
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 
 
 class Lab:
@@ -145,7 +145,7 @@ class Lab:
             self.members.start_node(node, "reset")
         self.members.start_clients("reset")
         self.faults.schedule_expiry()
-        has_leader = await self.event_hub.wait_until(lambda view: leader_of(view) is not None, 10 * SECOND)
+        has_leader = await self.event_hub.wait_until(lambda view: find_running_leader(view) is not None, 10 * SECOND)
         self._committed.forget()  # again, because the old cluster's last events may have arrived late
         if self.workload.enabled:
             self.workload.set_rate(self.workload.rate)

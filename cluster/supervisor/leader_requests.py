@@ -16,7 +16,7 @@ from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.nodes import ConnectedNodes
 from cluster.telemetry.command_outcome import CommandResult
 from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US, RETRY_US, LeaderCommand, LeaderRequest
+from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US, RETRY_INTERVAL_US, LeaderCommand, LeaderRequest
 from cluster.telemetry.view import ClusterView
 
 # A leader that is paused or has just died must not use up the whole timeout.
@@ -51,7 +51,7 @@ class LeaderRequests:
                 return result
             if leader := request.recipient(hub.view):
                 await self._send(request, leader)
-                await hub.wait_until(lambda view: request.evaluate(view) is not None, RETRY_US)
+                await hub.wait_until(lambda view: request.evaluate(view) is not None, RETRY_INTERVAL_US)
         return request.conclude(hub.view)
 
     async def _send(self, request: LeaderRequest, leader: NodeId) -> None:
@@ -60,7 +60,7 @@ class LeaderRequests:
         if response is None:
             return
         if response.rejection:
-            request.record_refused(response.rejection, temporary=response.is_temporary)
+            request.record_rejected(response.rejection, temporary=response.is_temporary)
         else:
             request.record_accepted()
 

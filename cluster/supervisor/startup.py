@@ -8,7 +8,7 @@ from __future__ import annotations
 from cluster.core.types import MS, Micros
 from cluster.supervisor.lab import Lab
 from cluster.supervisor.workload import LEADER_WITHIN_US
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 
 _STAGE_WITHIN_US: Micros = 500 * MS
 
@@ -26,7 +26,7 @@ async def _start_non_voters(lab: Lab) -> None:
     A node that has already been started and has gone down since stays down.
     """
     if len(lab.members.voters) < len(lab.members.nodes):
-        await lab.event_hub.wait_until(lambda view: leader_of(view) is not None, _STAGE_WITHIN_US)
+        await lab.event_hub.wait_until(lambda view: find_running_leader(view) is not None, _STAGE_WITHIN_US)
     for node in lab.members.nodes:
         if lab.fleet.never_started(node) and not lab.ending:
             lab.members.start_node(node, "started")
@@ -41,7 +41,7 @@ async def _start_workload(lab: Lab) -> None:
         lambda view: all(view.nodes[voter].process != "starting" for voter in lab.members.voters), _STAGE_WITHIN_US
     )
     lab.members.start_clients("started")
-    await lab.event_hub.wait_until(lambda view: leader_of(view) is not None, LEADER_WITHIN_US)
+    await lab.event_hub.wait_until(lambda view: find_running_leader(view) is not None, LEADER_WITHIN_US)
     lab.workload.set_rate(lab.workload.rate if lab.workload.enabled else 0.0)
 
 

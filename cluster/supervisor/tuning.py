@@ -61,7 +61,7 @@ class Tuner:
         """List the values in force, and those that `set` has changed for nodes that start."""
         running = Tuning.from_policy(self._running)
         start = Tuning.from_policy(self._members.policy)
-        pending = ", ".join(f"{field} {start.text(field)}" for field in running.changed_fields(start))
+        pending = ", ".join(f"{field} {start.format_value(field)}" for field in running.changed_fields(start))
         return running.describe() + (f"; nodes that start or restart will use {pending}" if pending else "")
 
     def tune(self, changes: tuple[TuningChange, ...], by: str) -> str:

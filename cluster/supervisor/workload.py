@@ -11,7 +11,7 @@ from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.fleet import Fleet
 from cluster.telemetry.control import AckedCountResult
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 
 LEADER_WITHIN_US: Micros = 30 * SECOND  # the timeout for an election, and for each wait for the end of a freeze
 _COUNT_WITHIN_S = 8.0
@@ -59,7 +59,7 @@ class Workload:
         """Wait until the lab runs and has a leader, then pass the clients' read-back results to the checkers."""
         while not await self._event_hub.wait_until(lambda view: not view.frozen, LEADER_WITHIN_US):
             continue  # frozen clients cannot respond, so wait for as long as the freeze lasts
-        if not await self._event_hub.wait_until(lambda view: leader_of(view) is not None, LEADER_WITHIN_US):
+        if not await self._event_hub.wait_until(lambda view: find_running_leader(view) is not None, LEADER_WITHIN_US):
             self._checkers.report_acked_counts([], now_us(), "no leader was elected after the faults were healed")
             return
         clients = dict(self._clients.connected)

@@ -98,7 +98,7 @@ class Totals(msgspec.Struct):
             )
         elif self.vacuous:
             unknown = "VACUOUS: no leader was elected or no write was acknowledged, so the run proves nothing"
-        return derive_verdict(self.lines, violated=self.violating > 0, unknown=unknown)
+        return derive_verdict(self.lines, violated=self.violating > 0, inconclusive_reason=unknown)
 
     @property
     def vacuous(self) -> bool:

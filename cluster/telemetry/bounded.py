@@ -1,10 +1,10 @@
-"""Truncation and eviction helpers with which `fold` bounds a `ClusterView`, the lab state behind screens."""
+"""Helpers that truncate text and evict old entries, so that a `ClusterView` (the lab state) has a bounded size."""
 
 from __future__ import annotations
 
 from typing import TypeVar
 
-from cluster.telemetry.view import LANDMARKS, LINE_CHARS_MAX, LOG_LINES_MAX, LogLine
+from cluster.telemetry.view import KEY_EVENT_KINDS, LINE_CHARS_MAX, LOG_LINES_MAX, LogLine
 
 Key = TypeVar("Key")
 Value = TypeVar("Value")
@@ -13,12 +13,14 @@ Value = TypeVar("Value")
 def trim_log(log: tuple[LogLine, ...]) -> tuple[LogLine, ...]:
     """Evict one line if the log exceeds its limit.
 
-    The oldest line that is not a key event (`LANDMARKS`, such as a fault) is evicted. If the older half of the log has
-    only key events, the first line is evicted.
+    The oldest line that is not a key event (`KEY_EVENT_KINDS`, such as a fault) is evicted. If the older half of the
+    log has only key events, the first line is evicted.
     """
     if len(log) <= LOG_LINES_MAX:
         return log
-    evicted = next((index for index, line in enumerate(log[: LOG_LINES_MAX // 2]) if line.kind not in LANDMARKS), 0)
+    evicted = next(
+        (index for index, line in enumerate(log[: LOG_LINES_MAX // 2]) if line.kind not in KEY_EVENT_KINDS), 0
+    )
     return log[:evicted] + log[evicted + 1 :]
 
 

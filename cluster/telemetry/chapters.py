@@ -52,7 +52,7 @@ OPERATOR_QUIET_US: Micros = SECOND // 2
 _OPERATOR_EVENTS = (e.LabOpened, e.FaultBegan, e.FaultEnded, e.TuningChanged, e.FreezeChanged)
 # Within this time, a killed process is reaped and a partition is in effect.
 _EFFECT_DELAY_US: Micros = SECOND // 10
-_EFFECTS = (e.PlanChanged, e.ProcessChanged)
+_EFFECT_EVENTS = (e.PlanChanged, e.ProcessChanged)
 DESCRIPTIONS_MAX = 6
 _DISK_VERBS = {"hang": "hangs", "fail": "fails", "slow": "slows down"}
 _VIOLATION_TEXTS = {"acked": "acknowledged writes are lost", "linearizable": "the client history is not linearizable"}
@@ -157,12 +157,12 @@ class _OpenChapter:
         self.event_count = event_count
         self.is_violation = is_violation
         self.descriptions: list[str] = []
-        self.more = 0  # descriptions beyond `DESCRIPTIONS_MAX`
+        self.omitted_descriptions = 0  # descriptions beyond `DESCRIPTIONS_MAX`
 
-    def closed(self, zero_us: Micros) -> Chapter:
-        """Return the finished chapter, with its time relative to `zero_us`, the start of the lab."""
-        more = (f"and {self.more} more",) if self.more else ()
-        return Chapter(self.at_us - zero_us, self.event_count, (*self.descriptions, *more), self.is_violation)
+    def finish(self, lab_start_us: Micros) -> Chapter:
+        """Return the finished chapter, with its time relative to the start of the lab."""
+        more = (f"and {self.omitted_descriptions} more",) if self.omitted_descriptions else ()
+        return Chapter(self.at_us - lab_start_us, self.event_count, (*self.descriptions, *more), self.is_violation)
 
 
 class _OutlineBuilder:
@@ -176,8 +176,8 @@ class _OutlineBuilder:
         # While there is no leader: the event index and time at which the last one was lost, and its term.
         self._lost_leader: tuple[int, Micros, LeaderTerm] | None = None
 
-    def feed(self, number: int, event: e.Event) -> None:
-        """Process the event with index `number` in the recording."""
+    def feed(self, event_index: int, event: e.Event) -> None:
+        """Process the next event. `event_index` is its index in the recording."""
         before = self._view
         self._view = fold(self._view, event)
         at_us = (
@@ -190,18 +190,24 @@ class _OutlineBuilder:
             at_us,
             has_successor=has_successor and self._lost_leader is not None and at_us - self._lost_leader[1] < QUIET_US,
         )
-        description = _EVENT_TEXTS[type(event)](before, self._view, event) if type(event) in _EVENT_TEXTS else ""
+        description = (
+            _EVENT_DESCRIBERS[type(event)](before, self._view, event) if type(event) in _EVENT_DESCRIBERS else ""
+        )
         if isinstance(event, e.RoleReported):
-            description = description + self._delay_text(at_us) if description else self._two_leaders_text(before)
+            description = (
+                description + self._describe_election_delay(at_us)
+                if description
+                else self._describe_late_step_down(before)
+            )
         if description:
-            self._add(number, at_us, description, event)
+            self._add_description(event_index, at_us, description, event)
         elif (
             len(self._open_chapters) > 1
-            and isinstance(event, _EFFECTS)
+            and isinstance(event, _EFFECT_EVENTS)
             and at_us - self._open_chapters[-1].at_us <= _EFFECT_DELAY_US
         ):
-            self._open_chapters[-1].event_count = number + 1
-        self._follow_leaders(number, at_us)
+            self._open_chapters[-1].event_count = event_index + 1
+        self._update_leader_spans(event_index, at_us)
 
     def finish(self) -> Outline:
         if not self._view.closed:
@@ -209,10 +215,10 @@ class _OutlineBuilder:
         zero_us = self._view.lab.at_us if self._view.lab is not None else 0
         led = tuple(LeaderSpan(max(0, led.at_us - zero_us), led.term) for led in self._leader_spans)
         return Outline(
-            tuple(chapter.closed(zero_us) for chapter in self._open_chapters), led, is_uneventful=self._is_uneventful
+            tuple(chapter.finish(zero_us) for chapter in self._open_chapters), led, is_uneventful=self._is_uneventful
         )
 
-    def _add(self, number: int, at_us: Micros, description: str, event: e.Event | None = None) -> None:
+    def _add_description(self, event_index: int, at_us: Micros, description: str, event: e.Event | None = None) -> None:
         """Add a description to the current chapter, or start a new chapter with it."""
         by_operator = isinstance(event, _OPERATOR_EVENTS)
         is_violation = isinstance(event, e.CheckStatusChanged) and event.state == "violated"
@@ -227,7 +233,7 @@ class _OutlineBuilder:
             or (is_violation and not self._open_chapters[-1].is_violation)
             or (at_us - self._open_chapters[-1].last_us >= quiet_us and not is_first_election)
         ):
-            self._open_chapters.append(_OpenChapter(at_us, number + 1, is_violation=is_violation))
+            self._open_chapters.append(_OpenChapter(at_us, event_index + 1, is_violation=is_violation))
         chapter = self._open_chapters[-1]
         chapter.last_us = max(chapter.last_us, at_us)
         if not by_operator:
@@ -237,11 +243,11 @@ class _OutlineBuilder:
         if len(chapter.descriptions) < DESCRIPTIONS_MAX:
             chapter.descriptions.append(description)
         else:
-            chapter.more += 1
+            chapter.omitted_descriptions += 1
 
     # ---- leadership -------------------------------------------------------------------------------------------------
 
-    def _follow_leaders(self, number: int, at_us: Micros) -> None:
+    def _update_leader_spans(self, event_index: int, at_us: Micros) -> None:
         """Start a new leader span if the leader changed or was lost."""
         leader_terms = self._view.leader_terms
         has_leader = bool(leader_terms) and not leader_terms[-1].ended_us
@@ -254,7 +260,7 @@ class _OutlineBuilder:
             return
         if self._leader_spans and self._leader_spans[-1].term == term:
             return
-        self._lost_leader = (number, at_us, leader_terms[-1]) if leader_terms and not term else None
+        self._lost_leader = (event_index, at_us, leader_terms[-1]) if leader_terms and not term else None
         self._leader_spans.append(LeaderSpan(at_us, term))
 
     def _note_lost_leader(self, now_us: Micros, *, has_successor: bool = False) -> None:
@@ -274,9 +280,9 @@ class _OutlineBuilder:
         else:
             return
         self._lost_leader = None
-        self._add(number, at_us, description)
+        self._add_description(number, at_us, description)
 
-    def _delay_text(self, at_us: Micros) -> str:
+    def _describe_election_delay(self, at_us: Micros) -> str:
         """Describe how long there was no leader, or else the time since the operator action."""
         if len(self._view.leader_terms) < 2 or not self._open_chapters:
             return ""
@@ -287,7 +293,7 @@ class _OutlineBuilder:
         delay = format_duration(lab_us(self._view, at_us) - lab_us(self._view, since_us))
         return f" after {delay}{' without a leader' if leaderless else ''}"
 
-    def _two_leaders_text(self, before: ClusterView) -> str:
+    def _describe_late_step_down(self, before: ClusterView) -> str:
         """Describe a deposed leader that steps down late, in the chapter in which its successor was elected."""
         if len(self._view.leader_terms) < 2:
             return ""
@@ -301,21 +307,22 @@ class _OutlineBuilder:
         return f"{old.node} and {new.node} both act as leader for {format_duration(overlap_us)}"
 
 
-# ---- event descriptions ("" if the event is not noteworthy) ---------------------------------------------------------
+# ---- event descriptions ---------------------------------------------------------------------------------------------
+# `before` and `view` are the views before and after the event. The result is "" if the event is not noteworthy.
 
 
-def _leader_text(before: ClusterView, view: ClusterView, event: e.RoleReported) -> str:
+def _describe_role_change(before: ClusterView, view: ClusterView, event: e.RoleReported) -> str:
     if event.role != "leader":
         return ""
     return f"{event.node} wins term {event.term}" if event.term else f"{event.node} becomes leader"
 
 
-def _fault_began_text(before: ClusterView, view: ClusterView, event: e.FaultBegan) -> str:
+def _describe_fault_began(before: ClusterView, view: ClusterView, event: e.FaultBegan) -> str:
     """Describe a new fault, or a partial restart, which is reported as a known crash with fewer targets."""
     if previous := before.faults.get(event.id):
         restarted = tuple(node for node in previous.fault.targets if node not in event.targets)
-        return _restart_text(restarted, view) if restarted and event.kind == "crash" else ""
-    subject, are = _nodes_with_verb(event.targets, view)
+        return _describe_restart(restarted, view) if restarted and event.kind == "crash" else ""
+    subject, are = _subject_and_verb(event.targets, view)
     match event.kind:
         case "crash":
             return f"{subject} {are} killed"
@@ -324,23 +331,23 @@ def _fault_began_text(before: ClusterView, view: ClusterView, event: e.FaultBega
         case "isolate":
             return f"{subject} {are} isolated"
         case "cut" | "reject":
-            return _without_time(event.text)
+            return _without_duration(event.text)
         case "disk":
             command = _parse_fault(event.text)
             return f"disk {_DISK_VERBS[command.mode] if isinstance(command, model.Disk) else 'fault'} on {subject}"
         case "wipe":
             return f"disk wiped on {subject}"
-    return f"{_without_time(event.text)} starts"
+    return f"{_without_duration(event.text)} starts"
 
 
-def _fault_ended_text(before: ClusterView, view: ClusterView, event: e.FaultEnded) -> str:
+def _describe_fault_ended(before: ClusterView, view: ClusterView, event: e.FaultEnded) -> str:
     previous = before.faults.get(event.id)
     if previous is None or previous.fault.kind == "wipe" or event.reason in (e.ENDED_WITH_LAB, e.ENDED_BY_CRASH):
         return ""
-    subject, are = _nodes_with_verb(previous.fault.targets, view)
+    subject, are = _subject_and_verb(previous.fault.targets, view)
     match previous.fault.kind:
         case "crash":
-            return _restart_text(previous.fault.targets, view)
+            return _describe_restart(previous.fault.targets, view)
         case "pause":
             return f"{subject} {'resume' if are == 'are' else 'resumes'}"
         case "isolate":
@@ -348,16 +355,16 @@ def _fault_ended_text(before: ClusterView, view: ClusterView, event: e.FaultEnde
         case "disk":
             return f"disk recovers on {subject}"
         case "cut" | "reject":
-            return f"{_without_time(previous.fault.text)} heals"
-    return f"{_without_time(previous.fault.text)} ends"
+            return f"{_without_duration(previous.fault.text)} heals"
+    return f"{_without_duration(previous.fault.text)} ends"
 
 
-def _restart_text(nodes: tuple[NodeId, ...], view: ClusterView) -> str:
-    subject, _ = _nodes_with_verb(nodes, view)
+def _describe_restart(nodes: tuple[NodeId, ...], view: ClusterView) -> str:
+    subject, _ = _subject_and_verb(nodes, view)
     return f"{subject} {'restarts' if len(nodes) == 1 else 'restart'}"
 
 
-def _check_text(before: ClusterView, view: ClusterView, event: e.CheckStatusChanged) -> str:
+def _describe_check_change(before: ClusterView, view: ClusterView, event: e.CheckStatusChanged) -> str:
     previous = before.checks.get(event.check_name)
     same = previous.state == event.state if previous is not None else event.state == "ok"
     if same:
@@ -367,17 +374,17 @@ def _check_text(before: ClusterView, view: ClusterView, event: e.CheckStatusChan
     return f"{display_check(event.check_name)} {event.state}"
 
 
-def _missed_expectation_text(before: ClusterView, view: ClusterView, event: e.CommandDone) -> str:
+def _describe_missed_expectation(before: ClusterView, view: ClusterView, event: e.CommandDone) -> str:
     """Describe a missed expectation. Rejected commands are omitted, because they change nothing."""
     return f"missed: {event.text}" if event.outcome is CommandOutcome.MISSED else ""
 
 
-def _tuning_text(before: ClusterView, view: ClusterView, event: e.TuningChanged) -> str:
+def _describe_tuning(before: ClusterView, view: ClusterView, event: e.TuningChanged) -> str:
     changed = before.tuning.describe_change(event.tuning) if before.tuning else ""
     return changed and f"{'tuned' if event.cause == 'tune' else 'tuning reverted'}: {changed}"
 
 
-def _freeze_text(before: ClusterView, view: ClusterView, event: e.FreezeChanged) -> str:
+def _describe_freeze(before: ClusterView, view: ClusterView, event: e.FreezeChanged) -> str:
     return (
         f"lab resumes after a freeze of {format_duration(event.at_us - before.now_us)}"
         if before.frozen and not view.frozen
@@ -385,29 +392,29 @@ def _freeze_text(before: ClusterView, view: ClusterView, event: e.FreezeChanged)
     )
 
 
-_EVENT_TEXTS: dict[type, Callable[[ClusterView, ClusterView, Any], str]] = {
+_EVENT_DESCRIBERS: dict[type, Callable[[ClusterView, ClusterView, Any], str]] = {
     e.LabOpened: lambda before, view, event: f"{len(event.nodes)} nodes start",
     e.NodeAdded: lambda before, view, event: f"{event.node} joins",
     e.UnexpectedExit: lambda before, view, event: f"{event.process} terminated: {event.description}",
-    e.RoleReported: _leader_text,
-    e.FaultBegan: _fault_began_text,
-    e.FaultEnded: _fault_ended_text,
-    e.TuningChanged: _tuning_text,
-    e.FreezeChanged: _freeze_text,
-    e.CheckStatusChanged: _check_text,
-    e.CommandDone: _missed_expectation_text,
+    e.RoleReported: _describe_role_change,
+    e.FaultBegan: _describe_fault_began,
+    e.FaultEnded: _describe_fault_ended,
+    e.TuningChanged: _describe_tuning,
+    e.FreezeChanged: _describe_freeze,
+    e.CheckStatusChanged: _describe_check_change,
+    e.CommandDone: _describe_missed_expectation,
     e.TelemetryLost: lambda before, view, event: f"telemetry from {event.node} lost (events: {event.count})",
     e.LabClosed: lambda before, view, event: f"the lab ends: {event.reason}" if event.reason else "the lab ends",
 }
 
 
-def _nodes_with_verb(nodes: tuple[NodeId, ...], view: ClusterView) -> tuple[str, str]:
+def _subject_and_verb(nodes: tuple[NodeId, ...], view: ClusterView) -> tuple[str, str]:
     """Return the subject, such as "n1, n2" or "all nodes", and the matching "is" or "are"."""
     subject = "all nodes" if len(nodes) > 1 and set(nodes) == set(view.nodes) else ", ".join(nodes)
     return subject, "is" if len(nodes) == 1 else "are"
 
 
-def _without_time(text: str) -> str:
+def _without_duration(text: str) -> str:
     """Return the command of a fault without its duration."""
     command = _parse_fault(text)
     return text if command is None else display_command(msgspec.structs.replace(command, for_us=0).canonical())

@@ -32,39 +32,40 @@ _SERVER_PORTS_MAX = 128
 _ROLES = frozenset(map(str, Role))
 
 
-def nodes_if_plausible(
-    batch: Iterable[e.Event], known: frozenset[NodeId], *, is_complete: bool = True
+def validate_batch(
+    batch: Iterable[e.Event], known_nodes: frozenset[NodeId], *, is_complete: bool = True
 ) -> frozenset[NodeId] | None:
-    """Return the nodes that exist after `batch`, given those `known` before it, or None if an event is implausible.
+    """Return None if an event in `batch` is implausible. Otherwise return the nodes that exist after the batch.
 
-    If earlier events were lost (`is_complete` is false, or `known` is empty), any well-formed node name is accepted.
+    `known_nodes` are the nodes that exist before it. If earlier events were lost (`is_complete` is false, or
+    `known_nodes` is empty), any well-formed node name is accepted.
     """
     for event in batch:
         if isinstance(event, e.LabOpened):
-            known = frozenset(event.nodes)
+            known_nodes = frozenset(event.nodes)
         elif isinstance(event, e.NodeAdded):
-            known |= {event.node}
-        if not _is_within_bounds(event) or not _is_plausible(event, known):
+            known_nodes |= {event.node}
+        if not _is_within_bounds(event) or not _is_plausible(event, known_nodes):
             return None
         named = _nodes_mentioned(event)
-        if not known.issuperset(named) and ((is_complete and known) or not all(map(is_node_id, named))):
+        if not known_nodes.issuperset(named) and ((is_complete and known_nodes) or not all(map(is_node_id, named))):
             return None
-    return known
+    return known_nodes
 
 
-def batches_with_wrong_times(spans: Sequence[tuple[Micros, Micros]]) -> frozenset[int]:
-    """Return the indexes of the event batches with implausible times. `spans` has each batch's oldest and newest time.
+def find_batches_with_wrong_times(time_ranges: Sequence[tuple[Micros, Micros]]) -> frozenset[int]:
+    """Return the indexes of the event batches with implausible times, given each batch's oldest and newest time.
 
     A time is implausible if it is long before the lab started, or far ahead of both the earlier and the later batches.
     """
-    if len(spans) < 2:
+    if len(time_ranges) < 2:
         return frozenset()
-    later = [*accumulate((newest_us for _, newest_us in reversed(spans[1:])), max)][::-1]
-    opened_us, before_us = spans[0]
+    later = [*accumulate((newest_us for _, newest_us in reversed(time_ranges[1:])), max)][::-1]
+    opened_us, before_us = time_ranges[0]
     if before_us > later[0] + CLOCK_TOLERANCE_US:
         return frozenset((0,))
     found = set[int]()
-    for index, (oldest_us, newest_us) in enumerate(spans[1:], 1):
+    for index, (oldest_us, newest_us) in enumerate(time_ranges[1:], 1):
         # A jump is implausible only if it exceeds both the earlier and the later batches; a freeze explains either one.
         after_us = later[index] + CLOCK_TOLERANCE_US if index < len(later) else before_us + LAST_TIME_TOLERANCE_US
         if oldest_us < opened_us - CLOCK_TOLERANCE_US or newest_us > max(before_us + CLOCK_TOLERANCE_US, after_us):
@@ -92,27 +93,30 @@ def _is_within_bounds(event: e.Event) -> bool:
     return True
 
 
-def _is_plausible(event: e.Event, known: frozenset[NodeId]) -> bool:
+def _is_plausible(event: e.Event, known_nodes: frozenset[NodeId]) -> bool:
     match event:
         case e.LabOpened():
-            return _is_possible_lab(event, known)
+            return _is_possible_lab(event, known_nodes)
         case e.TuningChanged(tuning=tuning, changes=changes):
             return tuning.is_plausible and all(len(field + value) <= LINE_CHARS_MAX for field, value in changes)
         case e.NodeAdded(node=node):
-            return is_node_id(node) and len(known) <= NODES_MAX
+            return is_node_id(node) and len(known_nodes) <= NODES_MAX
         case e.PlanChanged(plan=plan, sides=sides):
             fits = 0 < plan.pace <= 1 and len(plan.links) <= NODES_MAX**2 and len(plan.nodes) <= NODES_MAX
-            return fits and (not (sides and known) or sorted(node for side in sides for node in side) == sorted(known))
+            return fits and (
+                not (sides and known_nodes) or sorted(node for side in sides for node in side) == sorted(known_nodes)
+            )
         case MembershipReported(membership=group):
             fits = all(len(part) <= NODES_MAX for part in (group.voters, group.outgoing, group.learners, group.goal))
             return fits and (
-                not known or known.issuperset((*group.voters, *group.outgoing, *group.learners, *group.goal))
+                not known_nodes
+                or known_nodes.issuperset((*group.voters, *group.outgoing, *group.learners, *group.goal))
             )
         case e.NodeState(role=role, leader=leader) | e.RoleReported(role=role, leader=leader):
             # The leader may be a former member that is not part of this lab.
-            return role in _ROLES and (not leader or leader in known or is_node_id(leader))
+            return role in _ROLES and (not leader or leader in known_nodes or is_node_id(leader))
         case traffic.StderrLogged(lines=lines):
-            return all(line.node in known or _is_own_node_id(line.node) for line in lines)
+            return all(line.node in known_nodes or _is_own_node_id(line.node) for line in lines)
         case e.ProcessChanged(state=state):
             return state in PROCESS_STATES
     return True
@@ -122,10 +126,14 @@ def _is_own_node_id(text: str) -> bool:
     return text == "n0" or is_node_id(text)
 
 
-def _is_possible_lab(lab: e.LabOpened, known: frozenset[NodeId]) -> bool:
+def _is_possible_lab(lab: e.LabOpened, known_nodes: frozenset[NodeId]) -> bool:
     """Return whether the lab's parameters are valid. Panes scale by them."""
     is_valid_id = _is_own_node_id if lab.kind == traffic.OWN else is_node_id
-    named = 0 < len(lab.nodes) == len(known) and all(map(is_valid_id, lab.nodes)) and known.issuperset(lab.voters)
+    named = (
+        0 < len(lab.nodes) == len(known_nodes)
+        and all(map(is_valid_id, lab.nodes))
+        and known_nodes.issuperset(lab.voters)
+    )
     if lab.servers and not _are_possible_servers(lab):
         return False
     return named and 0 < lab.threshold < math.inf and lab.fanout >= 0 and (not lab.tuning or lab.tuning.is_plausible)

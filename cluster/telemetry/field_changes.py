@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from cluster.telemetry.turns import FIELDS, NEW_NODE, FieldChange, Value
+from cluster.telemetry.turns import FIELDS, INITIAL_FIELD_VALUES, FieldChange, Value
 
 if TYPE_CHECKING:
     from cluster.core.replica import Replica
     from cluster.core.types import Micros
 
 # For each entry of `FIELDS`, whether it holds a time.
-TIMES: Final = tuple(field.endswith("_us") for field in FIELDS)
+IS_TIME_FIELD: Final = tuple(field.endswith("_us") for field in FIELDS)
 
 
 class FieldTracker:
@@ -28,28 +28,28 @@ class FieldTracker:
     __slots__ = ("raw", "skew_corrected")
 
     def __init__(self) -> None:
-        self.raw = NEW_NODE
-        self.skew_corrected = list(NEW_NODE)
+        self.raw = INITIAL_FIELD_VALUES
+        self.skew_corrected = list(INITIAL_FIELD_VALUES)
 
-    def changes(self, raw: tuple[Value, ...], ahead_us: Micros) -> tuple[FieldChange, ...]:
-        """Return the changes since the last call. `raw` comes from `read_fields`; `ahead_us` is the clock skew."""
+    def update(self, raw_values: tuple[Value, ...], skew_us: Micros) -> tuple[FieldChange, ...]:
+        """Store `raw_values`, which come from `read_fields`, and return the changes since the last call."""
         previous = self.raw
-        if raw == previous:
+        if raw_values == previous:
             return ()
         changes = []
-        for index, (before, after) in enumerate(zip(previous, raw, strict=True)):
+        for index, (before, after) in enumerate(zip(previous, raw_values, strict=True)):
             if before != after:
-                skew_corrected = after - ahead_us if TIMES[index] and isinstance(after, int) else after
+                skew_corrected = after - skew_us if IS_TIME_FIELD[index] and isinstance(after, int) else after
                 changes.append(FieldChange(FIELDS[index], self.skew_corrected[index], skew_corrected))
                 self.skew_corrected[index] = skew_corrected
-        self.raw = raw
+        self.raw = raw_values
         return tuple(changes)
 
 
 def read_fields(replica: Replica) -> tuple[Value, ...]:
     """Return the replica's values in the order of `FIELDS`, with times on the node's own clock."""
     if replica.raft is None:
-        return (replica.role.value, *NEW_NODE[1:])
+        return (replica.role.value, *INITIAL_FIELD_VALUES[1:])
     raft = replica.raft.state
     log = replica.raft.log
     return (

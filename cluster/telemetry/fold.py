@@ -1,9 +1,9 @@
 """The reducer that builds a `ClusterView`, the lab state behind every screen, from events: `fold(view, event) -> view`.
 
-Most private functions handle the event type that they are named after: `_fault_began` handles `FaultBegan`.
+Each `_on_*` function returns the view after one type of event: `_on_fault_began` handles `FaultBegan`.
 
 Invariants:
-- `fold` is pure. Every event type has one handler in `RULES`. An event about an unknown node changes no node's state.
+- `fold` is pure. Every event type has one entry in `HANDLERS`. An event about an unknown node changes no node's state.
 - A failure detector's suspicion is classified as correct or false when it occurs, from the faults known by then.
 - Every collection is bounded by a limit, most of which are in `view`.
 """
@@ -25,9 +25,9 @@ from cluster.telemetry.bounded import keep_newest, trim_log, truncate_line
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.durations import format_duration, humanize_durations
-from cluster.telemetry.freeze import apply_freeze_change, apply_pause_change, process_state, with_clock_pace
+from cluster.telemetry.freeze import apply_freeze_change, apply_pause_change, displayed_process_state, with_clock_pace
 from cluster.telemetry.heartbeat_reports import with_heartbeat_report
-from cluster.telemetry.leader_terms import begin_leader_term, end_leader_terms, resign
+from cluster.telemetry.leader_terms import begin_leader_term, end_leader_terms, record_resignation
 from cluster.telemetry.outages import with_connectivity, with_process_change
 from cluster.telemetry.partition_sides import apply_sides
 from cluster.telemetry.presence import apply_client_change
@@ -65,7 +65,7 @@ def fold(view: ClusterView, event: e.Event) -> ClusterView:
             if view.frozen
             else replace(view, now_us=event.at_us)
         )
-    return RULES[type(event)](view, event)
+    return HANDLERS[type(event)](view, event)
 
 
 def fold_all(view: ClusterView, batch: Iterable[e.Event]) -> ClusterView:
@@ -98,6 +98,7 @@ def _add_log_line(
     public_text: str = "",
     node_text: str = "",
 ) -> ClusterView:
+    """Append a line to the view's event log. The arguments are the fields of `LogLine`."""
     public_text = public_text and truncate_line(humanize_durations(public_text))
     node_text = node_text and truncate_line(humanize_durations(node_text))
     line = LogLine(
@@ -109,7 +110,7 @@ def _add_log_line(
 # ---- the lab and its processes ------------------------------------------------------------------------------------
 
 
-def _lab_opened(view: ClusterView, event: e.LabOpened) -> ClusterView:
+def _on_lab_opened(view: ClusterView, event: e.LabOpened) -> ClusterView:
     nodes = {node: NodeView(node=node) for node in event.nodes}
     tunings = () if event.tuning is None else (TuningPeriod(event.at_us, event.tuning, "start"),)
     view = ClusterView(lab=event, now_us=event.at_us, nodes=nodes, sides=(event.nodes,), tunings=tunings)
@@ -124,7 +125,7 @@ def _lab_opened(view: ClusterView, event: e.LabOpened) -> ClusterView:
     return _add_log_line(view, event.at_us, "", "LAB", detail)
 
 
-def _node_added(view: ClusterView, event: e.NodeAdded) -> ClusterView:
+def _on_node_added(view: ClusterView, event: e.NodeAdded) -> ClusterView:
     lab = view.lab
     if lab is None or event.node in view.nodes:
         return view
@@ -140,11 +141,11 @@ def _node_added(view: ClusterView, event: e.NodeAdded) -> ClusterView:
     )
 
 
-def _process_changed(view: ClusterView, event: e.ProcessChanged) -> ClusterView:
+def _on_process_changed(view: ClusterView, event: e.ProcessChanged) -> ClusterView:
     known = view.nodes.get(event.node)
     if known is None:
         return view
-    state = process_state(view, known, event)
+    state = displayed_process_state(view, known, event)
     if (state, event.pid, event.epoch) == (known.process, known.pid, known.epoch):
         return view  # the process only stopped or resumed as part of a freeze
     changes: dict[str, Any] = {
@@ -158,7 +159,7 @@ def _process_changed(view: ClusterView, event: e.ProcessChanged) -> ClusterView:
         changes |= {"state": None, "cpu_percent": 0.0, "frozen_us": 0, "dropped_before": ()}
     view = with_process_change(_replace_node(view, event.node, **changes), event.at_us, event.node, state)
     if state == "down":  # a paused leader still believes that it leads
-        view = resign(
+        view = record_resignation(
             end_leader_terms(view, event.at_us, lambda leader_term: leader_term.node == event.node),
             event.node,
             event.at_us,
@@ -171,11 +172,11 @@ _PROCESS_TAGS = {"starting": "START", "up": "UP", "paused": "PAUSE", "down": "DO
 PROCESS_STATES = frozenset(_PROCESS_TAGS)
 
 
-def _unexpected_exit(view: ClusterView, event: e.UnexpectedExit) -> ClusterView:
+def _on_unexpected_exit(view: ClusterView, event: e.UnexpectedExit) -> ClusterView:
     return replace(view, exits=(*view.exits, event)[-EXITS_MAX:])
 
 
-def _node_ready(view: ClusterView, event: e.NodeReady) -> ClusterView:
+def _on_node_ready(view: ClusterView, event: e.NodeReady) -> ClusterView:
     if view.is_own:
         text = "passed its readiness check" if view.servers else "acknowledged init"
         return _add_log_line(view, event.at_us, event.node, "READY", text, pid=event.pid)
@@ -186,7 +187,7 @@ def _node_ready(view: ClusterView, event: e.NodeReady) -> ClusterView:
     )
 
 
-def _node_state(view: ClusterView, event: e.NodeState) -> ClusterView:
+def _on_node_state(view: ClusterView, event: e.NodeState) -> ClusterView:
     known = view.nodes.get(event.node)
     if known is None or event.epoch < known.epoch:
         return view
@@ -197,7 +198,7 @@ def _node_state(view: ClusterView, event: e.NodeState) -> ClusterView:
     if before is not None and before.epoch == event.epoch and event.at_us > before.at_us:
         changes["cpu_percent"] = 100.0 * (event.cpu_us - before.cpu_us) / (event.at_us - before.at_us)
     return with_new_sample(
-        replace(_replace_node(view, event.node, **changes), commit_progress=view.commit_progress.after(event)),
+        replace(_replace_node(view, event.node, **changes), commit_progress=view.commit_progress.updated_from(event)),
         event.at_us,
     )
 
@@ -205,7 +206,7 @@ def _node_state(view: ClusterView, event: e.NodeState) -> ClusterView:
 # ---- Raft ---------------------------------------------------------------------------------------------------------
 
 
-def _role_reported(view: ClusterView, event: e.RoleReported) -> ClusterView:
+def _on_role_reported(view: ClusterView, event: e.RoleReported) -> ClusterView:
     view = _update_role(view, event)
     if event.role == "leader":
         view = begin_leader_term(view, event)
@@ -215,7 +216,7 @@ def _role_reported(view: ClusterView, event: e.RoleReported) -> ClusterView:
         election_term = event.term + (event.role == "precandidate")  # a pre-candidate has not incremented its term yet
         role = "pre-candidate" if event.role == "precandidate" else "candidate"
         return _add_log_line(view, event.at_us, event.node, "ELECT", f"{role} for term {election_term}: {event.reason}")
-    after = resign(
+    after = record_resignation(
         end_leader_terms(view, event.at_us, lambda leader_term: leader_term.node == event.node),
         event.node,
         event.at_us,
@@ -245,12 +246,12 @@ def _update_role(view: ClusterView, event: e.RoleReported) -> ClusterView:
     return _replace_node(view, event.node, state=state)
 
 
-def _vote_reported(view: ClusterView, event: e.VoteReported) -> ClusterView:
+def _on_vote_reported(view: ClusterView, event: e.VoteReported) -> ClusterView:
     view = replace(view, votes=(*view.votes, event)[-VOTES_MAX:])
     vote_kind = "pre-vote" if event.pre else "vote"
     decision = "grants" if event.granted else "rejects"
     text = f"{decision} {vote_kind} for {event.candidate} in term {event.term}"
-    if event.granted and not event.pre and _disk_hangs(view, event.node):
+    if event.granted and not event.pre and _has_hung_disk(view, event.node):
         text += " (reply blocked on fsync)"
     if not event.granted:
         reason = event.reason if event.cause is None else summarize_rejection(event.cause, event.candidate)
@@ -258,18 +259,18 @@ def _vote_reported(view: ClusterView, event: e.VoteReported) -> ClusterView:
     return _add_log_line(view, event.at_us, event.node, "VOTE", text)
 
 
-def _disk_hangs(view: ClusterView, node: NodeId) -> bool:
+def _has_hung_disk(view: ClusterView, node: NodeId) -> bool:
     faults = (shown.fault for shown in view.faults.values())
     return any(fault.kind == "disk" and node in fault.targets and "hang" in fault.text.split() for fault in faults)
 
 
-def _log_truncated(view: ClusterView, event: e.LogTruncated) -> ClusterView:
+def _on_log_truncated(view: ClusterView, event: e.LogTruncated) -> ClusterView:
     count = event.to_index - event.from_index + 1
     text = f"{count} uncommitted {'entry' if count == 1 else 'entries'} from index {event.from_index} overwritten"
     return _add_log_line(view, event.at_us, event.node, "TRUNC", f"{text} in term {event.term}")
 
 
-def _snapshot_saved(view: ClusterView, event: e.SnapshotSaved) -> ClusterView:
+def _on_snapshot_saved(view: ClusterView, event: e.SnapshotSaved) -> ClusterView:
     size = f"{event.size_bytes / 1024:.0f} kB" if event.size_bytes >= 1024 else f"{event.size_bytes} bytes"
     if event.leader:
         text = f"installed snapshot from {event.leader} at index {event.index} ({size}): log too far behind"
@@ -278,7 +279,7 @@ def _snapshot_saved(view: ClusterView, event: e.SnapshotSaved) -> ClusterView:
     return _add_log_line(view, event.at_us, event.node, "SNAP", text)
 
 
-def _membership_reported(view: ClusterView, event: e.MembershipReported) -> ClusterView:
+def _on_membership_reported(view: ClusterView, event: e.MembershipReported) -> ClusterView:
     """Adopt the newest leader's configuration. Its voters and quorum apply whether or not it is committed."""
     known = view.group
     lab = view.lab
@@ -305,12 +306,12 @@ def _membership_reported(view: ClusterView, event: e.MembershipReported) -> Clus
     )
 
 
-def _disk_stalled(view: ClusterView, event: e.DiskStalled) -> ClusterView:
+def _on_disk_stalled(view: ClusterView, event: e.DiskStalled) -> ClusterView:
     text = f"steps down: disk stalled for {format_duration(event.since_us)}"
     return _add_log_line(view, event.at_us, event.node, "STALL", text)
 
 
-def _evidence_only(view: ClusterView, event: e.Event) -> ClusterView:
+def _ignore_event(view: ClusterView, event: e.Event) -> ClusterView:
     """Ignore an event that only the monitors and the clock need."""
     return view
 
@@ -318,7 +319,7 @@ def _evidence_only(view: ClusterView, event: e.Event) -> ClusterView:
 # ---- gossip and suspicion -----------------------------------------------------------------------------------------
 
 
-def _suspicion_changed(view: ClusterView, event: e.SuspicionChanged) -> ClusterView:
+def _on_suspicion_changed(view: ClusterView, event: e.SuspicionChanged) -> ClusterView:
     verdict = classify_verdict(view, event)
     view = replace(view, verdicts=(*view.verdicts, verdict)[-VERDICTS_MAX:])
     phi = "φ ≥ 99.9" if event.phi_tenths >= 999 else f"φ {event.phi_tenths / 10:.1f}"
@@ -333,7 +334,7 @@ def _suspicion_changed(view: ClusterView, event: e.SuspicionChanged) -> ClusterV
     )
 
 
-def _tuning_changed(view: ClusterView, event: e.TuningChanged) -> ClusterView:
+def _on_tuning_changed(view: ClusterView, event: e.TuningChanged) -> ClusterView:
     """If a value changed, start a new tuning period and update the copies of its values in `view.lab`."""
     view = replace(view, undoable_tunings=_undoable_tunings_after(view, event))
     tuning = event.tuning
@@ -362,7 +363,7 @@ def _undoable_tunings_after(view: ClusterView, event: e.TuningChanged) -> tuple[
     return ()
 
 
-def _rumour_learned(view: ClusterView, event: e.RumourLearned) -> ClusterView:
+def _on_rumour_learned(view: ClusterView, event: e.RumourLearned) -> ClusterView:
     same = [r for r in view.rumours if (r.key, r.origin, r.version) == (event.key, event.origin, event.version)]
     if same:
         rumour = same[0]
@@ -375,19 +376,19 @@ def _rumour_learned(view: ClusterView, event: e.RumourLearned) -> ClusterView:
     return _add_log_line(view, event.at_us, event.origin, "RUMOUR", event.text or event.key)
 
 
-def _clock_gap(view: ClusterView, event: e.ClockGap) -> ClusterView:
+def _on_clock_gap(view: ClusterView, event: e.ClockGap) -> ClusterView:
     view = _replace_node(view, event.node, frozen_us=event.gap_us)
     return _add_log_line(
         view, event.at_us, event.node, "GAP", f"detected a local pause of {format_duration(event.gap_us)}"
     )
 
 
-def _telemetry_lost(view: ClusterView, event: e.TelemetryLost) -> ClusterView:
+def _on_telemetry_lost(view: ClusterView, event: e.TelemetryLost) -> ClusterView:
     view = replace(view, lost=view.lost + event.count)
     return _add_log_line(view, event.at_us, event.node, "LOST", f"events not delivered to the checkers: {event.count}")
 
 
-def _node_warning(view: ClusterView, event: e.NodeWarning) -> ClusterView:
+def _on_node_warning(view: ClusterView, event: e.NodeWarning) -> ClusterView:
     known = view.nodes.get(event.node)
     if known is not None:
         view = _replace_node(view, event.node, warning_count=known.warning_count + 1, last_warning=event.message)
@@ -397,7 +398,7 @@ def _node_warning(view: ClusterView, event: e.NodeWarning) -> ClusterView:
 # ---- faults, commands and checks ------------------------------------------------------------------------------------
 
 
-def _fault_began(view: ClusterView, event: e.FaultBegan) -> ClusterView:
+def _on_fault_began(view: ClusterView, event: e.FaultBegan) -> ClusterView:
     """Record a fault. An update to an active fault's deadline or targets adds no log line."""
     is_update = event.id in view.faults
     view = replace(view, faults=keep_newest({**view.faults, event.id: FaultView(fault=event)}, FAULTS_MAX))
@@ -412,7 +413,7 @@ def _fault_began(view: ClusterView, event: e.FaultBegan) -> ClusterView:
     )
 
 
-def _fault_ended(view: ClusterView, event: e.FaultEnded) -> ClusterView:
+def _on_fault_ended(view: ClusterView, event: e.FaultEnded) -> ClusterView:
     ended = view.faults.get(event.id)
     if ended is None:
         return view
@@ -426,12 +427,12 @@ def _fault_ended(view: ClusterView, event: e.FaultEnded) -> ClusterView:
     return _add_log_line(view, event.at_us, ",".join(ended.fault.targets[:1]), "HEAL", text, event.id)
 
 
-def _plan_changed(view: ClusterView, event: e.PlanChanged) -> ClusterView:
+def _on_plan_changed(view: ClusterView, event: e.PlanChanged) -> ClusterView:
     view = view if view.frozen else with_clock_pace(view, event.at_us, event.plan.pace)
     return with_connectivity(apply_sides(replace(view, plan=event.plan), event.sides), event.at_us)
 
 
-def _command_done(view: ClusterView, event: e.CommandDone) -> ClusterView:
+def _on_command_done(view: ClusterView, event: e.CommandDone) -> ClusterView:
     view = replace(view, last_command=event.text, last_answer=event.answer, last_ok=event.ok)
     if event.ok:
         return view
@@ -439,13 +440,13 @@ def _command_done(view: ClusterView, event: e.CommandDone) -> ClusterView:
     return _add_log_line(view, event.at_us, "", tag, f"{display_command(event.text)}: {event.answer}")
 
 
-def _ops_counted(view: ClusterView, event: e.OpsCounted) -> ClusterView:
+def _on_ops_counted(view: ClusterView, event: e.OpsCounted) -> ClusterView:
     if view.frozen and view.ops is not None:  # no responses arrive during a freeze, so keep the last latencies
         event = replace(event, p50_us=view.ops.p50_us, p99_us=view.ops.p99_us)
     return with_new_sample(replace(view, ops=event), event.at_us)
 
 
-def _check_changed(view: ClusterView, event: e.CheckStatusChanged) -> ClusterView:
+def _on_check_changed(view: ClusterView, event: e.CheckStatusChanged) -> ClusterView:
     before = view.checks.get(event.check_name)
     view = replace(view, checks=keep_newest({**view.checks, event.check_name: event}, CHECKS_MAX))
     if (before is not None and before.state == event.state) or (before is None and event.state == "ok"):
@@ -455,7 +456,7 @@ def _check_changed(view: ClusterView, event: e.CheckStatusChanged) -> ClusterVie
     return _add_log_line(view, event.at_us, "", "LIGHT", f"{status}: {evidence}" if evidence else status)
 
 
-def _acked_counted(view: ClusterView, event: e.AckedCounted) -> ClusterView:
+def _on_acked_counted(view: ClusterView, event: e.AckedCounted) -> ClusterView:
     view = replace(view, acked=event)
     # Only single-writer keys are counted. Shared keys are checked for linearizability instead.
     text = f"{event.lost} of {event.acked} acknowledged writes lost (per-client keys)"
@@ -464,7 +465,7 @@ def _acked_counted(view: ClusterView, event: e.AckedCounted) -> ClusterView:
     )
 
 
-def _freeze_changed(view: ClusterView, event: e.FreezeChanged) -> ClusterView:
+def _on_freeze_changed(view: ClusterView, event: e.FreezeChanged) -> ClusterView:
     """Log a freeze only when it ends, so that the log's last line shows the last event during it."""
     after = apply_freeze_change(view, event)
     if after.frozen or not view.frozen:
@@ -474,11 +475,11 @@ def _freeze_changed(view: ClusterView, event: e.FreezeChanged) -> ClusterView:
     )
 
 
-def _heartbeat(view: ClusterView, event: e.Heartbeat) -> ClusterView:
+def _on_heartbeat(view: ClusterView, event: e.Heartbeat) -> ClusterView:
     return with_new_sample(view, event.at_us)
 
 
-def _lab_closed(view: ClusterView, event: e.LabClosed) -> ClusterView:
+def _on_lab_closed(view: ClusterView, event: e.LabClosed) -> ClusterView:
     view = end_leader_terms(
         replace(view, closed=event.reason or "the lab ended", clean=event.clean), event.at_us, lambda leader_term: True
     )
@@ -494,64 +495,64 @@ _PHASE_TEXTS = {
 }
 
 
-def _traffic(view: ClusterView, event: t.TrafficEvent) -> ClusterView:
+def _on_traffic(view: ClusterView, event: t.TrafficEvent) -> ClusterView:
     return replace(view, traffic=t.fold_traffic(view.traffic, event))
 
 
-def _phase_changed(view: ClusterView, event: t.PhaseChanged) -> ClusterView:
+def _on_phase_changed(view: ClusterView, event: t.PhaseChanged) -> ClusterView:
     text = event.detail or _PHASE_TEXTS.get(event.phase, event.phase)
     if event.phase == t.RUNNING and view.lab is not None and view.servers:
         text = "all servers are ready" + ("; workload started" if view.lab.workload else "")
-    return _add_log_line(_traffic(view, event), event.at_us, "", "LAB", text)
+    return _add_log_line(_on_traffic(view, event), event.at_us, "", "LAB", text)
 
 
-def _intervened(view: ClusterView, event: t.Intervened) -> ClusterView:
+def _on_intervened(view: ClusterView, event: t.Intervened) -> ClusterView:
     text = f"{event.text} by {event.by}"
-    return _add_log_line(_traffic(view, event), event.at_us, "", "MANUAL", text, public_text=event.text)
+    return _add_log_line(_on_traffic(view, event), event.at_us, "", "MANUAL", text, public_text=event.text)
 
 
 # The handler of each event type. A handler returns the view after the event.
-RULES: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
-    e.LabOpened: _lab_opened,
-    e.NodeAdded: _node_added,
-    e.ProcessChanged: _process_changed,
-    e.UnexpectedExit: _unexpected_exit,
-    e.NodeReady: _node_ready,
-    e.NodeState: _node_state,
-    e.RoleReported: _role_reported,
-    e.VoteReported: _vote_reported,
-    e.LogTruncated: _log_truncated,
-    e.SnapshotSaved: _snapshot_saved,
-    e.MembershipReported: _membership_reported,
-    e.DiskStalled: _disk_stalled,
-    e.DigestReported: _evidence_only,
-    e.LeaderCommit: _evidence_only,
-    e.FaultPlanApplied: _evidence_only,
-    e.ShadowSuspicion: _evidence_only,
-    e.SuspicionChanged: _suspicion_changed,
-    e.TuningChanged: _tuning_changed,
-    e.RumourLearned: _rumour_learned,
-    e.ClockGap: _clock_gap,
-    e.TelemetryLost: _telemetry_lost,
-    e.NodeWarning: _node_warning,
-    e.FaultBegan: _fault_began,
-    e.FaultEnded: _fault_ended,
-    e.PlanChanged: _plan_changed,
-    e.CommandDone: _command_done,
+HANDLERS: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
+    e.LabOpened: _on_lab_opened,
+    e.NodeAdded: _on_node_added,
+    e.ProcessChanged: _on_process_changed,
+    e.UnexpectedExit: _on_unexpected_exit,
+    e.NodeReady: _on_node_ready,
+    e.NodeState: _on_node_state,
+    e.RoleReported: _on_role_reported,
+    e.VoteReported: _on_vote_reported,
+    e.LogTruncated: _on_log_truncated,
+    e.SnapshotSaved: _on_snapshot_saved,
+    e.MembershipReported: _on_membership_reported,
+    e.DiskStalled: _on_disk_stalled,
+    e.DigestReported: _ignore_event,
+    e.LeaderCommit: _ignore_event,
+    e.FaultPlanApplied: _ignore_event,
+    e.ShadowSuspicion: _ignore_event,
+    e.SuspicionChanged: _on_suspicion_changed,
+    e.TuningChanged: _on_tuning_changed,
+    e.RumourLearned: _on_rumour_learned,
+    e.ClockGap: _on_clock_gap,
+    e.TelemetryLost: _on_telemetry_lost,
+    e.NodeWarning: _on_node_warning,
+    e.FaultBegan: _on_fault_began,
+    e.FaultEnded: _on_fault_ended,
+    e.PlanChanged: _on_plan_changed,
+    e.CommandDone: _on_command_done,
     e.AttachmentChanged: apply_client_change,
     e.LabKept: lambda view, event: replace(view, kept=True),
-    e.OpsCounted: _ops_counted,
-    e.CheckStatusChanged: _check_changed,
-    e.AckedCounted: _acked_counted,
-    e.FreezeChanged: _freeze_changed,
-    e.Heartbeat: _heartbeat,
-    e.LabClosed: _lab_closed,
-    t.TrafficCounted: _traffic,
-    t.MessagesLogged: _traffic,
-    t.StderrLogged: _traffic,
-    t.StdinWritten: _evidence_only,
-    t.InterceptionChanged: _traffic,
-    t.RunChecked: _traffic,
-    t.PhaseChanged: _phase_changed,
-    t.Intervened: _intervened,
+    e.OpsCounted: _on_ops_counted,
+    e.CheckStatusChanged: _on_check_changed,
+    e.AckedCounted: _on_acked_counted,
+    e.FreezeChanged: _on_freeze_changed,
+    e.Heartbeat: _on_heartbeat,
+    e.LabClosed: _on_lab_closed,
+    t.TrafficCounted: _on_traffic,
+    t.MessagesLogged: _on_traffic,
+    t.StderrLogged: _on_traffic,
+    t.StdinWritten: _ignore_event,
+    t.InterceptionChanged: _on_traffic,
+    t.RunChecked: _on_traffic,
+    t.PhaseChanged: _on_phase_changed,
+    t.Intervened: _on_intervened,
 }

@@ -18,13 +18,13 @@ from cluster.telemetry.outages import with_process_change
 from cluster.telemetry.view import SPEEDS_MAX, ClusterView, NodeView, Speed
 
 
-def process_state(view: ClusterView, known: NodeView, event: e.ProcessChanged) -> str:
-    """Return the process state to display after `event`. `known` is the node's entry in the view before it.
+def displayed_process_state(view: ClusterView, node_before: NodeView, event: e.ProcessChanged) -> str:
+    """Return the process state to display after `event`. `node_before` is the node's view before it.
 
     A freeze also stops processes, but that is not shown as "paused".
     """
-    is_real_pause = not view.frozen or _paused_by_fault(view, known.node)
-    return event.state if event.state != "paused" or is_real_pause else known.process
+    is_real_pause = not view.frozen or _is_paused_by_fault(view, node_before.node)
+    return event.state if event.state != "paused" or is_real_pause else node_before.process
 
 
 def apply_pause_change(view: ClusterView, targets: tuple[NodeId, ...], at_us: Micros) -> ClusterView:
@@ -36,7 +36,7 @@ def apply_pause_change(view: ClusterView, targets: tuple[NodeId, ...], at_us: Mi
         known = nodes.get(node)
         if known is None or known.process == "down":
             continue
-        if _paused_by_fault(view, node):
+        if _is_paused_by_fault(view, node):
             process = "paused"
         else:
             process = "up" if known.state is not None else "starting"
@@ -46,7 +46,7 @@ def apply_pause_change(view: ClusterView, targets: tuple[NodeId, ...], at_us: Mi
     return replace(view, nodes=nodes)
 
 
-def _paused_by_fault(view: ClusterView, node: NodeId) -> bool:
+def _is_paused_by_fault(view: ClusterView, node: NodeId) -> bool:
     return any(fault.fault.kind == "pause" and node in fault.fault.targets for fault in view.faults.values())
 
 

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from cluster.core.replica import Replica
 
 SNAPSHOT_ROUNDS: Final = 10
+# The node resumed after a pause (`Froze`), its settings changed (`Retune`), or it learned of new nodes (`Met`).
 _INPUTS_THAT_CHANGE_ALL_SUBJECTS: Final = (Froze, Retune, Met)
 _GOSSIP_INPUTS: Final = (FromGossip, Tick, Order, *_INPUTS_THAT_CHANGE_ALL_SUBJECTS)
 
@@ -77,7 +78,7 @@ class GossipTracer:
         """Return whether the next turn must report the whole state."""
         return self._snapshot_due_us is None or now >= self._snapshot_due_us
 
-    def reports(self, input: ReplicaInput, effects: Sequence[Effect], now: Micros) -> list[GossipTraceReport]:
+    def trace_turn(self, input: ReplicaInput, effects: Sequence[Effect], now: Micros) -> list[GossipTraceReport]:
         """Return the reports of the turn that the replica has just taken, at time `now` on its own clock."""
         gossip = self._replica.gossip
         is_complete = self.is_snapshot_due(now)
@@ -93,7 +94,7 @@ class GossipTracer:
         reports: list[GossipTraceReport] = [
             event for event in events if isinstance(event, VerdictChanged | RumourReceived)
         ]
-        update = self._gossip_update(gossip, is_complete=is_complete)
+        update = self._build_gossip_update(gossip, is_complete=is_complete)
         if update.heartbeats or update.endpoints:
             reports.append(update)
         detector = self._replica.detector
@@ -104,7 +105,7 @@ class GossipTracer:
         snapshots = [detector.inspect(subject, now) for subject in dict.fromkeys((*arrivals, *judged))]
         return [*reports, DetectorUpdate(now, arrivals, tuple(filter(None, snapshots)), False)]
 
-    def _gossip_update(self, gossip: Gossip, *, is_complete: bool) -> GossipUpdate:
+    def _build_gossip_update(self, gossip: Gossip, *, is_complete: bool) -> GossipUpdate:
         heartbeats = []
         endpoints = []
         for digest in gossip.digests():
@@ -115,7 +116,9 @@ class GossipTracer:
             self._digests[node] = digest
             if old is None or old.heartbeat != digest.heartbeat or old.generation != digest.generation:
                 heartbeats.append((node, digest.generation, digest.heartbeat))
-            must_report = is_complete or old is None or _versions(old) != _versions(digest)
+            must_report = (
+                is_complete or old is None or _generation_and_versions(old) != _generation_and_versions(digest)
+            )
             if must_report or node in self._with_tombstones:  # a tombstone can disappear without a new version
                 endpoint = gossip.inspect(node)
                 assert endpoint is not None, "a node with a digest is known"
@@ -127,7 +130,7 @@ class GossipTracer:
         return GossipUpdate(tuple(heartbeats), tuple(endpoints), is_complete)
 
 
-def _versions(digest: Digest) -> tuple[int, int, int]:
+def _generation_and_versions(digest: Digest) -> tuple[int, int, int]:
     return digest.generation, digest.max_version, digest.gc_version
 
 

@@ -33,12 +33,12 @@ _ERROR_PREFIX_LABELS = {
 }
 
 
-def first_process(client: str, incarnation: int) -> int:
+def first_process_number(client: str, incarnation: int) -> int:
     """Return the first process number of a client, such as "c3", after `incarnation` restarts."""
     return (incarnation * _CLIENTS_MAX + int(client[1:])) * _PROCESSES_PER_INCARNATION
 
 
-def client_of(process: int) -> str:
+def client_of_process(process: int) -> str:
     """Return the name of the client that owns a process number."""
     return f"c{process // _PROCESSES_PER_INCARNATION % _CLIENTS_MAX}"
 

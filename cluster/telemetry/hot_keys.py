@@ -1,8 +1,8 @@
 """Builds and parses the names of hot keys: the few keys that all workload clients share, checked for linearizability.
 
-A name is `RUN/GENERATION/kNUMBER`. Clients periodically switch to a fresh set of keys, called a generation or era.
+A name is `RUN/GENERATION/kNUMBER`. Clients periodically switch to a fresh set of keys, called a *generation*.
 `GENERATION` is the second, on the machine's monotonic clock, at which the set came into use, so all clients switch
-together. No set is used for longer than `LONGEST_ERA_S`.
+together. No set is used for longer than `GENERATION_S_MAX`.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import Final
 
 from cluster.core.types import SECOND, Micros
 
-LONGEST_ERA_S: Final = 32
+GENERATION_S_MAX: Final = 32
 
 
 def hot_key(run: str, key_generation: int, number: int) -> str:
@@ -24,4 +24,4 @@ def hot_key_unused_from(key: str) -> Micros | None:
     parts = key.split("/")
     if len(parts) != 3 or not parts[2].startswith("k") or not (parts[1].isascii() and parts[1].isdecimal()):
         return None
-    return (int(parts[1]) + LONGEST_ERA_S) * SECOND
+    return (int(parts[1]) + GENERATION_S_MAX) * SECOND

@@ -24,7 +24,7 @@ def end_leader_terms(view: ClusterView, at_us: Micros, should_end: Callable[[Lea
     return view if leader_terms == view.leader_terms else replace(view, leader_terms=leader_terms)
 
 
-def resign(view: ClusterView, node: NodeId, at_us: Micros, reason: str) -> ClusterView:
+def record_resignation(view: ClusterView, node: NodeId, at_us: Micros, reason: str) -> ClusterView:
     """Record that the node stepped down. Return the same view if it already had, or never led."""
     index = next(
         (index for index in range(len(view.leader_terms) - 1, -1, -1) if view.leader_terms[index].node == node), -1

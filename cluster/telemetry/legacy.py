@@ -59,7 +59,7 @@ def _compile_template(template: str) -> re.Pattern[str]:
     )
 
 
-_ROLE_TEXT: Final = (
+_ROLE_REASON_TEMPLATES: Final = (
     (RoleEvent.SILENCE, "first election"),
     (RoleEvent.SILENCE, "no leader for {ms} ms or more"),
     (RoleEvent.PRE_WON, "would get the votes of {nodes}"),
@@ -69,7 +69,7 @@ _ROLE_TEXT: Final = (
     (RoleEvent.HANDED_OVER, "{nodes} hands over"),
     *STEP_DOWN_WIRE_TEXT.items(),
 )
-_ROLE_PATTERNS: Final = tuple((code, _compile_template(text)) for code, text in _ROLE_TEXT)
+_ROLE_PATTERNS: Final = tuple((code, _compile_template(text)) for code, text in _ROLE_REASON_TEMPLATES)
 _VOTE_PATTERNS: Final = tuple((code, _compile_template(text)) for code, text in VOTE_WIRE_TEXT.items())
 
 

@@ -22,15 +22,15 @@ class HasNode(Protocol):
 
 Argument = TypeVar("Argument")
 Report = TypeVar("Report", bound=HasNode)
-Rest = ParamSpec("Rest")
-Found = TypeVar("Found")
+OtherParameters = ParamSpec("OtherParameters")
+Result = TypeVar("Result")
 
 
-def memoize_last(function: Callable[[Argument], Found]) -> Callable[[Argument], Found]:
+def memoize_last(function: Callable[[Argument], Result]) -> Callable[[Argument], Result]:
     """Cache the result for as long as the function is called with the same object."""
-    cache: list[tuple[Argument, Found]] = []
+    cache: list[tuple[Argument, Result]] = []
 
-    def wrapper(argument: Argument) -> Found:
+    def wrapper(argument: Argument) -> Result:
         if not cache or cache[0][0] is not argument:
             cache[:] = [(argument, function(argument))]
         return cache[0][1]
@@ -39,12 +39,12 @@ def memoize_last(function: Callable[[Argument], Found]) -> Callable[[Argument], 
 
 
 def memoize_last_per_node(
-    function: Callable[Concatenate[Report, Rest], Found],
-) -> Callable[Concatenate[Report, Rest], Found]:
+    function: Callable[Concatenate[Report, OtherParameters], Result],
+) -> Callable[Concatenate[Report, OtherParameters], Result]:
     """Cache one result per node while its report is the same object and the other positional arguments are equal."""
-    cache: dict[NodeId, tuple[Report, tuple[object, ...], Found]] = {}
+    cache: dict[NodeId, tuple[Report, tuple[object, ...], Result]] = {}
 
-    def wrapper(report: Report, /, *rest: Rest.args, **kwargs: Rest.kwargs) -> Found:
+    def wrapper(report: Report, /, *rest: OtherParameters.args, **kwargs: OtherParameters.kwargs) -> Result:
         cached = cache.get(report.node)
         if cached is not None and cached[0] is report and cached[1] == rest:
             return cached[2]

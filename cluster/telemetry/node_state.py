@@ -41,7 +41,7 @@ def build_node_state(replica: Replica, metrics: ProcessMetrics, now: Micros, at_
     """Build the periodic state. `now` is the node's own, possibly skewed, time; `at_us` is true time."""
     raft = replica.raft
     is_leader = replica.role is Role.LEADER
-    beliefs = _beliefs(replica, now)
+    beliefs = _build_beliefs(replica, now)
     return events.NodeState(
         node=replica.node,
         at_us=at_us,
@@ -77,7 +77,7 @@ def build_node_state(replica: Replica, metrics: ProcessMetrics, now: Micros, at_
     )
 
 
-def _beliefs(replica: Replica, now: Micros) -> tuple[events.Belief, ...]:
+def _build_beliefs(replica: Replica, now: Micros) -> tuple[events.Belief, ...]:
     """Return the node's failure detector and gossip state for each peer."""
     gossip = replica.gossip
     return tuple(

@@ -1,8 +1,9 @@
-"""The trace inputs and messages of user-supplied nodes, which the router observes from outside.
+"""The debugger's trace inputs and messages for user-supplied nodes, which report nothing themselves.
 
-A turn (`turns.Turn`) is normally one input of a node together with the messages that the node sends in response. The
-router sees a delivery and the receiver's later output as separate events, so here each is a turn of its own. The link
-between the two is `MessageRecord.cause`.
+The *router* is the process that carries the messages between those nodes, so it observes them from outside. For a
+built-in node, a *turn* (`turns.Turn`) is one input together with the messages sent in response. The router sees a
+delivery and the receiver's later output as separate events, so here each is a turn of its own. `MessageRecord.cause`
+links the two.
 """
 
 from __future__ import annotations
@@ -25,20 +26,23 @@ _FIELD_LABELS_MAX = 6
 
 
 class ObservedMessage(msgspec.Struct, frozen=True, gc=False):
-    """A message as the router logged it. `is_routine`: its type was frequent when it was sent."""
+    """A message as the router logged it.
+
+    `is_routine` is true if messages of its type were frequent when it was sent, as heartbeats are.
+    """
 
     record: MessageRecord
     is_routine: bool = False
 
     @property
-    def content(self) -> str:
+    def body_without_ids(self) -> str:
         """The body's text without its message IDs, which is equal for the copies of a broadcast."""
         return _ID_FIELD.sub("", self.record.body)
 
     def contains(self, term: str) -> bool:
         """Check whether the body contains `term`, ignoring case. A number must match as a whole."""
         if _NUMBER.fullmatch(term):
-            return term in self.record.body and _whole_number(term).search(self.content) is not None
+            return term in self.record.body and _compile_number_pattern(term).search(self.body_without_ids) is not None
         return term.lower() in self.record.body.lower()
 
     def numeric_fields(self) -> dict[str, int]:
@@ -63,7 +67,7 @@ class ObservedMessage(msgspec.Struct, frozen=True, gc=False):
 
 
 @lru_cache(maxsize=16)
-def _whole_number(digits: str) -> re.Pattern[str]:
+def _compile_number_pattern(digits: str) -> re.Pattern[str]:
     return re.compile(rf"(?<![\w.-]){digits}(?![\w.])")
 
 

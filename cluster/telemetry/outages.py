@@ -1,6 +1,6 @@
 """Computes when a node was really paused, down or unreachable, as opposed to when its peers suspected it.
 
-The view keeps a bounded history of process changes and partitions. `outages` turns it into periods for one pair of
+The view keeps a bounded history of process changes and partitions. `peer_outages` turns it into periods for one pair of
 nodes, so that a chart can show why one of them (the observer) received no heartbeats from the other (the peer).
 """
 
@@ -60,16 +60,16 @@ def process_outages(view: ClusterView, node: NodeId) -> list[Outage]:
     return _to_periods(states)
 
 
-def outages(view: ClusterView, observer: NodeId, peer: NodeId) -> list[Outage]:
+def peer_outages(view: ClusterView, observer: NodeId, peer: NodeId) -> list[Outage]:
     """Return the periods in which `peer` was paused, down or unable to reach `observer`, ordered by their start."""
     connectivity = [
-        (partition.since_us, "partitioned" if _separates(partition, observer, peer) else "")
+        (partition.since_us, "partitioned" if _blocks_heartbeats(partition, observer, peer) else "")
         for partition in view.partitions
     ]
     return sorted([*process_outages(view, peer), *_to_periods(connectivity)], key=lambda outage: outage.began_us)
 
 
-def _separates(partition: Connectivity, observer: NodeId, peer: NodeId) -> bool:
+def _blocks_heartbeats(partition: Connectivity, observer: NodeId, peer: NodeId) -> bool:
     """Return whether no heartbeat of `peer` can reach `observer`, by the rule that classifies suspicions."""
     if peer in partition.cannot_send or observer in partition.cannot_receive:
         return True

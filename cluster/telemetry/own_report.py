@@ -23,18 +23,18 @@ _SHARED_FIELDS = (
 
 
 def derive_own_verdict(
-    view: ClusterView, lines: Sequence[LineResult], *, is_interactive: bool = False, environment: str = ""
+    view: ClusterView, line_results: Sequence[LineResult], *, is_interactive: bool = False, environment_error: str = ""
 ) -> RunVerdict:
     """Return the exit code and its reason.
 
-    `lines` are the results of the script's lines. `environment` describes an environment failure, if there was one.
+    `line_results` has one result per script line. `environment_error` describes an environment failure, or is "".
     If the user quit before the final checks (`is_interactive`), only what has failed so far counts.
     """
     traffic = view.traffic
     if traffic.phase == FAILED:
         return RunVerdict(ExitCode.USAGE if traffic.is_usage_error else ExitCode.ENVIRONMENT, traffic.failure)
     if is_interactive:
-        lines = [line for line in lines if line.overall.outcome not in _UNFINISHED]
+        line_results = [line for line in line_results if line.overall.outcome not in _UNFINISHED]
     unknown = ""
     if traffic.result is not None and traffic.result.vacuous:
         unknown = f"vacuous run: {traffic.result.vacuous}"
@@ -44,18 +44,20 @@ def derive_own_verdict(
     elif not is_interactive:
         unknown = "the run ended before the final checks"
     violated = [check for check in view.checks.values() if check.state == "violated"]
-    verdict = derive_verdict(lines, violated=bool(violated), environment=environment, unknown=unknown)
+    verdict = derive_verdict(
+        line_results, violated=bool(violated), environment_error=environment_error, inconclusive_reason=unknown
+    )
     reason = verdict.reason
     if violated and not reason:
         reason = f"{display_check(violated[0].check_name)} violated: {violated[0].evidence}"
     return RunVerdict(verdict.code, name_servers(view, reason))
 
 
-def name_verdict(view: ClusterView, code: int) -> str:
+def verdict_name(view: ClusterView, exit_code: int) -> str:
     """Return "pass", "violation", "vacuous", "unknown" or "error"."""
-    if code == ExitCode.UNKNOWN and view.traffic.result is not None and view.traffic.result.vacuous:
+    if exit_code == ExitCode.UNKNOWN and view.traffic.result is not None and view.traffic.result.vacuous:
         return "vacuous"
-    return {0: "pass", 1: "violation", 2: "error", 4: "error"}.get(code, "unknown")
+    return {0: "pass", 1: "violation", 2: "error", 4: "error"}.get(exit_code, "unknown")
 
 
 def build_own_document(reporter: Reporter, verdict: RunVerdict, exit_code: int) -> dict[str, Any]:
@@ -93,7 +95,7 @@ def build_own_document(reporter: Reporter, verdict: RunVerdict, exit_code: int) 
             {"at_ms": to_ms(each.at_us), "text": each.text, "by": each.by} for each in traffic.interventions
         ],
         "notes": list(result.notes) if result else [],
-        "verdict": name_verdict(view, exit_code),
+        "verdict": verdict_name(view, exit_code),
         "reason": verdict.reason,
         "vacuous": result.vacuous if result else "",
         "exit_code": exit_code,

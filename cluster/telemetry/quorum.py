@@ -19,13 +19,15 @@ from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.view import ClusterView, NodeView
 
+# The values of `QuorumStatus.status`.
 QUORUM = "QUORUM"
 NO_WRITES = "NO WRITES"
 NO_LEADER = "NO LEADER"
 NO_QUORUM = "NO QUORUM"
 # A disk that has not completed a write for this long counts as hung, even without an injected fault.
 _DISK_STUCK_US: Micros = 1_000 * MS
-_COMMIT_STALLED_US: Micros = 1_000 * MS  # and at least four heartbeats
+# Commits count as stalled after this long without progress, or after four heartbeats if that is longer.
+_COMMIT_STALLED_US: Micros = 1_000 * MS
 
 
 class QuorumStatus(msgspec.Struct, frozen=True):
@@ -33,7 +35,7 @@ class QuorumStatus(msgspec.Struct, frozen=True):
 
     Attributes:
         status: `QUORUM`, `NO_WRITES`, `NO_LEADER` or `NO_QUORUM`.
-        count: A number of voters, depending on the status:
+        voter_count: A number of voters, depending on the status:
             - `QUORUM`, `NO_WRITES`: those that can acknowledge a write.
             - `NO_LEADER`: those that can vote.
             - `NO_QUORUM`: those that are connected.
@@ -41,7 +43,7 @@ class QuorumStatus(msgspec.Struct, frozen=True):
     """
 
     status: str
-    count: int
+    voter_count: int
     leader: NodeId = ""
     reason: str = ""
 
@@ -60,13 +62,13 @@ def _quorum_of_side(view: ClusterView, blocked: dict[Pair, int], side: frozenset
     connected = _largest_connected_group(running_voters, blocked)
     if len(connected) < needed:
         return QuorumStatus(NO_QUORUM, len(connected))
-    leader = _leader_among(view, side)
+    leader = _find_leader_among(view, side)
     reachable = reachable_both_ways(leader.node, running_voters, blocked) if leader is not None else []
     if leader is None or len(reachable) < needed:
         return QuorumStatus(
-            NO_LEADER, sum(can_store(view, voter) for voter in connected)
+            NO_LEADER, sum(has_working_disk(view, voter) for voter in connected)
         )  # a vote counts once it is on disk
-    writable = [voter for voter in reachable if can_store(view, voter)]
+    writable = [voter for voter in reachable if has_working_disk(view, voter)]
     if len(writable) < needed:
         stuck = len(reachable) - len(writable)
         return QuorumStatus(
@@ -89,7 +91,7 @@ def _largest_connected_group(voters: list[NodeId], blocked: dict[Pair, int]) -> 
     return max((reachable_both_ways(voter, voters, blocked) for voter in voters), key=len, default=[])
 
 
-def _leader_among(view: ClusterView, side: frozenset[NodeId]) -> NodeState | None:
+def _find_leader_among(view: ClusterView, side: frozenset[NodeId]) -> NodeState | None:
     leading = [
         state
         for name in side
@@ -98,7 +100,7 @@ def _leader_among(view: ClusterView, side: frozenset[NodeId]) -> NodeState | Non
     return max(leading, key=lambda state: state.term, default=None)
 
 
-def can_store(view: ClusterView, node: NodeId) -> bool:
+def has_working_disk(view: ClusterView, node: NodeId) -> bool:
     """Return whether the node's disk is neither faulted nor stalled."""
     state = view.nodes[node].state
     return node not in faulty_disks(view) and (state is None or state.disk_busy_us < _DISK_STUCK_US)

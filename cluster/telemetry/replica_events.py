@@ -1,6 +1,6 @@
 """Converts the protocol events of a node's `Replica` to telemetry events, identically for live and simulated nodes.
 
-A `Replica` is the node's state machine. Each private function converts one event type, as listed in `_EVENTS`.
+A `Replica` is the node's state machine.
 `at_us` is true time, unaffected by the node's clock skew.
 """
 
@@ -35,58 +35,58 @@ PHI_TENTHS_MAX: Final = 999  # φ, the failure detector's suspicion level, is re
 
 def to_telemetry_event(node: NodeId, at_us: Micros, event: ReplicaEvent) -> events.NodeEvent | None:
     """Return the telemetry event for a replica event, or None if it is not reported."""
-    return _EVENTS[type(event)](node, at_us, event)
+    return _CONVERTERS[type(event)](node, at_us, event)
 
 
-def _tenths(phi: float) -> int:
+def _to_tenths(phi: float) -> int:
     return max(-1, min(PHI_TENTHS_MAX, round(phi * 10)))
 
 
-def _role(node: NodeId, at_us: Micros, e: RoleChanged) -> events.NodeEvent:
+def _convert_role_change(node: NodeId, at_us: Micros, e: RoleChanged) -> events.NodeEvent:
     return events.RoleReported(node, at_us, e.role.value, e.term, e.leader, e.why, e.cause)
 
 
-def _vote(node: NodeId, at_us: Micros, e: VoteDecided) -> events.NodeEvent:
+def _convert_vote(node: NodeId, at_us: Micros, e: VoteDecided) -> events.NodeEvent:
     return events.VoteReported(node, at_us, e.candidate, e.term, e.pre, e.granted, e.reason, e.cause)
 
 
-def _truncated(node: NodeId, at_us: Micros, e: Truncated) -> events.NodeEvent:
+def _convert_truncation(node: NodeId, at_us: Micros, e: Truncated) -> events.NodeEvent:
     return events.LogTruncated(node, at_us, e.from_index, e.to_index, e.term)
 
 
-def _snapshot(node: NodeId, at_us: Micros, e: SnapshotTaken) -> events.NodeEvent:
+def _convert_snapshot_taken(node: NodeId, at_us: Micros, e: SnapshotTaken) -> events.NodeEvent:
     return events.SnapshotSaved(node, at_us, e.index, e.term, e.size_bytes, e.first_index, "")
 
 
-def _installed(node: NodeId, at_us: Micros, e: SnapshotInstalled) -> events.NodeEvent:
+def _convert_snapshot_installed(node: NodeId, at_us: Micros, e: SnapshotInstalled) -> events.NodeEvent:
     return events.SnapshotSaved(node, at_us, e.index, e.term, e.size_bytes, e.index + 1, e.leader)
 
 
-def _group(node: NodeId, at_us: Micros, e: MembershipChanged) -> events.NodeEvent:
+def _convert_membership_change(node: NodeId, at_us: Micros, e: MembershipChanged) -> events.NodeEvent:
     return events.MembershipReported(node, at_us, e.index, e.term, e.membership, e.committed)
 
 
-def _stalled(node: NodeId, at_us: Micros, e: StorageStalled) -> events.NodeEvent:
+def _convert_storage_stall(node: NodeId, at_us: Micros, e: StorageStalled) -> events.NodeEvent:
     return events.DiskStalled(node, at_us, e.since_us)
 
 
-def _verdict(node: NodeId, at_us: Micros, e: VerdictChanged) -> events.NodeEvent:
-    return events.SuspicionChanged(node, at_us, e.subject, e.convicted, _tenths(e.phi), e.detector, e.silence_us)
+def _convert_suspicion(node: NodeId, at_us: Micros, e: VerdictChanged) -> events.NodeEvent:
+    return events.SuspicionChanged(node, at_us, e.subject, e.convicted, _to_tenths(e.phi), e.detector, e.silence_us)
 
 
-def _shadow(node: NodeId, at_us: Micros, e: ShadowConvicted) -> events.NodeEvent:
+def _convert_shadow_suspicion(node: NodeId, at_us: Micros, e: ShadowConvicted) -> events.NodeEvent:
     return events.ShadowSuspicion(node, at_us, e.subject, e.detector, e.silence_us)
 
 
-def _rumour(node: NodeId, at_us: Micros, e: RumourReceived) -> events.NodeEvent:
+def _convert_rumour(node: NodeId, at_us: Micros, e: RumourReceived) -> events.NodeEvent:
     return events.RumourLearned(node, at_us, e.key, e.origin, e.version, e.teller, e.text)
 
 
-def _marked(node: NodeId, at_us: Micros, e: AppliedDigest) -> events.NodeEvent:
+def _convert_applied_digest(node: NodeId, at_us: Micros, e: AppliedDigest) -> events.NodeEvent:
     return events.DigestReported(node, at_us, e.index, e.term, e.digest)
 
 
-def _committed(node: NodeId, at_us: Micros, e: LeaderCommitted) -> events.NodeEvent:
+def _convert_leader_commit(node: NodeId, at_us: Micros, e: LeaderCommitted) -> events.NodeEvent:
     return events.LeaderCommit(node, at_us, e.index, e.term)
 
 
@@ -94,18 +94,18 @@ def _ignore_vote_heard(node: NodeId, at_us: Micros, e: VoteHeard) -> None:
     """Report nothing: the voter has already reported this vote."""
 
 
-_EVENTS: dict[type, Callable[[NodeId, Micros, Any], events.NodeEvent | None]] = {
-    RoleChanged: _role,
-    VoteDecided: _vote,
+_CONVERTERS: dict[type, Callable[[NodeId, Micros, Any], events.NodeEvent | None]] = {
+    RoleChanged: _convert_role_change,
+    VoteDecided: _convert_vote,
     VoteHeard: _ignore_vote_heard,
-    Truncated: _truncated,
-    SnapshotTaken: _snapshot,
-    MembershipChanged: _group,
-    SnapshotInstalled: _installed,
-    StorageStalled: _stalled,
-    VerdictChanged: _verdict,
-    ShadowConvicted: _shadow,
-    RumourReceived: _rumour,
-    AppliedDigest: _marked,
-    LeaderCommitted: _committed,
+    Truncated: _convert_truncation,
+    SnapshotTaken: _convert_snapshot_taken,
+    MembershipChanged: _convert_membership_change,
+    SnapshotInstalled: _convert_snapshot_installed,
+    StorageStalled: _convert_storage_stall,
+    VerdictChanged: _convert_suspicion,
+    ShadowConvicted: _convert_shadow_suspicion,
+    RumourReceived: _convert_rumour,
+    AppliedDigest: _convert_applied_digest,
+    LeaderCommitted: _convert_leader_commit,
 }

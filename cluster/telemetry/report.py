@@ -35,9 +35,9 @@ VIOLATIONS_REPORTED_MAX = 200
 REFUSALS_REPORTED_MAX = 200
 EXPECTATIONS_REPORTED_MAX = 1_000
 OTHER_COMMANDS_REPORTED_MAX = 200
-_NOT_INVARIANTS = ("linearizable", "acked", EXPECTATIONS)
+_NON_INVARIANT_CHECKS = ("linearizable", "acked", EXPECTATIONS)
 
-Entry = dict[str, Any]
+ReportEntry = dict[str, Any]
 
 
 class _FaultRecord(msgspec.Struct):
@@ -64,18 +64,18 @@ class Reporter:
         self._ready: dict[NodeId, Micros] = {}
         self._leaders: list[e.RoleReported] = []
         self._faults: dict[int, _FaultRecord] = {}
-        self._verdicts = CappedList[Entry](VERDICTS_REPORTED_MAX)
+        self._verdicts = CappedList[ReportEntry](VERDICTS_REPORTED_MAX)
         self._false_verdicts = 0
         self._tunings = TuningReport()
-        self._violations = CappedList[Entry](VIOLATIONS_REPORTED_MAX)
+        self._violations = CappedList[ReportEntry](VIOLATIONS_REPORTED_MAX)
         self._exits = CappedList[e.UnexpectedExit](EXITS_MAX)
-        self._rejected = CappedList[Entry](REFUSALS_REPORTED_MAX)
-        self._needless = CappedList[Entry](REFUSALS_REPORTED_MAX)
-        self._expectations = CappedList[Entry](EXPECTATIONS_REPORTED_MAX)
+        self._rejected = CappedList[ReportEntry](REFUSALS_REPORTED_MAX)
+        self._needless = CappedList[ReportEntry](REFUSALS_REPORTED_MAX)
+        self._expectations = CappedList[ReportEntry](EXPECTATIONS_REPORTED_MAX)
         self._missed = 0
-        self._other_commands = CappedList[Entry](OTHER_COMMANDS_REPORTED_MAX)
+        self._other_commands = CappedList[ReportEntry](OTHER_COMMANDS_REPORTED_MAX)
         self._repetitions: dict[str, bool] = {}  # client name of an `every` -> whether its command ever succeeded
-        self._rejected_repetitions: dict[str, Entry] = {}  # the first rejection of those that never did
+        self._rejected_repetitions: dict[str, ReportEntry] = {}  # the first rejection of those that never did
         self._acked_lost_max = 0
         self.violated = False
         self.has_failed_process = False  # a process ended without a signal from outside
@@ -123,7 +123,7 @@ class Reporter:
             case e.FaultEnded() if event.id in self._faults:
                 self._faults[event.id].ended_us = event.at_us
             case e.SuspicionChanged(convicted=True):
-                self._verdicts.append(self._verdict(event))
+                self._verdicts.append(self._suspicion_entry(event))
                 self._false_verdicts += self.view.verdicts[-1].truth == "false"
                 self._tunings.record_suspicion(self.view.verdicts[-1])
             case e.AckedCounted():
@@ -181,7 +181,7 @@ class Reporter:
         elif not event.ok:
             self._rejected.append(entry)
 
-    def _record_repetition(self, event: e.CommandDone, entry: Entry) -> None:
+    def _record_repetition(self, event: e.CommandDone, entry: ReportEntry) -> None:
         """Record one execution of a command that `every` repeats.
 
         The command is listed under `refused` at most once, and only if none of its executions succeeded.
@@ -192,13 +192,13 @@ class Reporter:
         elif not self._repetitions[event.client_name]:
             self._rejected_repetitions.setdefault(event.client_name, entry)
 
-    def _record_check(self, event: e.CheckStatusChanged, before: e.CheckStatusChanged | None) -> None:
-        """Record a violated check. List an invariant's violation only if it differs from `before`, the last status."""
+    def _record_check(self, event: e.CheckStatusChanged, previous: e.CheckStatusChanged | None) -> None:
+        """Record a violated check. List an invariant's violation only if it differs from the `previous` status."""
         if event.state != "violated":
             return
         self.violated = True
-        is_repeated = before is not None and (before.state, before.evidence) == (event.state, event.evidence)
-        if event.check_name not in _NOT_INVARIANTS and not is_repeated:
+        is_repeated = previous is not None and (previous.state, previous.evidence) == (event.state, event.evidence)
+        if event.check_name not in _NON_INVARIANT_CHECKS and not is_repeated:
             self._violations.append(
                 {"light": event.check_name, "at_ms": self._ms_since_opening(event.at_us), "evidence": event.evidence}
             )
@@ -227,7 +227,7 @@ class Reporter:
         lab = self.view.lab
         return round((at_us - lab.at_us) / 1000, 1) if lab else None
 
-    def _verdict(self, event: e.SuspicionChanged) -> dict[str, Any]:
+    def _suspicion_entry(self, event: e.SuspicionChanged) -> dict[str, Any]:
         classified = self.view.verdicts[-1]
         return {
             "observer": event.node,
@@ -272,8 +272,8 @@ class Reporter:
             "leaders": [
                 {"term": x.term, "node": x.node, "at_ms": self._ms_since_opening(x.at_us)} for x in self._leaders
             ],
-            "faults": [self._fault(record) for record in self._faults.values()],
-            "unexpected_exits": [self._exit(exit) for exit in self._exits.items],
+            "faults": [self._fault_entry(record) for record in self._faults.values()],
+            "unexpected_exits": [self._exit_entry(exit) for exit in self._exits.items],
             "script": [line.document() for line in self.script.results.snapshot()],
             "other_commands": self._other_commands.items,
             "refused": [*self._rejected.items, *rejected_at_end],
@@ -288,11 +288,11 @@ class Reporter:
             "acked": view.acked.acked if view.acked else None,
             # The maximum over all counts, because a later write to a slot hides an earlier loss.
             "acked_lost": self._acked_lost_max if view.acked else None,
-            "linearizable": self._linearizable(),
-            "invariants": self._invariants(),
+            "linearizable": self._is_linearizable(),
+            "invariants": self._invariants_section(),
             "verdicts": self._verdicts.items,
             "tunings": self._tunings.document(view),
-            "gossip": {"rounds": self._gossip_rounds(), "convergence_ms": self._convergence_ms()},
+            "gossip": {"rounds": self._max_gossip_rounds(), "convergence_ms": self._convergence_ms()},
             "unavailable_ms": round(ops.longest_gap_us / 1000, 1) if ops else None,
             "unavailable_total_ms": round(ops.unavailable_us / 1000, 1) if ops else None,
             "telemetry_lost": view.lost,
@@ -306,7 +306,7 @@ class Reporter:
             },
         }
 
-    def _fault(self, record: _FaultRecord) -> dict[str, Any]:
+    def _fault_entry(self, record: _FaultRecord) -> dict[str, Any]:
         began = record.began
 
         def to_ms(at_us: Micros | None) -> float | None:
@@ -324,7 +324,7 @@ class Reporter:
             ],
         }
 
-    def _exit(self, exit: e.UnexpectedExit) -> dict[str, Any]:
+    def _exit_entry(self, exit: e.UnexpectedExit) -> dict[str, Any]:
         return {
             "process": exit.process,
             "pid": exit.pid,
@@ -336,19 +336,19 @@ class Reporter:
             "by_itself": exit.crashed,
         }
 
-    def _linearizable(self) -> bool | None:
+    def _is_linearizable(self) -> bool | None:
         check = self.view.checks.get("linearizable")
         return None if check is None or check.state == "unknown" else check.state == "ok"
 
-    def _invariants(self) -> dict[str, Any]:
-        checks = {name: check for name, check in self.view.checks.items() if name not in _NOT_INVARIANTS}
+    def _invariants_section(self) -> dict[str, Any]:
+        checks = {name: check for name, check in self.view.checks.items() if name not in _NON_INVARIANT_CHECKS}
         return {
             "checked": sum(check.checked for check in checks.values()),
             "states": {name: check.state for name, check in sorted(checks.items())},
             "violations": self._violations.items,
         }
 
-    def _gossip_rounds(self) -> int:
+    def _max_gossip_rounds(self) -> int:
         states = [node.state for node in self.view.nodes.values() if node.state is not None]
         return max((state.gossip_rounds for state in states), default=0)
 

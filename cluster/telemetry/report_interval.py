@@ -1,4 +1,4 @@
-"""How often the nodes of a lab report their state. The supervisor sets it, and screens allow for it."""
+"""How often the nodes of a lab report their state. The supervisor and the screens use the same interval."""
 
 from __future__ import annotations
 
@@ -8,6 +8,6 @@ from cluster.core.types import MS, Micros
 SMALL_LAB_NODES_MAX = 20
 
 
-def report_interval_us(nodes: int) -> Micros:
+def report_interval_us(node_count: int) -> Micros:
     """Return the time between two `NodeState` events of a node. Changes in between have their own events."""
-    return 100 * MS if nodes <= SMALL_LAB_NODES_MAX else 500 * MS
+    return 100 * MS if node_count <= SMALL_LAB_NODES_MAX else 500 * MS

@@ -11,7 +11,7 @@ from cluster.core.types import SECOND, Micros, NodeId, Role
 from cluster.telemetry.quorum import faulty_disks
 from cluster.telemetry.view import ClusterView
 
-STALE_OBSERVER_US: Micros = 2 * SECOND
+STATE_AGE_MAX_US: Micros = 2 * SECOND
 
 
 def build_roster(view: ClusterView, draw: int = 0) -> Roster:
@@ -24,7 +24,7 @@ def build_roster(view: ClusterView, draw: int = 0) -> Roster:
         voters=view.lab.voters if view.lab else (),
         down=tuple(node for node, node_view in view.nodes.items() if node_view.process == "down"),
         paused=tuple(node for node, node_view in view.nodes.items() if node_view.process == "paused"),
-        leader=leader_of(view),
+        leader=find_running_leader(view),
         faults=tuple(view.faults),
         severed=tuple((link.source, link.target) for link in view.plan.links if link.cut),
         diskless=tuple(faulty_disks(view)),
@@ -32,7 +32,7 @@ def build_roster(view: ClusterView, draw: int = 0) -> Roster:
     )
 
 
-def leader_of(view: ClusterView) -> NodeId | None:
+def find_running_leader(view: ClusterView) -> NodeId | None:
     """Return the running leader with the highest term, using periodic states in case a role change was lost."""
     running = {node for node, node_view in view.nodes.items() if node_view.process == "up"}
     claims = [
@@ -53,13 +53,13 @@ def leader_of(view: ClusterView) -> NodeId | None:
     return max(claims, default=(0, None))[1]
 
 
-def observers(view: ClusterView) -> list[NodeId]:
+def current_observers(view: ClusterView) -> list[NodeId]:
     """Return the nodes whose failure detector state is current, for counting how many nodes suspect a peer.
 
-    These are the running nodes that reported their state within the last `STALE_OBSERVER_US`.
+    These are the running nodes that reported their state within the last `STATE_AGE_MAX_US`.
     """
     return [
         name
         for name, node in view.nodes.items()
-        if node.process == "up" and node.state is not None and view.now_us - node.state.at_us <= STALE_OBSERVER_US
+        if node.process == "up" and node.state is not None and view.now_us - node.state.at_us <= STATE_AGE_MAX_US
     ]

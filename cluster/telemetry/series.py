@@ -8,20 +8,20 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.telemetry.view import SAMPLE_US, SERIES_MAX, ClusterView, Sample, Totals
+from cluster.telemetry.view import SAMPLE_INTERVAL_US, SAMPLES_MAX, ClusterView, Sample, Totals
 
 
 def with_new_sample(view: ClusterView, now_us: int) -> ClusterView:
     """Add a sample to the view if one is due and the lab is not frozen."""
     last = view.series[-1].at_us if view.series else (view.lab.at_us if view.lab else 0)
-    if view.frozen or now_us - last < SAMPLE_US:
+    if view.frozen or now_us - last < SAMPLE_INTERVAL_US:
         return view
-    totals = _totals(view)
-    sample = _sample(view, view.totals, totals, now_us, max(now_us - last, 1) / 1e6)
-    return replace(view, series=(*view.series, sample)[-SERIES_MAX:], totals=totals)
+    totals = _sum_counters(view)
+    sample = _build_sample(view, view.totals, totals, now_us, max(now_us - last, 1) / 1e6)
+    return replace(view, series=(*view.series, sample)[-SAMPLES_MAX:], totals=totals)
 
 
-def _totals(view: ClusterView) -> Totals:
+def _sum_counters(view: ClusterView) -> Totals:
     """Return the cluster's cumulative counters, from which the rates are computed."""
     states = [node.state for node in view.nodes.values() if node.state is not None]
     return Totals(
@@ -32,15 +32,15 @@ def _totals(view: ClusterView) -> Totals:
     )
 
 
-def _sample(view: ClusterView, old: Totals, new: Totals, now_us: int, span_s: float) -> Sample:
+def _build_sample(view: ClusterView, old_totals: Totals, new_totals: Totals, now_us: int, interval_s: float) -> Sample:
     live = [n.state for n in view.nodes.values() if n.process == "up" and n.state is not None]
     phi_values = [belief.phi_tenths for state in live for belief in state.beliefs]
     return Sample(
         at_us=now_us,
-        ops_per_s=max(0, new.ops - old.ops) / span_s,
-        commit_per_s=max(0, new.commit - old.commit) / span_s,
+        ops_per_s=max(0, new_totals.ops - old_totals.ops) / interval_s,
+        commit_per_s=max(0, new_totals.commit - old_totals.commit) / interval_s,
         phi_max_tenths=max(phi_values, default=0),
-        gossip_per_s=max(0, new.gossip - old.gossip) / span_s,
-        dropped_per_s=max(0, new.dropped - old.dropped) / span_s,
+        gossip_per_s=max(0, new_totals.gossip - old_totals.gossip) / interval_s,
+        dropped_per_s=max(0, new_totals.dropped - old_totals.dropped) / interval_s,
         has_leader=any(not leader_term.ended_us for leader_term in view.leader_terms),
     )

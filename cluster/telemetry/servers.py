@@ -64,7 +64,7 @@ def count_ports(file: ServerFile) -> int:
     return sum(len(server.ports) + len(server.proxied) for server in file.servers)
 
 
-def map_targets(servers: Iterable[ServerInfo | Server]) -> dict[str, tuple[NodeId, ...]]:
+def nodes_by_target_name(servers: Iterable[ServerInfo | Server]) -> dict[str, tuple[NodeId, ...]]:
     """Return the nodes that each name selects in a command. The name of a group selects all its instances."""
     targets: dict[str, tuple[NodeId, ...]] = {}
     for server in servers:

@@ -63,23 +63,23 @@ class TuningReport:
         entries = []
         previous: Tuning | None = None
         for counts in self.periods.items:
-            entries.append(_entry(view, counts, previous))
+            entries.append(_build_period_entry(view, counts, previous))
             previous = counts.period.tuning
         return entries
 
 
-def _entry(view: ClusterView, counts: _PeriodCounts, previous: Tuning | None) -> dict[str, Any]:
+def _build_period_entry(view: ClusterView, counts: _PeriodCounts, previous: Tuning | None) -> dict[str, Any]:
     tuning = counts.period.tuning
     opened_us = view.lab.at_us if view.lab else 0
     ended_lab_us = lab_us(view, view.now_us) if counts.ended_us is None else counts.ended_lab_us
     duration_us = max(0, ended_lab_us - counts.began_lab_us)
     changed = previous.changed_fields(tuning) if previous else ()
     return {
-        "at_ms": _ms(counts.period.since_us - opened_us),
-        "ended_ms": None if counts.ended_us is None else _ms(counts.ended_us - opened_us),
-        "duration_ms": _ms(duration_us),
+        "at_ms": _to_ms(counts.period.since_us - opened_us),
+        "ended_ms": None if counts.ended_us is None else _to_ms(counts.ended_us - opened_us),
+        "duration_ms": _to_ms(duration_us),
         "cause": counts.period.cause,
-        "changes": {field: tuning.text(field) for field in changed},
+        "changes": {field: tuning.format_value(field) for field in changed},
         "values": {
             "detector": tuning.detector,
             "threshold": tuning.threshold,
@@ -91,10 +91,10 @@ def _entry(view: ClusterView, counts: _PeriodCounts, previous: Tuning | None) ->
         "false_suspicions": counts.false_suspicions,
         "false_per_min": round(counts.false_suspicions * 60 * SECOND / duration_us, 1) if duration_us else None,
         "detections": counts.detections,
-        "detection_mean_ms": _ms(counts.detection_total_us / counts.detections) if counts.detections else None,
-        "detection_max_ms": _ms(counts.detection_max_us) if counts.detections else None,
+        "detection_mean_ms": _to_ms(counts.detection_total_us / counts.detections) if counts.detections else None,
+        "detection_max_ms": _to_ms(counts.detection_max_us) if counts.detections else None,
     }
 
 
-def _ms(duration_us: float) -> float:
+def _to_ms(duration_us: float) -> float:
     return round(duration_us / MS, 1)

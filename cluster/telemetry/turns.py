@@ -53,7 +53,7 @@ FIELDS: Final = (
     "first_index",
 )
 # The field values before a node's first turn.
-NEW_NODE: Final[tuple[Value, ...]] = ("follower", 0, None, None, 0, 0, 0, 0, 0, None, None, 1)
+INITIAL_FIELD_VALUES: Final[tuple[Value, ...]] = ("follower", 0, None, None, 0, 0, 0, 0, 0, None, None, 1)
 
 # Message names from the Raft paper and etcd. A heartbeat is an AppendEntries without entries.
 REQUEST_VOTE = "RequestVote"
@@ -93,7 +93,8 @@ NODES = "nodes"  # new nodes joined the lab
 TUNE = "tune"  # the settings changed
 RECORD = "record"  # tracing began on a running node
 
-_KINDS: dict[type[msgspec.Struct], tuple[str, str]] = {  # type -> (usual name, name as a pre-vote or heartbeat)
+# Message type -> (usual name, name as a pre-vote or heartbeat).
+_MESSAGE_KINDS_BY_TYPE: dict[type[msgspec.Struct], tuple[str, str]] = {
     RequestVote: (REQUEST_VOTE, PRE_VOTE),
     RequestVoteResponse: (VOTE_RESPONSE, PRE_VOTE_RESPONSE),
     AppendEntries: (APPEND, HEARTBEAT),
@@ -103,8 +104,8 @@ _KINDS: dict[type[msgspec.Struct], tuple[str, str]] = {  # type -> (usual name, 
     TimeoutNow: (TIMEOUT_NOW, TIMEOUT_NOW),
 }
 # The field names of all Raft messages.
-MESSAGE_FIELDS: Final = tuple(sorted({name for kind in _KINDS for name in kind.__struct_fields__}))
-_INPUTS: dict[type, str] = {
+MESSAGE_FIELDS: Final = tuple(sorted({name for kind in _MESSAGE_KINDS_BY_TYPE for name in kind.__struct_fields__}))
+_INPUT_KINDS_BY_TYPE: dict[type, str] = {
     Tick: TIMER,
     Persisted: DISK,
     FromClient: REQUEST,
@@ -143,7 +144,7 @@ class SentMessage(msgspec.Struct, frozen=True, gc=False):
         return {
             name: len(value) if isinstance(value, tuple | bytes) else value
             for name, value in found.items()
-            if _is_plain(value)
+            if _is_scalar_or_sized(value)
         }
 
 
@@ -213,12 +214,12 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
         return isinstance(self.input, ObservedInput)
 
     @property
-    def why(self) -> str:
+    def role_change_reasons(self) -> str:
         """The node's reasons for changing its role or leader in this turn."""
         return "; ".join([report.why for report in self.reports if isinstance(report, RoleChanged)])
 
     @property
-    def truncated(self) -> tuple[int, int] | None:
+    def truncated_range(self) -> tuple[int, int] | None:
         """The first and last index of the conflicting entries that the turn truncated, if any."""
         return next(
             ((report.from_index, report.to_index) for report in self.reports if isinstance(report, Truncated)), None
@@ -255,16 +256,16 @@ class TraceInterrupted(msgspec.Struct, frozen=True, gc=False):
 Record = Turn | LostMessage | ExternalEvent | TraceInterrupted
 
 
-def message_kind(message: RaftMessage | GossipMessage, *, beat: bool) -> str:
-    """Return the display name of a message. Set `beat` for a heartbeat, or a message sent while handling one."""
-    plain, special = _KINDS.get(type(message), (GOSSIP, GOSSIP))
-    return special if getattr(message, "pre", beat) else plain
+def message_kind(message: RaftMessage | GossipMessage, *, is_heartbeat: bool) -> str:
+    """Return the display name of a message. `is_heartbeat` also applies to the response to a heartbeat."""
+    plain, special = _MESSAGE_KINDS_BY_TYPE.get(type(message), (GOSSIP, GOSSIP))
+    return special if getattr(message, "pre", is_heartbeat) else plain
 
 
 def input_kind(input: ReplicaInput) -> str:
     """Return the kind of an input that is not a Raft message."""
-    return _INPUTS[type(input)]
+    return _INPUT_KINDS_BY_TYPE[type(input)]
 
 
-def _is_plain(value: object) -> bool:
+def _is_scalar_or_sized(value: object) -> bool:
     return isinstance(value, int | str | tuple | bytes)

@@ -17,7 +17,7 @@ from cluster.telemetry.view import ClusterView, VerdictView
 
 def classify_verdict(view: ClusterView, event: SuspicionChanged) -> VerdictView:
     """Compare a verdict with the ground truth in `view`."""
-    truth, late_us = ("cleared", 0) if not event.convicted else _truth(view, event)
+    truth, late_us = ("cleared", 0) if not event.convicted else _compare_with_ground_truth(view, event)
     return VerdictView(
         at_us=event.at_us,
         observer=event.node,
@@ -30,7 +30,7 @@ def classify_verdict(view: ClusterView, event: SuspicionChanged) -> VerdictView:
     )
 
 
-def _truth(view: ClusterView, event: SuspicionChanged) -> tuple[str, int]:
+def _compare_with_ground_truth(view: ClusterView, event: SuspicionChanged) -> tuple[str, int]:
     """Return "true" and the detection latency for a correct conviction, or "false" and 0 for a false positive."""
     subject = view.nodes.get(event.subject)
     if subject is not None and subject.process != "up":

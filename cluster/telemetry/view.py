@@ -1,7 +1,7 @@
 """`ClusterView`, the immutable state of a lab at one moment, and its parts.
 
 Invariants:
-- Only `fold(view, event)` produces a new view.
+- Only `fold(view, event)` produces a new view. The package docstring defines the terms used here.
 - Ground truth from the supervisor and reports from nodes are kept in separate fields.
 - Every collection is bounded and keeps its newest items.
 """
@@ -32,19 +32,19 @@ from cluster.telemetry.events import (
     UnexpectedExit,
     VoteReported,
 )
-from cluster.telemetry.servers import ServerInfo, map_targets
+from cluster.telemetry.servers import ServerInfo, nodes_by_target_name
 from cluster.telemetry.traffic import OWN, TrafficView
 
 LOG_LINES_MAX = 1_000
 # Short enough that the whole view fits in the single protocol frame that an attaching client receives.
 LINE_CHARS_MAX = 600
-# Kinds of lines that explain later ones. They are evicted last, while they fill at most half of the log, so that fifty
+# Log lines that explain later ones. They are evicted last, while they fill at most half of the log, so that fifty
 # nodes suspecting each other cannot evict the partition that caused it.
-LANDMARKS = frozenset(
+KEY_EVENT_KINDS = frozenset(
     {"LAB", "FAULT", "HEAL", "STANDS", "LEADER", "LIGHT", "REFUSED", "MISSED", "LOST", "TUNE", "MANUAL"}
 )
-SERIES_MAX = 240  # samples of half a second
-SAMPLE_US: Micros = 500_000
+SAMPLES_MAX = 240  # samples of half a second
+SAMPLE_INTERVAL_US: Micros = 500_000
 LEADER_TERMS_MAX = 64
 VOTES_MAX = 200
 VERDICTS_MAX = 200
@@ -69,13 +69,13 @@ class NodeView(msgspec.Struct, frozen=True):
     process: str = "starting"  # "starting" | "up" | "paused" | "down"
     pid: int = 0
     epoch: int = 0  # incremented for each process started for this node
-    since_us: Micros = 0  # of the process state
+    since_us: Micros = 0  # when the process entered that state
     reason: str = msgspec.field(default="", name="why")  # the reason for the process state, for display
     side: int = 0  # 0-based side of the current partition; 0 if there is none
     # From the node. `state` is None until the first report, and goes stale after a pause or crash.
     state: NodeState | None = None
     cpu_percent: float = 0.0  # of one core, over the last interval
-    frozen_us: Micros = 0  # the last clock gap it noticed
+    frozen_us: Micros = 0  # the length of the last pause that the node detected from a jump in its clock
     warning_count: int = msgspec.field(default=0, name="complaints")  # the number of warnings that it reported
     last_warning: str = msgspec.field(default="", name="last_complaint")
     # The value of `state.dropped` when the current partition started.
@@ -141,7 +141,7 @@ class Rumour(msgspec.Struct, frozen=True):
 
 
 # The kinds of log lines that are shown under another tag. A tag has at most seven characters.
-_TAGS = {
+_DISPLAY_TAGS = {
     "STANDS": "FREEZE",
     "LIGHT": "CHECK",
     "RUMOUR": "RUMOR",
@@ -166,7 +166,7 @@ def display_end_reason(reason: str) -> str:
 
 def display_tag(kind: str) -> str:
     """Return the tag to show for a `LogLine.kind`."""
-    return _TAGS.get(kind, kind)
+    return _DISPLAY_TAGS.get(kind, kind)
 
 
 class LogLine(msgspec.Struct, frozen=True):
@@ -263,7 +263,7 @@ class CommitProgress(msgspec.Struct, frozen=True, array_like=True):
     commit: int = 0
     since_us: Micros = 0
 
-    def after(self, leader: NodeState) -> CommitProgress:
+    def updated_from(self, leader: NodeState) -> CommitProgress:
         """Return the progress updated from a node's state. Non-leaders and stale leaders are ignored."""
         if leader.role != "leader" or leader.term < self.term:
             return self
@@ -276,13 +276,13 @@ class CommitProgress(msgspec.Struct, frozen=True, array_like=True):
 class ClusterView(msgspec.Struct, frozen=True):
     """The state behind every screen. `now_us` is the newest event time, and does not advance while `frozen`."""
 
-    lab: LabOpened | None = None
+    lab: LabOpened | None = None  # the lab's configuration; None before the first event
     now_us: Micros = 0
     nodes: dict[NodeId, NodeView] = {}
     group: MembershipReported | None = None  # the newest cluster membership that a leader reported
     plan: FaultPlan = FaultPlan()
-    sides: tuple[tuple[NodeId, ...], ...] = ()
-    faults: dict[int, FaultView] = {}
+    sides: tuple[tuple[NodeId, ...], ...] = ()  # the groups of nodes that partitions separate
+    faults: dict[int, FaultView] = {}  # the active faults, by ID
     past_faults: tuple[PastFault, ...] = ()
     exits: tuple[UnexpectedExit, ...] = ()
     leader_terms: tuple[LeaderTerm, ...] = msgspec.field(default=(), name="reigns")  # leader terms, oldest first
@@ -291,31 +291,27 @@ class ClusterView(msgspec.Struct, frozen=True):
     rumours: tuple[Rumour, ...] = ()
     ops: OpsCounted | None = None  # the workload's latest totals and latency
     acked: AckedCounted | None = None  # the latest verification of the acknowledged writes
-    checks: dict[str, CheckStatusChanged] = msgspec.field(
-        default_factory=dict, name="lights"
-    )  # the latest status of each check, by name
+    # The latest status of each check, by name.
+    checks: dict[str, CheckStatusChanged] = msgspec.field(default_factory=dict, name="lights")
     log: tuple[LogLine, ...] = ()
     log_total: int = 0  # the number of lines ever logged, including those that `log` no longer holds
-    series: tuple[Sample, ...] = ()
+    series: tuple[Sample, ...] = ()  # recent metrics, for the sparklines
     frozen: bool = False
     clients: tuple[str, ...] = msgspec.field(default=(), name="seats")  # the names of the attached clients
     last_command: str = ""
     last_answer: str = ""  # the response to `last_command`
     last_ok: bool = True  # whether `last_command` succeeded
-    lost: int = 0  # telemetry known to be missing
+    lost: int = 0  # the number of telemetry events that are known to be missing
     closed: str = ""  # why the lab ended, "" while it runs
     clean: bool = True  # whether the shutdown was orderly
-    totals: Totals = Totals()
+    totals: Totals = Totals()  # the counters at the last sample in `series`
     speeds: tuple[Speed, ...] = ()  # changes to the pace of lab time, oldest first
-    freeze_condition: str = msgspec.field(
-        default="", name="until"
-    )  # the condition on which the lab will freeze, such as "role leader"
-    commit_progress: CommitProgress = msgspec.field(
-        default=CommitProgress(), name="waiting"
-    )  # used to detect stalled commits
+    # The condition on which the lab will freeze, such as "role leader".
+    freeze_condition: str = msgspec.field(default="", name="until")
+    commit_progress: CommitProgress = msgspec.field(default=CommitProgress(), name="waiting")
     freeze_duration_us: Micros = msgspec.field(default=0, name="stood_us")  # duration of the current freeze
     operators: tuple[str, ...] = ()  # the attached clients (`clients`) that may send commands
-    kept: bool = False  # the lab keeps running after they detach
+    kept: bool = False  # whether the lab keeps running after the last operator detaches
     faults_total: int = 0  # including those that `past_faults` no longer holds
     leader_terms_total: int = 0  # including those that `leader_terms` no longer holds
     tunings: tuple[TuningPeriod, ...] = ()  # oldest first
@@ -371,7 +367,7 @@ EMPTY = ClusterView()
 
 @lru_cache(maxsize=1)
 def _build_server_dialect(servers: tuple[ServerInfo, ...]) -> Dialect:
-    return server_dialect(map_targets(servers))
+    return server_dialect(nodes_by_target_name(servers))
 
 
 def without_unknown_nodes(view: ClusterView, state: NodeState) -> NodeState:

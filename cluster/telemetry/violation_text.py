@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from cluster.telemetry.events import CheckStatusChanged
-from cluster.telemetry.histories import client_of
+from cluster.telemetry.histories import client_of_process
 from cluster.telemetry.violations import ViolationDetail
 
 _OPERATIONS: Final = {"read": "read {} from {}", "write": "wrote {} to {}", "cas": "swapped {} in {}"}
@@ -34,4 +34,4 @@ def _describe_operation(detail: ViolationDetail) -> str:
     key = detail.key.rpartition("/")[2]  # RUN/GENERATION/KEY (see `hot_keys`)
     operation = _OPERATIONS[detail.operation].format(" → ".join(map(repr, detail.values)), key)
     node = detail.nodes[0] if detail.nodes else "?"
-    return f"{client_of(detail.process)} {operation} on {node}: no linearizable order exists"
+    return f"{client_of_process(detail.process)} {operation} on {node}: no linearizable order exists"

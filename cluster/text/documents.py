@@ -31,8 +31,9 @@ _TOML_LEXEME = (
     r"|(?P<open>[\[{])|(?P<close>[\]}])|(?P<newline>\n)|(?P<other>[^ \t])"
 )
 _JSON_STRING = rb'"(?:[^"\\]++|\\.)*+"?'
+# A number that may be too large: it has a positive exponent or too many digits.
 _JSON_NUMBER_CANDIDATE = rb"(?<![\d.])\d++(?:\.\d++)?+[eE]\+?\d++|(?<![\d.])\d{%d,}+" % (NUMBER_DIGITS_MAX + 1)
-_NOT_STRUCTURE = bytes(byte for byte in range(256) if byte not in b'[]{},"')
+_NON_STRUCTURAL_BYTES = bytes(byte for byte in range(256) if byte not in b'[]{},"')
 _DEPTH_CHANGE = {ord("["): 1, ord("{"): 1, ord("]"): -1, ord("}"): -1}
 
 
@@ -123,7 +124,7 @@ def decode_json(text: str, kind: type[T]) -> T:
 
 def check_json_structure(data: bytes) -> None:
     """Raise `DocumentError` if JSON or JSON Lines data exceeds the limit on nesting or item count."""
-    structure = _json_structure(data)
+    structure = _extract_json_structure(data)
     brackets = structure.replace(b",", b"")
     if brackets.find(b"[" * (NESTING_MAX + 1)) >= 0:
         raise DocumentError(0, _TOO_DEEP)
@@ -133,11 +134,11 @@ def check_json_structure(data: bytes) -> None:
         raise DocumentError(0, _TOO_DEEP)
 
 
-def _json_structure(data: bytes) -> bytes:
+def _extract_json_structure(data: bytes) -> bytes:
     """Return the brackets and commas that are outside strings."""
     unescaped = data.replace(b"\\\\", b"").replace(b'\\"', b"")
     # Removing adjacent quotes drops most strings at once, and keeps every other byte on its side of a string boundary.
-    marks = unescaped.translate(None, _NOT_STRUCTURE).replace(b'""', b"")
+    marks = unescaped.translate(None, _NON_STRUCTURAL_BYTES).replace(b'""', b"")
     if marks.count(b'"') > JSON_ITEMS_MAX:
         raise DocumentError(0, f"the file exceeds the limit of {JSON_ITEMS_MAX:,} values")
     return re.sub(rb'"[^"]*+"?', b"", marks)

@@ -37,7 +37,7 @@ from cluster.text.plaintext import GZIP_MAGIC, TextDecodeError, decode_text
 _CHUNK_BYTES = MIB
 _FILE_TYPES = {stat.S_IFDIR: "a directory", stat.S_IFIFO: "a pipe", stat.S_IFCHR: "a device", stat.S_IFBLK: "a device"}
 T = TypeVar("T")
-ChunkInspector = Callable[[bytes], None]
+ChunkInspector = Callable[[bytes], None]  # receives each chunk of an input, and may raise to reject it
 
 
 class RejectedFile(UsageError, OSError):
@@ -58,14 +58,14 @@ def input_name(path: str) -> str:
 
 def open_file(path: Path | str, bytes_max: int) -> BinaryIO:
     """Open a regular file of at most `bytes_max` bytes. Raise `RejectedFile` for any other file, or `OSError`."""
-    _check_regular(str(path), os.stat(path), bytes_max)
+    _check_regular_file(str(path), os.stat(path), bytes_max)
     return open(path, "rb", opener=_open_nonblocking)
 
 
 def read_file(path: Path | str, bytes_max: int) -> bytes:
     """Read a regular file. Raise `RejectedFile` for another file type or above `bytes_max`, `OSError` if unreadable."""
     with open_file(path, bytes_max) as file:
-        return _join(_chunks(file), str(path), bytes_max)
+        return _join_within_limit(_read_chunks(file), str(path), bytes_max)
 
 
 def starts_with(path: Path | str, prefix: bytes) -> bool:
@@ -86,7 +86,11 @@ def read_input(path: str, bytes_max: int, inspect: ChunkInspector | None = None)
     """
     name = input_name(path)
     try:
-        data = _join(_chunks(sys.stdin.buffer), name, bytes_max) if path == "-" else _read_named(path, bytes_max)
+        data = (
+            _join_within_limit(_read_chunks(sys.stdin.buffer), name, bytes_max)
+            if path == "-"
+            else _read_path(path, bytes_max)
+        )
     except RejectedFile:
         raise
     except OSError as error:
@@ -119,16 +123,16 @@ def read_json(path: Path, kind: type[T], bytes_max: int) -> T:
 def decompress(data: bytes, name: str, bytes_max: int, inspect: ChunkInspector | None = None) -> bytes:
     """Decompress gzip data, and return other data unchanged. Raise `UsageError` if it is damaged or too large."""
     if len(data) > bytes_max:
-        raise too_large(name, bytes_max)
+        raise build_size_error(name, bytes_max)
     if not data.startswith(GZIP_MAGIC):
         return data
     try:
-        return _join(_gzip_chunks(data, name, inspect), name, bytes_max)
+        return _join_within_limit(_decompress_chunks(data, name, inspect), name, bytes_max)
     except (gzip.BadGzipFile, EOFError, zlib.error) as error:
         raise UsageError(f"{name}: corrupt gzip file ({error})") from None
 
 
-def too_large(name: str, bytes_max: int) -> RejectedFile:
+def build_size_error(name: str, bytes_max: int) -> RejectedFile:
     """Build the error for an input that exceeds its size limit."""
     return RejectedFile(name, f"the file is larger than the limit of {format_size(bytes_max)}")
 
@@ -144,23 +148,23 @@ def _open_nonblocking(path: str, flags: int) -> int:
     return os.open(path, flags | os.O_NONBLOCK | os.O_NOCTTY)
 
 
-def _check_regular(name: str, status: os.stat_result, bytes_max: int) -> None:
+def _check_regular_file(name: str, status: os.stat_result, bytes_max: int) -> None:
     if not stat.S_ISREG(status.st_mode):
         raise RejectedFile(name, f"is {_FILE_TYPES.get(stat.S_IFMT(status.st_mode), 'a socket')}, not a regular file")
     if status.st_size > bytes_max:
-        raise too_large(name, bytes_max)
+        raise build_size_error(name, bytes_max)
 
 
-def _read_named(path: str, bytes_max: int) -> bytes:
+def _read_path(path: str, bytes_max: int) -> bytes:
     with open(path, "rb", opener=_open_nonblocking) as file:
         status = os.fstat(file.fileno())
         first = b""
         if stat.S_ISFIFO(status.st_mode):
             first = _await_writer(file.fileno(), path)
         elif not (file.isatty() or stat.S_ISSOCK(status.st_mode) or os.path.samestat(status, os.stat(os.devnull))):
-            _check_regular(path, status, bytes_max)
+            _check_regular_file(path, status, bytes_max)
         os.set_blocking(file.fileno(), True)
-        return _join(chain([first], _chunks(file)), path, bytes_max)
+        return _join_within_limit(chain([first], _read_chunks(file)), path, bytes_max)
 
 
 def _await_writer(descriptor: int, name: str) -> bytes:
@@ -176,7 +180,7 @@ def _await_writer(descriptor: int, name: str) -> bytes:
     return first
 
 
-def _chunks(file: BinaryIO | gzip.GzipFile) -> Iterator[bytes]:
+def _read_chunks(file: BinaryIO | gzip.GzipFile) -> Iterator[bytes]:
     """Read in chunks, because `read(limit)` allocates the whole limit in advance."""
     for chunk in iter(partial(file.read, _CHUNK_BYTES), b""):
         yield chunk
@@ -184,10 +188,10 @@ def _chunks(file: BinaryIO | gzip.GzipFile) -> Iterator[bytes]:
             return
 
 
-def _gzip_chunks(data: bytes, name: str, inspect: ChunkInspector | None) -> Iterator[bytes]:
+def _decompress_chunks(data: bytes, name: str, inspect: ChunkInspector | None) -> Iterator[bytes]:
     compressed = io.BytesIO(data)
     with gzip.GzipFile(fileobj=compressed) as file:
-        for chunk in _chunks(file):
+        for chunk in _read_chunks(file):
             if file.tell() > max(GZIP_RATIO_EXEMPT_BYTES, GZIP_RATIO_MAX * compressed.tell()):
                 raise RejectedFile(
                     name,
@@ -198,10 +202,10 @@ def _gzip_chunks(data: bytes, name: str, inspect: ChunkInspector | None) -> Iter
             yield chunk
 
 
-def _join(chunks: Iterable[bytes], name: str, bytes_max: int) -> bytes:
+def _join_within_limit(chunks: Iterable[bytes], name: str, bytes_max: int) -> bytes:
     joined = io.BytesIO()
     for chunk in chunks:
         if joined.tell() + len(chunk) > bytes_max:
-            raise too_large(name, bytes_max)
+            raise build_size_error(name, bytes_max)
         joined.write(chunk)
     return joined.getvalue()

@@ -38,7 +38,7 @@ _ZERO_BYTE_PATTERNS = (
 # A UTF-16 line ending in UTF-8 text, and a run of ASCII bytes too long to be UTF-16, even in Chinese.
 _UTF16_IN_UTF8 = re.compile(rb"[\t\r -~]\0\n\0")
 _UTF8_IN_UTF16 = re.compile(rb"[\t\n\r -~]{40}")
-_ARCHIVES = (
+_ARCHIVE_SIGNATURES = (
     (b"PK\x03\x04", "a zip archive"),
     (b"BZh", "compressed with bzip2"),
     (b"\xfd7zXZ", "compressed with xz"),
@@ -54,7 +54,7 @@ _LOOK_ALIKES = {
 _INVISIBLE_CHARACTERS = "\u200b\u200c\u200d\u2060\ufeff\u00ad"
 
 
-_JSON_BYTE = re.compile(r" \(byte (\d+)\)\Z")
+_JSON_ERROR_OFFSET = re.compile(r" \(byte (\d+)\)\Z")
 _HINT_COLUMNS_MAX = 10_000
 _JSON_TRUNCATED = "Input data was truncated"
 
@@ -80,7 +80,7 @@ def locate_json_error(error: str, text: str) -> tuple[str, str]:
     """Split a msgspec error into a location (":LINE" from its byte offset, or "" without one) and a reason."""
     if error == _JSON_TRUNCATED:
         return f":{text.rstrip().count(chr(10)) + 1}", "unexpected end of file"
-    where = _JSON_BYTE.search(error)
+    where = _JSON_ERROR_OFFSET.search(error)
     if where is None:
         return "", error
     before = text.encode()[: int(where[1])].decode(errors="ignore")
@@ -95,10 +95,10 @@ def decode_text(data: bytes, keep_invalid: bool = False) -> str:
     With `keep_invalid`, invalid UTF-8 bytes are kept as `UNDECODABLE_BYTE`, for a parser that knows where they are
     harmless.
     """
-    for start, description in _ARCHIVES:
+    for start, description in _ARCHIVE_SIGNATURES:
         if data.startswith(start):
             raise TextDecodeError(1, f"this file is {description}: unpack it first (only gzip is read directly)")
-    encoding, begin = _encoding(data)
+    encoding, begin = _detect_encoding(data)
     _reject_mixed_encodings(data, encoding)
     try:
         errors = "surrogateescape" if keep_invalid and encoding == "utf-8" else "strict"
@@ -107,7 +107,7 @@ def decode_text(data: bytes, keep_invalid: bool = False) -> str:
         lines = data.count("\n".encode(encoding), 0, begin + error.start)
         name = encoding.upper().removesuffix("-LE").removesuffix("-BE")
         reason = (
-            _not_utf8_text(data[begin + error.start])
+            _describe_invalid_byte(data[begin + error.start])
             if encoding == "utf-8"
             else f"not {name} text ({error.reason}): save the file as UTF-8"
         )
@@ -137,10 +137,10 @@ def _reject_mixed_encodings(data: bytes, encoding: str) -> None:
 def describe_undecodable_byte(text: str) -> str:
     """Return an error message for the first `UNDECODABLE_BYTE` in `text`, or "" if there is none."""
     found = None if text.isascii() else UNDECODABLE_BYTE.search(text)
-    return _not_utf8_text(ord(found[0]) - 0xDC00) if found else ""
+    return _describe_invalid_byte(ord(found[0]) - 0xDC00) if found else ""
 
 
-def _not_utf8_text(byte: int) -> str:
+def _describe_invalid_byte(byte: int) -> str:
     return f"not UTF-8 text (byte 0x{byte:02x}): save the file as UTF-8"
 
 
@@ -170,7 +170,7 @@ def mask_controls(text: str) -> str:
     return text if text.isprintable() else CONTROL_CHARACTER.sub("?", text)
 
 
-def _encoding(data: bytes) -> tuple[str, int]:
+def _detect_encoding(data: bytes) -> tuple[str, int]:
     """Detect the encoding. Return the codec's name and the length of the byte-order mark."""
     for mark, encoding in _BYTE_ORDER_MARKS:
         if data.startswith(mark):

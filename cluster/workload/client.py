@@ -30,7 +30,7 @@ from cluster.telemetry.control import (
     SetRate,
     WorkloadSpec,
 )
-from cluster.telemetry.histories import completion_fields, describe_reply, first_process, invocation_value
+from cluster.telemetry.histories import completion_fields, describe_reply, first_process_number, invocation_value
 from cluster.workload.acknowledged_writes import AcknowledgedWrites
 from cluster.workload.control_link import MessageToClient, SupervisorLink
 from cluster.workload.kv_client import KeyValueClient
@@ -60,7 +60,7 @@ class Client:
         self._chooser = OperationChooser(spec.client, spec.incarnation, spec.secret, spec.clients, rng)
         self._acknowledged = AcknowledgedWrites()
         self._pace = Pace(spec.rate)
-        self._process = first_process(spec.client, spec.incarnation)
+        self._process = first_process_number(spec.client, spec.incarnation)
         self._link: SupervisorLink
 
     # ---- load generation --------------------------------------------------------------------------------------------

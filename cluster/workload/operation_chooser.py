@@ -18,7 +18,7 @@ import msgspec
 from cluster.core.kv.ops import Cas, Get, Operation, Put
 from cluster.core.types import SECOND, Micros, Rng
 from cluster.telemetry.control import SLOT_PREFIX
-from cluster.telemetry.hot_keys import LONGEST_ERA_S, hot_key
+from cluster.telemetry.hot_keys import GENERATION_S_MAX, hot_key
 
 HOT_KEYS = 5
 OPERATIONS_PER_KEY = 200
@@ -99,6 +99,6 @@ class OperationChooser:
 def key_generation(now: Micros, total_rate: float) -> int:
     """Return the ID of the current set of hot keys: the second at which it came into use. All clients agree on it."""
     length_s = 1
-    while length_s < LONGEST_ERA_S and length_s * total_rate < HOT_KEYS * OPERATIONS_PER_KEY:
+    while length_s < GENERATION_S_MAX and length_s * total_rate < HOT_KEYS * OPERATIONS_PER_KEY:
         length_s *= 2
     return now // (length_s * SECOND) * length_s

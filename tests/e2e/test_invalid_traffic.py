@@ -16,7 +16,7 @@ from cluster.net import wire
 from cluster.processes import rundir
 from cluster.telemetry.control import Hello, SubmitCommand
 from cluster.telemetry.events import NodeWarning, ProcessChanged
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 from tests.cluster.supervisor.labs import DEADLINE_S, Labs, Listener
 
 pytestmark = pytest.mark.processes
@@ -98,7 +98,7 @@ def _has_warnings(lab: Listener, about: set[str]) -> bool:
 async def _assert_unaffected(lab: Listener, memory: dict[str, int], leader: str | None) -> None:
     """Assert that the lab accepts writes, has all its nodes and the same leader, and has bounded memory growth."""
     assert (await lab.order("put still here")).answer.startswith("written by")
-    assert leader_of(lab.view) == leader
+    assert find_running_leader(lab.view) == leader
     assert not [event for event in lab.all_of(ProcessChanged) if event.state == "down"]
     grown = {name: now - memory[name] for name, now in _memory(lab).items()}
     assert max(grown.values()) < GROWTH_BYTES_MAX, grown
@@ -106,7 +106,7 @@ async def _assert_unaffected(lab: Listener, memory: dict[str, int], leader: str 
 
 async def test_invalid_handshake_closes_the_connection(labs: Labs) -> None:
     lab = await labs.open()
-    leader, memory = leader_of(lab.view), _memory(lab)
+    leader, memory = find_running_leader(lab.view), _memory(lab)
     connectors = _connectors(lab)
     await asyncio.gather(
         *(_expect_disconnect(connect, opening) for connect in connectors.values() for opening in OPENINGS.values())
@@ -118,7 +118,7 @@ async def test_invalid_handshake_closes_the_connection(labs: Labs) -> None:
 async def test_slow_connections_do_not_block_a_restarted_node(labs: Labs) -> None:
     """A restarted node rejoins while there are twice as many slow connections as a node allows."""
     lab = await labs.open()
-    leader = leader_of(lab.view)
+    leader = find_running_leader(lab.view)
     connectors = _connectors(lab)
     slow_clients = asyncio.gather(
         *(_expect_disconnect(connect, b"\x00") for connect in connectors.values() for _ in range(130))
@@ -140,7 +140,7 @@ async def test_slow_connections_do_not_block_a_restarted_node(labs: Labs) -> Non
 async def test_partial_large_frames_are_not_buffered(labs: Labs) -> None:
     """Each client announces the largest frame and sends part of it, in total far more than the memory limit."""
     lab = await labs.open()
-    leader, memory = leader_of(lab.view), _memory(lab)
+    leader, memory = find_running_leader(lab.view), _memory(lab)
     partial_frame = (FRAME_BYTES_MAX - 1).to_bytes(4, "big") + bytes(MB)
     await asyncio.gather(
         *(_expect_disconnect(connect, partial_frame) for connect in _connectors(lab).values() for _ in range(100))
@@ -151,7 +151,7 @@ async def test_partial_large_frames_are_not_buffered(labs: Labs) -> None:
 @pytest.mark.exhaustive
 async def test_invalid_datagrams_are_reported_and_dropped(labs: Labs) -> None:
     lab = await labs.open()
-    leader, memory = leader_of(lab.view), _memory(lab)
+    leader, memory = find_running_leader(lab.view), _memory(lab)
     kinds = [
         b"",
         b"x",
@@ -172,7 +172,7 @@ async def test_invalid_datagrams_are_reported_and_dropped(labs: Labs) -> None:
 
 async def test_protocol_violation_disconnects_only_that_client(labs: Labs) -> None:
     lab = await labs.open()
-    leader, memory = leader_of(lab.view), _memory(lab)
+    leader, memory = find_running_leader(lab.view), _memory(lab)
     path = str(lab.session.run_dir / rundir.SOCKET_NAME)
     greeting = wire.CONTROL.encode(Hello("seat", "guest"))
     for nonsense in (
@@ -189,7 +189,7 @@ async def test_protocol_violation_disconnects_only_that_client(labs: Labs) -> No
 
 async def test_command_flood_disconnects_the_client(labs: Labs) -> None:
     lab = await labs.open()
-    leader, memory = leader_of(lab.view), _memory(lab)
+    leader, memory = find_running_leader(lab.view), _memory(lab)
     path = str(lab.session.run_dir / rundir.SOCKET_NAME)
     flood = b"".join(wire.CONTROL.encode(SubmitCommand(number, "undo")) for number in range(10_000))
     await _expect_disconnect(
@@ -203,7 +203,7 @@ async def test_command_flood_disconnects_the_client(labs: Labs) -> None:
 @pytest.mark.exhaustive
 async def test_clients_that_never_read_do_not_grow_supervisor_memory(labs: Labs) -> None:
     lab = await labs.open()
-    leader, memory = leader_of(lab.view), _memory(lab)
+    leader, memory = find_running_leader(lab.view), _memory(lab)
     path = str(lab.session.run_dir / rundir.SOCKET_NAME)
     non_readers: list[socket.socket] = []
     for number in range(12):

@@ -11,7 +11,7 @@ import pytest
 
 from cluster.processes.environment import server_environment
 from cluster.processes.valkey import find_embedded_valkey
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 from tests.e2e import cli_process
 from tests.e2e.test_own import KILL_ROUNDS, VICTIMS
 from tests.e2e.test_servers import finish, kill_and_check, list_failed_checks, start
@@ -48,11 +48,11 @@ async def wait_for_successes(lab, count):
 async def test_etcd_majority_serves_etcdctl_during_a_partition(labs, monkeypatch, verb):
     monkeypatch.setenv("ETCD_NAME", "inherited")  # etcd does not start if a variable conflicts with a flag
     lab = await start(labs, ETCD_FILE)
-    old = leader_of(await lab.until(leader_of))
+    old = find_running_leader(await lab.until(find_running_leader))
     await lab.order(f"{verb} {lab.view.name_of(old)} | rest")
-    view = await lab.until(lambda view: leader_of(view) not in (None, old))
+    view = await lab.until(lambda view: find_running_leader(view) not in (None, old))
     servers = {server.node: server for server in view.servers}
-    assert await etcdctl(servers[leader_of(view)], "put", "color", "blue") == (0, ["OK"])
+    assert await etcdctl(servers[find_running_leader(view)], "put", "color", "blue") == (0, ["OK"])
     assert (await etcdctl(servers[old], "get", "color", within="1s"))[0] != 0
     assert await etcdctl(servers[old], "get", "color", "--consistency=s") == (0, [])
     await lab.order("heal")
@@ -83,7 +83,7 @@ async def test_redis_loses_the_old_primarys_writes_after_a_failover(labs):
     )
     await lab.order("partition redis | rest")
     await lab.until(lambda view: view.nodes["n2"].last_warning)
-    assert (leader_of(lab.view), lab.view.traffic.counts.stale_leaders) == ("n2", {"n1": 0})
+    assert (find_running_leader(lab.view), lab.view.traffic.counts.stale_leaders) == ("n2", {"n1": 0})
     view = await finish(lab)
     assert list_failed_checks(view) == ["linearizable", "acked"]
     assert view.traffic.result.metrics.keys() >= {"lost_writes.n1", "two_leaders_ms"}

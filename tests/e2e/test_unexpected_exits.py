@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 
 from cluster.session.live import LiveSession
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 from tests.cluster.supervisor.labs import Listener, children_of, parent_of
 from tests.e2e.cli_process import ROOT, environment, wait_for_run_dir
 
@@ -70,7 +70,7 @@ async def held(runtime: Path) -> AsyncIterator[HeldRun]:
 
 async def test_externally_killed_node_is_reported_without_failing_the_run(runtime: Path) -> None:
     async with held(runtime) as run:
-        victim = leader_of(run.observer.view)
+        victim = find_running_leader(run.observer.view)
         assert victim is not None
         pid = run.observer.view.nodes[victim].pid
         await run.kill_and_wait(pid, signal.SIGKILL)

@@ -10,7 +10,7 @@ import sys
 import pytest
 
 from tests.cluster.supervisor.labs import DEADLINE_S
-from tui.tools.compiler import _EXIT_WITH_PARENT
+from tui.tools.compiler import _EXIT_WITH_PARENT_SCRIPT
 
 PARENT = "import subprocess, sys; subprocess.run([sys.executable, '-c', sys.argv[1]], start_new_session=True)"
 COMPILER = "import subprocess; cc = subprocess.Popen(['sleep', '600']); print(os.getpid(), flush=True); cc.wait()"
@@ -19,7 +19,7 @@ COMPILER = "import subprocess; cc = subprocess.Popen(['sleep', '600']); print(os
 @pytest.mark.processes
 def test_compiler_and_its_children_exit_when_the_parent_is_killed():
     with subprocess.Popen(
-        [sys.executable, "-c", PARENT, _EXIT_WITH_PARENT + COMPILER], stdout=subprocess.PIPE
+        [sys.executable, "-c", PARENT, _EXIT_WITH_PARENT_SCRIPT + COMPILER], stdout=subprocess.PIPE
     ) as parent:
         group = int(parent.stdout.readline())
         parent.kill()

@@ -167,9 +167,9 @@ def main() -> None:
     except OSError as error:  # the reader closed the pipe; redirect so that the error is not repeated at exit
         code = print_error(f"standard output: {error.strerror}", ENVIRONMENT)
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
-    if output.lost:
+    if output.write_error:
         otherwise = "" if code == ENVIRONMENT else f" (the exit code would have been {code})"
-        code = print_error(f"standard output: {output.lost}{otherwise}", ENVIRONMENT)
+        code = print_error(f"standard output: {output.write_error}{otherwise}", ENVIRONMENT)
     sys.exit(code)
 
 

@@ -65,7 +65,7 @@ def _run(name: str, suite: ModuleType, as_json: bool, parameters: dict[str, Any]
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     host = describe_machine()
     report = suite.measure(_print_progress, **parameters)
-    targets = [target.document() for target in report.targets]
+    targets = [target.build_document() for target in report.targets]
     if as_json:
         print(json.dumps({"bench": name, "machine": host, **report.document, "targets": targets}, ensure_ascii=False))
         return GOOD
@@ -73,7 +73,7 @@ def _run(name: str, suite: ModuleType, as_json: bool, parameters: dict[str, Any]
     print("\n".join(report.lines))
     if report.targets:
         print("Targets")
-        print("\n".join(target.line() for target in report.targets))
+        print("\n".join(target.format_line() for target in report.targets))
     return GOOD
 
 

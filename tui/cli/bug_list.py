@@ -20,7 +20,7 @@ def format_bug_list(live: bool) -> str:
         trigger = ", then ".join(bug.trigger_commands) or f"faultline sim --break {name}"
         lines += [
             name,
-            *wrap_words(bug.description, 80, first="  ", rest="  "),
+            *wrap_words(bug.description, 80, first_prefix="  ", next_prefix="  "),
             *([f"  to trigger: {trigger}"] if live else []),
         ]
     return "\n".join(lines)

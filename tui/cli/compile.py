@@ -31,11 +31,11 @@ def command(remove_modules: bool, as_json: bool) -> int:
     Requires a C compiler and the Python headers. If faultline was installed as a package, it also requires the
     'native' extra.
     """
-    from tui.tools.compiler import compile_modules, remove
+    from tui.tools.compiler import compile_modules, remove_build
 
     if remove_modules:
         print(
-            "compiled modules removed" if remove(native.build_directory()) else "no compiled modules to remove",
+            "compiled modules removed" if remove_build(native.build_directory()) else "no compiled modules to remove",
             file=sys.stderr,
         )
         return GOOD

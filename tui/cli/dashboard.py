@@ -224,7 +224,7 @@ async def _show_own(
     if store.view.traffic.failure:
         raise EnvironmentFailed(store.view.traffic.failure)
     lines = script.results.snapshot()
-    verdict = derive_own_verdict(store.view, lines, is_interactive=True, environment=app.lost)
+    verdict = derive_own_verdict(store.view, lines, is_interactive=True, environment_error=app.lost)
     for row in format_verdict(store.view, lines, verdict):
         _print_notice(row)
     return INTERRUPTED if signalled or is_interrupted else int(verdict.code)

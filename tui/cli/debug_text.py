@@ -24,7 +24,7 @@ from cluster.causes.debugger import Answer, NotReached, ViolationEvidence
 from cluster.causes.export import Export
 from cluster.causes.trace import RunTrace
 from cluster.core.errors import UsageError
-from cluster.text.input_files import decompress, read_text, too_large
+from cluster.text.input_files import build_size_error, decompress, read_text
 from cluster.text.input_limits import SCRIPT_BYTES_MAX
 from cluster.text.plaintext import TextDecodeError, decode_text, is_streamable
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, USAGE, VIOLATION, print_error
@@ -225,7 +225,7 @@ def _stream_commands() -> Iterator[str]:
     for number, line in enumerate(chain([first], iter(partial(stdin.readline, SCRIPT_BYTES_MAX), b"")), 1):
         bytes_read += len(line)
         if bytes_read > SCRIPT_BYTES_MAX:
-            raise too_large("standard input", SCRIPT_BYTES_MAX)
+            raise build_size_error("standard input", SCRIPT_BYTES_MAX)
         try:
             yield from _parse_commands(decode_text(line))
         except TextDecodeError as error:

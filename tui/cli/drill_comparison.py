@@ -82,7 +82,7 @@ def list_notes(result_set: ResultSet) -> Iterator[str]:
 
 
 def _wrap(text: str, first: str, rest: str) -> list[str]:
-    return wrap_words(mask_controls(text), max(len(rest) + 20, columns()), first=first, rest=rest)
+    return wrap_words(mask_controls(text), max(len(rest) + 20, columns()), first_prefix=first, next_prefix=rest)
 
 
 def _table(headings: Sequence[str], rows: Sequence[Sequence[str]]) -> list[str]:

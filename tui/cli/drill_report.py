@@ -78,7 +78,9 @@ def _score_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[str]:
     for name, points, reason in rows:
         label = f"  {name:<13} {points:>7}  "
         width = max(_POINTS_COLUMNS_MIN, columns())
-        yield from wrap_words(mask_controls(reason), width, first=label, rest=" " * len(label), split_long=True)
+        yield from wrap_words(
+            mask_controls(reason), width, first_prefix=label, next_prefix=" " * len(label), split_long=True
+        )
     if caveat := describe_comparability(drill):
         yield _wrap(f"  Not comparable with other scores: {caveat}.")
 

@@ -65,4 +65,4 @@ def wrap_for_stderr(line: str) -> str:
         return line
     from tui.cli.wrapping import wrap_words
 
-    return "\n".join(wrap_words(line, columns, rest="  "))
+    return "\n".join(wrap_words(line, columns, next_prefix="  "))

@@ -58,11 +58,16 @@ def _wrap_block(block: list[str], columns: int) -> list[str]:
         return block
     if first_column is None:
         indent = " " * _indent(line)
-        return wrap_words(line.strip(), columns, first=indent, rest=indent)
+        return wrap_words(line.strip(), columns, first_prefix=indent, next_prefix=indent)
     if columns - first_column.end() < _SECOND_COLUMN_WIDTH_MIN:
         indent = " " * (len(first_column[1]) + 4)
-        return [first_column[0].rstrip(), *wrap_words(line[first_column.end() :], columns, first=indent, rest=indent)]
-    return wrap_words(line[first_column.end() :], columns, first=first_column[0], rest=" " * first_column.end())
+        return [
+            first_column[0].rstrip(),
+            *wrap_words(line[first_column.end() :], columns, first_prefix=indent, next_prefix=indent),
+        ]
+    return wrap_words(
+        line[first_column.end() :], columns, first_prefix=first_column[0], next_prefix=" " * first_column.end()
+    )
 
 
 def _indent(line: str) -> int:

@@ -40,7 +40,7 @@ def _format_command_list() -> str:
     lines: list[str] = []
     for group, forms in groups.items():
         text = " · ".join(form.replace(" ", _NO_BREAK) for form in forms)
-        lines += wrap_words(text, 76, first=f"  {group:<10}", rest=" " * 12, split_long=True)
+        lines += wrap_words(text, 76, first_prefix=f"  {group:<10}", next_prefix=" " * 12, split_long=True)
     return "\n".join(lines).replace(_NO_BREAK, " ")
 
 

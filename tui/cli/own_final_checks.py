@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 from cluster.core.errors import FaultlineError
 from cluster.session.protocol import Session
-from cluster.telemetry.own_report import name_verdict
+from cluster.telemetry.own_report import verdict_name
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import RunVerdict
 from cluster.telemetry.server_names import name_servers
@@ -70,5 +70,5 @@ def format_verdict(view: ClusterView, script: Sequence[LineResult], verdict: Run
     lines.append(format_own_exit_summary(view))
     if result is not None or verdict.code:
         manual = " (manual)" if view.traffic.interventions else ""
-        lines.append(f"verdict: {name_verdict(view, verdict.code).upper()}{manual}")
+        lines.append(f"verdict: {verdict_name(view, verdict.code).upper()}{manual}")
     return [mask_controls(line) for line in lines]

@@ -159,7 +159,7 @@ class OwnRun:
             environment = environment or f"the lab did not shut down cleanly: {view.closed}"
         elif self.phase != FINISHED and not self.is_interrupted:
             environment = environment or f"the lab ended early: {view.closed}"
-        return derive_own_verdict(view, self.reporter.script.results.snapshot(), environment=environment)
+        return derive_own_verdict(view, self.reporter.script.results.snapshot(), environment_error=environment)
 
     def _print_logs(self, event: Event) -> None:
         output = self._output

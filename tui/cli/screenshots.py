@@ -31,8 +31,8 @@ from tui.tools.screenshots.catalog import (
     RUNS,
     SHOTS,
     IncidentShot,
-    Run,
-    Shot,
+    LabRun,
+    LabShot,
 )
 
 # Recording attempts per run. Elections are random, so not every run has a stale leader beside a new one.
@@ -69,7 +69,7 @@ def command(out: str, chosen: tuple[str, ...], recordings: str) -> int:
         folder = Path(recordings or stack.enter_context(tempfile.TemporaryDirectory(prefix="faultline-")))
         folder.mkdir(parents=True, exist_ok=True)
         for run in RUNS:
-            run_shots = [shot for shot in shots if shot.run == run.name]
+            run_shots = [shot for shot in shots if shot.run_name == run.name]
             if run_shots:
                 _capture_lab(run, run_shots, folder / f"{run.name}.flt", Path(out))
         for incident_shot in INCIDENT_SHOTS:
@@ -88,23 +88,25 @@ def _print_progress(text: str) -> None:
     print(f"faultline: {text}", file=sys.stderr)
 
 
-def _capture_lab(run: Run, shots: list[Shot], path: Path, out: Path) -> None:
+def _capture_lab(run: LabRun, shots: list[LabShot], path: Path, out: Path) -> None:
     from tui.tools.screenshots.capture import capture_dashboard
-    from tui.tools.screenshots.svg import write
+    from tui.tools.screenshots.svg import write_svg_and_png
 
     views = _views_of_shots(run, shots, path)
     for shot in shots:
-        write(asyncio.run(capture_dashboard(views[shot.name], shot.size, shot.keys)).svg, shot.size[0], out / shot.name)
+        write_svg_and_png(
+            asyncio.run(capture_dashboard(views[shot.name], shot.size, shot.keys)).svg, shot.size[0], out / shot.name
+        )
         _print_progress(f"{out / shot.name}.svg and .png")
 
 
 def _capture_incident(shot: IncidentShot, runs: Path, out: Path) -> None:
     from tui.tools.screenshots.capture import capture_dashboard
-    from tui.tools.screenshots.svg import write
+    from tui.tools.screenshots.svg import write_svg_and_png
 
     view = asyncio.run(_load_or_run_pair(shot, runs))
     ui = UiState(screen=shot.screen).updated(IncidentState(slug=shot.slug))
-    write(
+    write_svg_and_png(
         asyncio.run(capture_dashboard(EMPTY, shot.size, shot.keys, ui, incidents=view)).svg,
         shot.size[0],
         out / shot.name,
@@ -118,7 +120,7 @@ async def _capture_drill(runs: Path, out: Path) -> None:
     from tui.modes.drill.handle import open_sole_handle
     from tui.modes.drill.run import REPORT_PERIOD_S, DrillOptions, DrillRun
     from tui.tools.screenshots.capture import capture_dashboard
-    from tui.tools.screenshots.svg import write
+    from tui.tools.screenshots.svg import write_svg_and_png
 
     shot = DRILL_SHOT
     options = DrillOptions(
@@ -148,7 +150,7 @@ async def _capture_drill(runs: Path, out: Path) -> None:
         await drill.close()
     if screenshot is None:
         raise EnvironmentFailed(f"no alert fired in the {shot.slug} drill: retry when the host is idle")
-    write(screenshot.svg, shot.size[0], out / shot.name)
+    write_svg_and_png(screenshot.svg, shot.size[0], out / shot.name)
     _print_progress(f"{out / shot.name}.svg and .png")
 
 
@@ -158,7 +160,7 @@ async def _capture_debugger(out: Path) -> None:
     from cluster.sim.setup import Setup
     from tui.modes.debugger.run import DebugRun
     from tui.tools.screenshots.capture import capture_dashboard
-    from tui.tools.screenshots.svg import write
+    from tui.tools.screenshots.svg import write_svg_and_png
 
     shot = DEBUG_SHOT
     setup = Setup(seed=shot.seed, calm=True, clients=1, faults=(), steps=3_000, schedule=shot.schedule)
@@ -167,7 +169,7 @@ async def _capture_debugger(out: Path) -> None:
     screenshot = await capture_dashboard(
         EMPTY, shot.size, shot.keys, UiState(screen="time", has_lab=False), debugged=run
     )
-    write(screenshot.svg, shot.size[0], out / shot.name)
+    write_svg_and_png(screenshot.svg, shot.size[0], out / shot.name)
     _print_progress(f"{out / shot.name}.svg and .png")
 
 
@@ -194,7 +196,7 @@ async def _load_or_run_pair(shot: IncidentShot, runs: Path) -> IncidentView:
     return incident_runs.view
 
 
-def _views_of_shots(run: Run, shots: list[Shot], path: Path) -> dict[str, ClusterView]:
+def _views_of_shots(run: LabRun, shots: list[LabShot], path: Path) -> dict[str, ClusterView]:
     """Return the view for each shot, from the existing recording or from up to `RECORDING_ATTEMPTS` new ones."""
     attempts_left = 1 if path.exists() else RECORDING_ATTEMPTS
     while True:
@@ -213,10 +215,10 @@ def _views_of_shots(run: Run, shots: list[Shot], path: Path) -> dict[str, Cluste
         path.unlink()
 
 
-def _record(run: Run, path: Path) -> None:
+def _record(run: LabRun, path: Path) -> None:
     from tui.cli.headless import run_headless
 
-    _print_progress(f"recording {run.name}: {run.nodes} nodes for {run.seconds} s")
+    _print_progress(f"recording {run.name}: {run.node_count} nodes for {run.duration_s} s")
     report = io.StringIO()
     # Record into a temporary directory, so that an unfinished recording is never reused.
     with (
@@ -224,14 +226,14 @@ def _record(run: Run, path: Path) -> None:
         contextlib.redirect_stdout(report),
     ):
         unfinished = Path(folder) / path.name
-        spec = LabSpec(nodes=run.nodes, voters=run.voters, record=str(unfinished))
-        code = run_headless(spec, parse_script_lines(run.script, run.name), run.seconds * SECOND, as_json=False)
+        spec = LabSpec(nodes=run.node_count, voters=run.voter_count, record=str(unfinished))
+        code = run_headless(spec, parse_script_lines(run.script, run.name), run.duration_s * SECOND, as_json=False)
         if code != GOOD:
             raise EnvironmentFailed(f"run {run.name} exited with code {code}:\n{report.getvalue()}")
         unfinished.rename(path)
 
 
-def _views(path: Path, shots: list[Shot]) -> dict[str, ClusterView]:
+def _views(path: Path, shots: list[LabShot]) -> dict[str, ClusterView]:
     """Return the view for each shot by name, omitting shots whose state never occurs in the recording."""
     from cluster.session.playback import Recording
     from tui.tools.screenshots.conditions import view_when
@@ -244,9 +246,9 @@ def _views(path: Path, shots: list[Shot]) -> dict[str, ClusterView]:
 
 
 def _record_animation(out: Path) -> None:
-    from tui.tools.screenshots.animation import record, write_gif
+    from tui.tools.screenshots.animation import record_terminal, write_gif
 
     path = out / f"{ANIMATION.name}.gif"
-    _print_progress(f"recording {ANIMATION.name}: {ANIMATION.seconds:.0f} s")
-    write_gif(record(ANIMATION.arguments, ANIMATION.size, ANIMATION.keystrokes, ANIMATION.seconds), path)
+    _print_progress(f"recording {ANIMATION.name}: {ANIMATION.duration_s:.0f} s")
+    write_gif(record_terminal(ANIMATION.arguments, ANIMATION.size, ANIMATION.keystrokes, ANIMATION.duration_s), path)
     _print_progress(str(path))

@@ -14,7 +14,7 @@ from cluster.clock.monotonic import now_us
 from cluster.commands.script import ScriptLine
 from cluster.core.types import SECOND
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.script.verdict import RunVerdict, derive_verdict
 from cluster.telemetry.view import ClusterView
@@ -38,7 +38,7 @@ def is_cluster_ready(view: ClusterView) -> bool:
     return (
         bool(known)
         and all(node.process == "up" and node.state is not None for node in known)
-        and leader_of(view) is not None
+        and find_running_leader(view) is not None
     )
 
 

@@ -10,7 +10,7 @@ from cluster.core.types import SECOND
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.quorum import current_leader
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.cli.script_report import Row, format_rows, outcome_label, script_rows
@@ -53,7 +53,7 @@ def format_lab_status(view: ClusterView) -> str:
         return "starting"
     minutes, seconds = divmod(max(0, view.latest_event_us - view.lab.at_us) // SECOND, 60)
     state = current_leader(view)
-    leader = leader_of(view) if view.is_own else state and state.node
+    leader = find_running_leader(view) if view.is_own else state and state.node
     parts = [
         _format_count(len(view.nodes), "node"),
         f"{minutes}:{seconds:02}",

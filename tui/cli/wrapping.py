@@ -24,7 +24,7 @@ def wrap_report(text: str) -> str:
     for line in text.splitlines():
         content = line.lstrip()
         indent = " " * (len(line) - len(content) + 2 * content.startswith("- "))
-        lines += [line] if len(line) <= width else wrap_words(line, width, rest=indent)
+        lines += [line] if len(line) <= width else wrap_words(line, width, next_prefix=indent)
     return "\n".join(lines)
 
 
@@ -32,4 +32,4 @@ def wrap_labelled(line: str) -> str:
     """Wrap a line of the form `label  text` for the terminal, continuing below the start of the text."""
     label = _LABEL.match(line)
     indent = " " * (len(label[0]) if label is not None and len(label[0]) < _LABEL_CELLS_MAX else 5)
-    return "\n".join(wrap_words(line, max(2 * _LABEL_CELLS_MAX, columns()), rest=indent, split_long=True))
+    return "\n".join(wrap_words(line, max(2 * _LABEL_CELLS_MAX, columns()), next_prefix=indent, split_long=True))

@@ -30,10 +30,10 @@ from cluster.runtime import extras, native
 Progress = Callable[[str], None]
 
 VERIFICATION_SEEDS = 8
-_COMPILE_S_MAX = 1_200
-_VERIFY_S_MAX = 300
+_COMPILE_TIMEOUT_S = 1_200
+_VERIFY_TIMEOUT_S = 300
 # On SIGTERM, or when the parent exits, kill the whole process group, which includes the C compilers.
-_EXIT_WITH_PARENT = """\
+_EXIT_WITH_PARENT_SCRIPT = """\
 import os, signal, threading, time
 signal.signal(signal.SIGTERM, lambda *_: os.killpg(0, signal.SIGKILL))
 def watch_parent(parent):
@@ -43,7 +43,7 @@ def watch_parent(parent):
 threading.Thread(target=watch_parent, args=(os.getppid(),), daemon=True).start()
 """
 # Runs in the build tools' interpreter, with the copy of the sources as its working directory.
-_COMPILE = """\
+_COMPILE_SCRIPT = """\
 import json, os, sys
 os.nice(10)  # give priority to any running lab
 from mypyc.build import mypycify
@@ -55,7 +55,7 @@ arguments = ["-q", "build_ext", "--inplace", f"-j{os.cpu_count() or 1}"]
 setup(name="native", packages=[], ext_modules=extensions, script_args=arguments)
 """
 # Runs the verification seeds after a warm-up run, and prints their outcomes and CPU time.
-_VERIFY = """\
+_VERIFY_SCRIPT = """\
 import json, sys, time
 from cluster.runtime import extras, native
 from cluster.sim.run import run
@@ -93,12 +93,12 @@ def compile_modules(on_progress: Progress) -> BuildResult:
         _collect_compiled_files(build_dir / "copy", output)
         on_progress(f"running {VERIFICATION_SEEDS} seeds with and without the compiled modules ...")
         speedup = _compare_with_sources(output)
-        remove(target)
+        remove_build(target)
         output.rename(target)
     return BuildResult(len(native.MODULES), VERIFICATION_SEEDS, speedup, str(target))
 
 
-def remove(target: Path) -> bool:
+def remove_build(target: Path) -> bool:
     """Remove the compiled modules. Return whether there were any."""
     _remove_abandoned_folders(target)
     if not target.exists():
@@ -170,30 +170,30 @@ def _are_tools_current(venv: Path) -> bool:
     )
 
 
-def _compile(tools: Path, build_dir: Path) -> None:
+def _compile(python: Path, build_dir: Path) -> None:
     copy = build_dir / "copy"
     shutil.copytree(native.ROOT / "cluster", copy / "cluster", ignore=shutil.ignore_patterns("__pycache__", "*.so"))
     files = [str(native.source_path(module)) for module in native.MODULES]
-    command = [str(tools), "-I", "-c", _EXIT_WITH_PARENT + _COMPILE, json.dumps([files, sys.executable])]
+    command = [str(python), "-I", "-c", _EXIT_WITH_PARENT_SCRIPT + _COMPILE_SCRIPT, json.dumps([files, sys.executable])]
     # With TMPDIR in the build folder, the temporary files of a killed compiler are removed with it.
-    done = _run(command, copy, _COMPILE_S_MAX, {**os.environ, "TMPDIR": str(build_dir)})
+    done = _run_command(command, copy, _COMPILE_TIMEOUT_S, {**os.environ, "TMPDIR": str(build_dir)})
     if done.returncode != 0:
         log = native.build_directory().with_name("compile.log")
         log.write_text(done.stdout + done.stderr, encoding="utf-8")
         raise EnvironmentFailed(f"compilation failed: {_last_line(done.stderr or done.stdout)} (details: {log})")
 
 
-def _collect_compiled_files(copy: Path, output: Path) -> None:
+def _collect_compiled_files(source_copy: Path, output: Path) -> None:
     """Copy the extension modules into one flat folder, and write the manifest."""
     output.mkdir()
     files: dict[str, str] = {}
-    for path in sorted(copy.rglob("*.so")):
-        if "build" in path.relative_to(copy).parts:
+    for path in sorted(source_copy.rglob("*.so")):
+        if "build" in path.relative_to(source_copy).parts:
             continue
-        module = ".".join((*path.relative_to(copy).parts[:-1], path.name.partition(".")[0]))
+        module = ".".join((*path.relative_to(source_copy).parts[:-1], path.name.partition(".")[0]))
         files[module] = f"{module}.so"
         shutil.copyfile(path, output / files[module])
-    (output / native.MANIFEST).write_text(native.build_manifest(files, copy), encoding="utf-8")
+    (output / native.MANIFEST).write_text(native.build_manifest(files, source_copy), encoding="utf-8")
 
 
 def _compare_with_sources(output: Path) -> float:
@@ -211,16 +211,23 @@ def _compare_with_sources(output: Path) -> float:
     return round(float(sources["cpu_s"]) / max(1e-9, float(compiled["cpu_s"])), 2)
 
 
-def _run_verification(switch: str) -> dict[str, Any]:
-    environ = {**os.environ, native.ENV_VAR: switch, "PYTHONPATH": str(native.ROOT)}
-    done = _run([sys.executable, "-P", "-c", _VERIFY, str(VERIFICATION_SEEDS)], native.ROOT, _VERIFY_S_MAX, environ)
+def _run_verification(native_setting: str) -> dict[str, Any]:
+    """Run `_VERIFY_SCRIPT` with `FAULTLINE_NATIVE` set to `native_setting`, and return its JSON output."""
+    environ = {**os.environ, native.ENV_VAR: native_setting, "PYTHONPATH": str(native.ROOT)}
+    done = _run_command(
+        [sys.executable, "-P", "-c", _VERIFY_SCRIPT, str(VERIFICATION_SEEDS)], native.ROOT, _VERIFY_TIMEOUT_S, environ
+    )
     if done.returncode != 0:
-        raise EnvironmentFailed(f"the simulator failed with {native.ENV_VAR}={switch}: {_last_line(done.stderr)}")
+        raise EnvironmentFailed(
+            f"the simulator failed with {native.ENV_VAR}={native_setting}: {_last_line(done.stderr)}"
+        )
     found: dict[str, Any] = json.loads(done.stdout)
     return found
 
 
-def _run(command: list[str], folder: Path, seconds: float, environ: dict[str, str]) -> subprocess.CompletedProcess[str]:
+def _run_command(
+    command: list[str], folder: Path, timeout_s: float, environ: dict[str, str]
+) -> subprocess.CompletedProcess[str]:
     """Run a command to completion. On a timeout or an interrupt, kill its whole process group."""
     pipe = subprocess.PIPE
     with subprocess.Popen(
@@ -234,9 +241,9 @@ def _run(command: list[str], folder: Path, seconds: float, environ: dict[str, st
         start_new_session=True,
     ) as process:
         try:
-            stdout, stderr = process.communicate(timeout=seconds)
+            stdout, stderr = process.communicate(timeout=timeout_s)
         except subprocess.TimeoutExpired as error:
-            raise EnvironmentFailed(f"the build timed out after {seconds:.0f} s") from error
+            raise EnvironmentFailed(f"the build timed out after {timeout_s:.0f} s") from error
         finally:
             if process.poll() is None:
                 os.killpg(process.pid, signal.SIGKILL)

@@ -30,7 +30,7 @@ def parse_breakpoints(texts: tuple[str, ...]) -> tuple[Pattern, ...]:
     """Parse breakpoint patterns, such as `RequestVote from n4`. Raise `UsageError` if one is invalid."""
     patterns = []
     for text in texts:
-        line = WordReader(text, split(text, signs=False))
+        line = WordReader(text, split(text, split_separators=False))
         patterns.append(read_pattern(line, PROTOCOLS))
         line.expect_end()
     return tuple(patterns)
@@ -44,8 +44,8 @@ def should_stop_before(pattern: Pattern, node: NodeId, input: FromPeer | FromGos
     is_heartbeat = isinstance(message, AppendEntries) and not message.entries
     # Only the sender knows whether a response belongs to a heartbeat, so accept both kinds.
     kinds = {
-        message_kind(message, beat=is_heartbeat),
-        message_kind(message, beat=is_heartbeat or isinstance(message, AppendEntriesResponse)),
+        message_kind(message, is_heartbeat=is_heartbeat),
+        message_kind(message, is_heartbeat=is_heartbeat or isinstance(message, AppendEntriesResponse)),
     }
     sent = SentMessage(0, 0, 0, input.sender, node, min(kinds), message)
     named = not kinds.isdisjoint(pattern.kinds) if pattern.kinds else GOSSIP not in kinds

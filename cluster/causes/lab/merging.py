@@ -220,7 +220,7 @@ class TraceMerger:
         if isinstance(input, FromPeer | FromGossip):
             delivery = self._pop_in_flight(input.sender, node, input.message)
             if delivery is None:  # sent before tracing began
-                kind = message_kind(input.message, beat=is_heartbeat)
+                kind = message_kind(input.message, is_heartbeat=is_heartbeat)
             else:
                 kind = delivery.kind
                 number = delivery.number
@@ -231,7 +231,7 @@ class TraceMerger:
             [self._track_sent(step, now, node, to, message, is_heartbeat=is_heartbeat) for to, message in report.sent]
         )
         fields = self._fields.setdefault(node, FieldTracker())
-        changed = fields.changes(report.raft_state, report.node_time_us - now) if report.raft_state else ()
+        changed = fields.update(report.raft_state, report.node_time_us - now) if report.raft_state else ()
         reports = (*self._configuration_report(node, report), *report.events) if kind == RECORD else report.events
         self._add_record(Turn(step, now, node, kind, trigger, input, changed, sent, report.write_tokens, reports))
         for receiver in sorted({outgoing.receiver for outgoing in sent}):
@@ -241,7 +241,7 @@ class TraceMerger:
     def _track_sent(
         self, step: int, at_us: Micros, node: NodeId, receiver: NodeId, message: WireMessage, *, is_heartbeat: bool
     ) -> SentMessage:
-        kind = message_kind(message, beat=is_heartbeat or _is_heartbeat(message))
+        kind = message_kind(message, is_heartbeat=is_heartbeat or _is_heartbeat(message))
         sent = SentMessage(self._allocate_id(), step, at_us, node, receiver, kind, message)
         self._in_flight.setdefault(receiver, {}).setdefault((node, message), deque()).append(sent)
         return sent

@@ -91,7 +91,7 @@ class ObservedExplainer(Explainer):
 
     def grouping_key(self, sent: SentMessage) -> Hashable:
         assert isinstance(sent.message, ObservedMessage)
-        return sent.message.content
+        return sent.message.body_without_ids
 
     def refine_description(self, handled: Handled, turn: Turn) -> Handled:
         match turn.input:

@@ -191,7 +191,7 @@ def _explain_removal(trace: RunTrace, index: int, entry: HeldEntry, removal_turn
     """Explain how a node lost an entry in `removal_turn`, and how far the entry had been replicated."""
     node = removal_turn.node
     successor = log_after(trace, removal_turn).term_at(index)
-    truncated = removal_turn.truncated is not None and removal_turn.truncated[0] <= index
+    truncated = removal_turn.truncated_range is not None and removal_turn.truncated_range[0] <= index
     if successor is not None and not truncated and not (entry.term and successor):
         return  # only the trace's knowledge of the term changed: it may be the same entry
     gap = trace.find_gap(node, entry.append_turn.step, removal_turn.step)

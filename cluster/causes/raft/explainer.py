@@ -25,7 +25,7 @@ from cluster.causes.trace import RunTrace
 from cluster.core.errors import UsageError
 from cluster.core.raft.messages import AppendEntriesResponse, RaftMessage, RequestVoteResponse
 from cluster.core.types import NodeId
-from cluster.telemetry.turns import FIELDS, MESSAGE_FIELDS, NEW_NODE, SentMessage, TraceReport, Turn
+from cluster.telemetry.turns import FIELDS, INITIAL_FIELD_VALUES, MESSAGE_FIELDS, SentMessage, TraceReport, Turn
 
 
 class RaftExplainer(Explainer):
@@ -34,7 +34,7 @@ class RaftExplainer(Explainer):
     message_kinds = RAFT_MESSAGES
     message_fields = MESSAGE_FIELDS
     events = RAFT_EVENTS
-    fields: ClassVar = dict(zip(FIELDS, NEW_NODE, strict=True))
+    fields: ClassVar = dict(zip(FIELDS, INITIAL_FIELD_VALUES, strict=True))
     notable_fields = ("role", "term", "vote", "leader")
     durable_fields = ("term",)
     state_parts = ("log", "progress", "store")

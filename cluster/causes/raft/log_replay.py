@@ -72,7 +72,7 @@ class LogReplay:
         if turn.node not in self._fields:
             self._fields[turn.node] = dict.fromkeys((*_LOG_FIELDS, "term"), 0)
         fields = self._fields[turn.node]
-        is_log_changed = turn.input_kind in (START, RECORD) or (bool(turn.reports) and turn.truncated is not None)
+        is_log_changed = turn.input_kind in (START, RECORD) or (bool(turn.reports) and turn.truncated_range is not None)
         for change in turn.changed:
             if change.field in fields and isinstance(change.after, int):
                 fields[change.field] = change.after
@@ -115,8 +115,8 @@ def _runs_after(
     if (snapshot := _installed_snapshot(turn)) is not None:
         return _runs_ending_with(logs.get(snapshot.leader, []), snapshot.index, snapshot.term), EntrySource.SNAPSHOT
     before = node_states[-1] if node_states else EMPTY_LOG
-    kept = before.last_index if turn.truncated is None else turn.truncated[0] - 1
-    runs = before.term_runs if turn.truncated is None else _runs_up_to(before.term_runs, kept)
+    kept = before.last_index if turn.truncated_range is None else turn.truncated_range[0] - 1
+    runs = before.term_runs if turn.truncated_range is None else _runs_up_to(before.term_runs, kept)
     if last_index <= kept:
         return runs, None
     message = turn.input.message if isinstance(turn.input, FromPeer) else None

@@ -111,7 +111,7 @@ def effects_of(turn: Turn) -> RaftEffects:
         role=_role_change(turn),
         follows=follows,
         votes=tuple([VoteCast(vote.candidate, vote.pre, vote.granted, vote.cause) for vote in votes]),
-        truncated=turn.truncated,
+        truncated=turn.truncated_range,
         commit=commit.after if commit is not None and isinstance(commit.after, int) else None,
     )
 

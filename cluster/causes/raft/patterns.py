@@ -60,7 +60,7 @@ def _decides_vote(turn: Turn, pattern: Pattern) -> bool:
 
 
 def _truncates(turn: Turn, pattern: Pattern) -> bool:
-    return turn.truncated is not None
+    return turn.truncated_range is not None
 
 
 RAFT_EVENTS: Final = (

@@ -126,24 +126,24 @@ class _BoundedDecoder:
         self._window = ""
         self._start = 0
 
-    def decode(self, at: int, line: int) -> tuple[Any, int]:
+    def decode(self, offset: int, line: int) -> tuple[Any, int]:
         """Return the value at `offset` and its end offset. Raise `Malformed` if it is invalid or too long."""
-        if not self._window or at - self._start >= HISTORY_RECORD_CHARS_MAX:
-            self._start = at
-            self._window = self._text[at : at + 2 * HISTORY_RECORD_CHARS_MAX]
-        offset = at - self._start
+        if not self._window or offset - self._start >= HISTORY_RECORD_CHARS_MAX:
+            self._start = offset
+            self._window = self._text[offset : offset + 2 * HISTORY_RECORD_CHARS_MAX]
+        window_offset = offset - self._start
         try:
-            value, end = _decode_strict(self._window, offset)
+            value, end = _decode_strict(self._window, window_offset)
         except json.JSONDecodeError as error:
             stopped = len(self._window) if error.msg.startswith("Unterminated") else error.pos
-            if stopped - offset > HISTORY_RECORD_CHARS_MAX:
+            if stopped - window_offset > HISTORY_RECORD_CHARS_MAX:
                 raise Malformed(line, RECORD_TOO_LONG) from None
-            raise _build_syntax_error(self._window, offset, line, error) from None
+            raise _build_syntax_error(self._window, window_offset, line, error) from None
         except ValueError as error:
             raise Malformed(line, f"invalid JSON: {error}") from None
         except RecursionError:
             raise Malformed(line, f"value is nested deeper than {DEPTH_MAX} levels") from None
-        if end - offset > HISTORY_RECORD_CHARS_MAX:
+        if end - window_offset > HISTORY_RECORD_CHARS_MAX:
             raise Malformed(line, RECORD_TOO_LONG)
         return value, self._start + end
 

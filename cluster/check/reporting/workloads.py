@@ -44,7 +44,7 @@ class WorkloadReport(NamedTuple):
             lines.append(", ".join(f"{name.replace('_', ' ')}: {value:,}" for name, value in result.metrics.items()))
         return [
             f"{source}: {result.verdict.upper()}  ({', '.join(facts)})",
-            *(part for line in lines for part in wrap_words(line, width, rest="      ", split_long=True)),
+            *(part for line in lines for part in wrap_words(line, width, next_prefix="      ", split_long=True)),
             *format_skipped(self.skipped, width),
         ]
 

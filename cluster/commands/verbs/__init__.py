@@ -1,7 +1,7 @@
 """The table of all verbs (command names). Each submodule declares the types, parsers and help of related commands.
 
-In a submodule, a function such as `_crash` parses the arguments of that verb. A command's `canonical` method formats
-the command as text again; `cluster.commands.command.BaseCommand` documents this and the other shared methods.
+In a submodule, a function such as `_parse_crash` parses the arguments of that verb. A command's `canonical` method
+formats the command as text again; `cluster.commands.command.BaseCommand` documents this and the other shared methods.
 
 Invariant: the parser accepts only the verbs listed here, and each verb's example parses.
 """
@@ -42,11 +42,11 @@ VERBS: tuple[Verb, ...] = (
 _KNOWN_VERBS = (*VERBS, network.REJECT)
 BY_NAME: dict[str, Verb] = {verb.verb: verb for verb in _KNOWN_VERBS}
 BY_SPELLING: dict[str, Verb] = {spelling: verb for verb in _KNOWN_VERBS for spelling in verb.spellings}
-# Available only in an incident run.
+# The verbs that are available only in an incident run.
 RUN_VERBS: tuple[Verb, ...] = incident.VERBS
 RUN_BY_NAME: dict[str, Verb] = {verb.verb: verb for verb in RUN_VERBS}
 # Words that can precede a verb, each followed by one argument: `at 3`, `before 700`, `every 5s for 1min`.
-_PREFIXES = ("at", "before", "every", "for")
+_TIMING_WORDS = ("at", "before", "every", "for")
 
 
 def verb_at(line: str) -> Verb | None:
@@ -62,7 +62,7 @@ def display_command(text: str) -> str:
     """
     words = text.split(" ")
     position = 0
-    while position < len(words) and words[position] in _PREFIXES:
+    while position < len(words) and words[position] in _TIMING_WORDS:
         position += 2
     if position < len(words) and words[position] in BY_NAME:
         words[position] = BY_NAME[words[position]].name

@@ -11,7 +11,7 @@ from cluster.core.errors import UsageError
 from cluster.core.kv.ops import MODES as READ_MODES
 from cluster.core.types import KEY_BYTES_MAX, VALUE_BYTES_MAX
 
-_RATE_MAX = 100_000
+_OPS_PER_S_MAX = 100_000
 
 
 class Put(BaseCommand, frozen=True):
@@ -44,8 +44,8 @@ class Workload(BaseCommand, frozen=True):
         return f"workload {self.rate or 'off'}"
 
 
-def _put(line: Line) -> Put:
-    key = _key(line)
+def _parse_put(line: Line) -> Put:
+    key = _take_key(line)
     value = line.remainder()
     if not value:
         raise incomplete_command(line.text, "a value")
@@ -54,15 +54,15 @@ def _put(line: Line) -> Put:
     return Put(key, value)
 
 
-def _key(line: Line) -> str:
+def _take_key(line: Line) -> str:
     word = line.take("a key")
     if len(word.text.encode()) > KEY_BYTES_MAX:
         raise ParseError(word.column, f"key too long (maximum {KEY_BYTES_MAX} bytes)")
     return word.text
 
 
-def _get(line: Line) -> Get:
-    key = _key(line)
+def _parse_get(line: Line) -> Get:
+    key = _take_key(line)
     if not line.words:
         return Get(key)
     word = line.take("a mode")
@@ -71,15 +71,17 @@ def _get(line: Line) -> Get:
     return line.end_with(Get(key, word.key))
 
 
-def _workload(line: Line) -> Workload:
+def _parse_workload(line: Line) -> Workload:
     word = line.take("'on', 'off' or a rate in operations per second")
     if word.key in ("on", "off"):
         return line.end_with(Workload(None if word.key == "on" else 0))
     if line.words and line.words[0].key in ("ops", "ops/s", "/s", "operations/s"):
         word = Word(f"{word.text} {line.words.pop(0).text}", word.column)
     rate = read_ops_rate(word.text)
-    if rate is None or rate > _RATE_MAX or rate != int(rate):
-        raise invalid_word(word, f"'on', 'off' or a rate of at most {_RATE_MAX} operations per second", ("on", "off"))
+    if rate is None or rate > _OPS_PER_S_MAX or rate != int(rate):
+        raise invalid_word(
+            word, f"'on', 'off' or a rate of at most {_OPS_PER_S_MAX} operations per second", ("on", "off")
+        )
     return line.end_with(Workload(int(rate)))
 
 
@@ -87,7 +89,7 @@ VERBS = (
     Verb(
         verb="put",
         aliases=("write",),
-        read=_put,
+        read=_parse_put,
         usage="put K V",
         group="data",
         danger="none",
@@ -97,7 +99,7 @@ VERBS = (
     Verb(
         verb="get",
         aliases=("read",),
-        read=_get,
+        read=_parse_get,
         usage="get K [linearizable|lease|serializable]",
         group="data",
         danger="none",
@@ -107,7 +109,7 @@ VERBS = (
     ),
     Verb(
         verb="workload",
-        read=_workload,
+        read=_parse_workload,
         usage="workload on|off|RATE",
         group="data",
         danger="none",

@@ -17,7 +17,7 @@ class Messages(BaseCommand, frozen=True):
         return f"messages {'on' if self.on else 'off'}"
 
 
-def _messages(line: Line) -> Messages:
+def _parse_messages(line: Line) -> Messages:
     word = line.take("'on' or 'off'")
     if word.key not in ("on", "off"):
         raise invalid_word(word, "'on' or 'off'")
@@ -27,7 +27,7 @@ def _messages(line: Line) -> Messages:
 VERBS = (
     Verb(
         verb="messages",
-        read=_messages,
+        read=_parse_messages,
         usage="messages on|off",
         group="lab",
         danger="none",

@@ -15,13 +15,13 @@ from cluster.commands.verb import Verb
 from cluster.commands.words import ParseError, incomplete_command, invalid_word
 from cluster.core.types import Micros
 
-HITS_MAX = 1_000
+HITS_MAX = 1_000  # the most calls that one response fault can affect
 TEXT_CHARS_MAX = 200
 # What `arm` can do to a process at a failpoint. "term" terminates the process with SIGTERM.
 ACTIONS = ("pause", "crash", "term", "delay")
 _ACTIONS_WITH_DURATION = ("pause", "delay")
 _COUNT = re.compile(r"[1-9][0-9]{0,3}\Z")
-_FIELD = re.compile(r"([a-z][a-z_]*)=([^=]+)\Z")
+_FIELD_FILTER = re.compile(r"([a-z][a-z_]*)=([^=]+)\Z")
 
 
 class ResponseCommand(BaseCommand, frozen=True):
@@ -116,25 +116,25 @@ def _describe_calls(command: DropResponse | HoldResponse) -> str:
     return f"{text} {which} {command.field}={','.join(command.values)}"
 
 
-def _describe_action(action: str, length: str) -> str:
-    recovery = f" and restarts after {length}" if length else " and stays down"
+def _describe_action(action: str, duration_text: str) -> str:
+    recovery = f" and restarts after {duration_text}" if duration_text else " and stays down"
     return {
-        "pause": f"pauses there (SIGSTOP) for {length}",
-        "delay": f"is delayed there by {length}; its other tasks keep running",
+        "pause": f"pauses there (SIGSTOP) for {duration_text}",
+        "delay": f"is delayed there by {duration_text}; its other tasks keep running",
         "crash": f"crashes there (SIGKILL){recovery}",
         "term": f"is terminated there (SIGTERM){recovery}",
     }[action]
 
 
-def _caller_and_callee(line: Line) -> tuple[str, str]:
-    caller = _one_process(line)
+def _take_caller_and_callee(line: Line) -> tuple[str, str]:
+    caller = _take_process(line)
     separator = line.take("'>' followed by the process being called")
     if separator.text != ">":
         raise invalid_word(separator, "'>' followed by the process being called")
-    return caller, _one_process(line)
+    return caller, _take_process(line)
 
 
-def _one_process(line: Line) -> str:
+def _take_process(line: Line) -> str:
     word = line.take(line.dialect.target_noun)
     atoms = parse_target_list(line, word)
     if len(atoms) > 1:
@@ -153,27 +153,27 @@ def _parse_call_filter(line: Line) -> tuple[int, str, tuple[str, ...]]:
     if not line.words:
         return hits, "", ()
     word = line.words.pop(0)
-    found = _FIELD.match(word.text)
+    found = _FIELD_FILTER.match(word.text)
     values = tuple(value.strip() for value in found[2].split(",")) if found is not None else ()
     if found is None or not all(values):
         raise invalid_word(word, "a number of calls, or FIELD=VALUE such as payment=p-01")
-    line.end()
+    line.expect_end()
     return hits, found[1], values
 
 
-def _read_drop_response(line: Line) -> DropResponse:
-    caller, callee = _caller_and_callee(line)
+def _parse_drop_response(line: Line) -> DropResponse:
+    caller, callee = _take_caller_and_callee(line)
     return DropResponse(caller, callee, *_parse_call_filter(line))
 
 
-def _read_hold_response(line: Line) -> HoldResponse:
-    caller, callee = _caller_and_callee(line)
+def _parse_hold_response(line: Line) -> HoldResponse:
+    caller, callee = _take_caller_and_callee(line)
     expected = "a delay such as 800ms"
     hold_us = parse_duration_word(line.take(expected), expected)
     return HoldResponse(caller, callee, hold_us, *_parse_call_filter(line))
 
 
-def _arm(line: Line) -> Arm:
+def _parse_arm(line: Line) -> Arm:
     known = line.dialect.failpoints
     word = line.take("a failpoint of this incident")
     failpoint = match_name(word.text, known)
@@ -188,12 +188,12 @@ def _arm(line: Line) -> Arm:
         for_us = parse_duration_word(line.words.pop(0), "a duration such as 2s")
     elif action.key in _ACTIONS_WITH_DURATION:
         raise incomplete_command(line.text, "a duration such as 2s")
-    line.end()
+    line.expect_end()
     point, _, process = failpoint.partition("@")
     return Arm(point, process, action.key, for_us)
 
 
-def _type(line: Line) -> Type:
+def _parse_type(line: Line) -> Type:
     known = line.dialect.editors
     word = line.take("an editor of this run")
     editor = match_name(word.text, known)
@@ -210,7 +210,7 @@ def _type(line: Line) -> Type:
 VERBS = (
     Verb(
         verb="drop-response",
-        read=_read_drop_response,
+        read=_parse_drop_response,
         usage="drop-response A > B [N] [FIELD=V,V]",
         group="network",
         help="Drop the responses to the next N calls from A to B; the calls still take effect.",
@@ -220,7 +220,7 @@ VERBS = (
     ),
     Verb(
         verb="hold-response",
-        read=_read_hold_response,
+        read=_parse_hold_response,
         usage="hold-response A > B 800ms [N] [FIELD=V,V]",
         group="network",
         help="Delay the responses to the next N calls from A to B.",
@@ -230,7 +230,7 @@ VERBS = (
     ),
     Verb(
         verb="arm",
-        read=_arm,
+        read=_parse_arm,
         usage="arm FAILPOINT@P pause 2s | crash [8s] | term [8s] | delay 80ms",
         group="process",
         danger="residue",
@@ -241,7 +241,7 @@ VERBS = (
     ),
     Verb(
         verb="type",
-        read=_type,
+        read=_parse_type,
         usage="type EDITOR TEXT",
         group="process",
         danger="residue",

@@ -54,7 +54,7 @@ class PaceStep(BaseCommand, frozen=True):
     def canonical(self) -> str:
         return "pace slower" if self.slower else "pace faster"
 
-    def after(self, pace: float) -> float:
+    def apply_to(self, pace: float) -> float:
         """Return the pace that follows `pace`. Raises `UsageError` at either end of the range."""
         paces = list(PACES.values())
         position = paces.index(pace) + (1 if self.slower else -1)
@@ -70,7 +70,7 @@ def pace_text(pace: float) -> str:
     return next((text for text, known in PACES.items() if known == pace), f"{pace:g}")
 
 
-def _pace(line: Line) -> Pace | PaceStep:
+def _parse_pace(line: Line) -> Pace | PaceStep:
     expected = "a pace (1, 1/2, 1/4, 1/10), 'slower' or 'faster'"
     word = line.take(expected)
     if word.key in ("slower", "faster"):
@@ -83,11 +83,11 @@ def _pace(line: Line) -> Pace | PaceStep:
     return line.end_with(Pace(pace))
 
 
-def _resume(line: Line) -> Thaw | Resume:
+def _parse_resume(line: Line) -> Thaw | Resume:
     return line.end_with(Resume(take_targets(line))) if line.words else Thaw()
 
 
-def _run_to(line: Line) -> RunTo:
+def _parse_run_to(line: Line) -> RunTo:
     word = line.take("'role leader'")
     if word.key == "role":
         word = line.take("'leader'")
@@ -111,7 +111,7 @@ VERBS = (
         verb="thaw",
         display_name="resume",
         aliases=("unfreeze", "unpause", "sigcont"),
-        read=_resume,
+        read=_parse_resume,
         usage="resume [T]",
         group="lab",
         danger="none",
@@ -121,7 +121,7 @@ VERBS = (
     ),
     Verb(
         verb="to",
-        read=_run_to,
+        read=_parse_run_to,
         usage="to role leader",
         group="lab",
         danger="reversible",
@@ -132,7 +132,7 @@ VERBS = (
     ),
     Verb(
         verb="pace",
-        read=_pace,
+        read=_parse_pace,
         usage="pace 1|1/2|1/4|1/10|slower|faster",
         group="lab",
         danger="none",

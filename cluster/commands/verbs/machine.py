@@ -49,7 +49,7 @@ class Disk(NodeCommand, frozen=True, kw_only=True):
         return self.targets if self.mode in ("hang", "fail") else ()
 
 
-def _skew(line: Line) -> Skew:
+def _parse_skew(line: Line) -> Skew:
     targets = take_targets(line)
     word = line.take("a signed duration such as +500ms")
     skew = read_duration(word.text)
@@ -58,7 +58,7 @@ def _skew(line: Line) -> Skew:
     return line.end_with(Skew(targets=targets, skew_us=skew, for_us=line.for_us))
 
 
-def _drift(line: Line) -> Drift:
+def _parse_drift(line: Line) -> Drift:
     targets = take_targets(line)
     word = line.take("a factor such as 1.02")
     factor = read_number(word.text)
@@ -67,7 +67,7 @@ def _drift(line: Line) -> Drift:
     return line.end_with(Drift(targets=targets, factor=factor, for_us=line.for_us))
 
 
-def _disk(line: Line) -> Disk:
+def _parse_disk(line: Line) -> Disk:
     targets = take_targets(line)
     word = line.take("'slow', 'hang' or 'fail'")
     if word.key not in DISK_MODES:
@@ -81,7 +81,7 @@ def _disk(line: Line) -> Disk:
 VERBS = (
     Verb(
         verb="skew",
-        read=_skew,
+        read=_parse_skew,
         usage="skew T +500ms",
         group="clock",
         lasts=True,
@@ -92,7 +92,7 @@ VERBS = (
     ),
     Verb(
         verb="drift",
-        read=_drift,
+        read=_parse_drift,
         usage="drift T 1.02",
         group="clock",
         lasts=True,
@@ -103,7 +103,7 @@ VERBS = (
     ),
     Verb(
         verb="disk",
-        read=_disk,
+        read=_parse_disk,
         usage="disk T slow 200ms | hang | fail",
         group="disk",
         lasts=True,

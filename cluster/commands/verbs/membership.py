@@ -55,21 +55,21 @@ class Rumour(BaseCommand, frozen=True):
         return f"rumour {self.text}".rstrip()
 
 
-def _transfer(line: Line) -> Transfer:
+def _parse_transfer(line: Line) -> Transfer:
     return line.end_with(Transfer(take_targets(line)))
 
 
-def _add(line: Line) -> Add:
+def _parse_add(line: Line) -> Add:
     nodes: list[str] = []
     while line.words and not (nodes and line.words[0].key == "learner"):
-        nodes += [node for node in _nodes(line) if node not in nodes]
+        nodes += [node for node in _take_node_ids(line) if node not in nodes]
     if not nodes:
         raise incomplete_command(line.text, "a node such as n6")
     learner = bool(line.words) and line.words.pop(0).key == "learner"
     return line.end_with(Add(tuple(nodes), learner))
 
 
-def _nodes(line: Line) -> list[str]:
+def _take_node_ids(line: Line) -> list[str]:
     """Consume a comma-separated list of node ids, which need not exist yet."""
     word = line.take("a node such as n6")
     nodes = [node.strip() for node in word.key.split(",")]
@@ -81,21 +81,21 @@ def _nodes(line: Line) -> list[str]:
     return nodes
 
 
-def _remove(line: Line) -> Remove:
+def _parse_remove(line: Line) -> Remove:
     return line.end_with(Remove(take_targets(line)))
 
 
-def _replace(line: Line) -> Replace:
+def _parse_replace(line: Line) -> Replace:
     old = parse_target_list(line, line.take(line.dialect.target_noun))
     if line.words and line.words[0].key in ("with", "by"):
         line.words.pop(0)
-    new = _nodes(line)
+    new = _take_node_ids(line)
     if len(new) > 1:
         raise UsageError(f"'replace' takes one new node, got {len(new)}")
     return line.end_with(Replace(old, new[0]))
 
 
-def _rumour(line: Line) -> Rumour:
+def _parse_rumour(line: Line) -> Rumour:
     text = line.remainder()
     if len(text) > _RUMOUR_CHARS_MAX:
         raise UsageError(f"rumor too long: {len(text)} characters (maximum {_RUMOUR_CHARS_MAX})")
@@ -105,7 +105,7 @@ def _rumour(line: Line) -> Rumour:
 VERBS = (
     Verb(
         verb="transfer",
-        read=_transfer,
+        read=_parse_transfer,
         usage="transfer T",
         group="protocol",
         words=("T",),
@@ -115,7 +115,7 @@ VERBS = (
     ),
     Verb(
         verb="add",
-        read=_add,
+        read=_parse_add,
         usage="add N [learner]",
         group="protocol",
         words=("N", "learner"),
@@ -125,7 +125,7 @@ VERBS = (
     ),
     Verb(
         verb="remove",
-        read=_remove,
+        read=_parse_remove,
         usage="remove T",
         group="protocol",
         words=("T",),
@@ -135,7 +135,7 @@ VERBS = (
     ),
     Verb(
         verb="replace",
-        read=_replace,
+        read=_parse_replace,
         usage="replace T N",
         group="protocol",
         words=("T", "N"),
@@ -146,7 +146,7 @@ VERBS = (
     Verb(
         verb="rumour",
         display_name="rumor",
-        read=_rumour,
+        read=_parse_rumour,
         usage="rumor [TEXT]",
         group="protocol",
         danger="none",

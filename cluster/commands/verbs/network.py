@@ -56,7 +56,7 @@ class Partition(BaseCommand, frozen=True, kw_only=True):
         separator = " > " if self.one_way else " | "
         return f"cut {separator.join(map(format_targets, self.sides))}{duration_suffix(self.for_us)}"
 
-    def expressions(self) -> tuple[Targets, ...]:
+    def target_expressions(self) -> tuple[Targets, ...]:
         return self.sides
 
     def resolved(self, roster: Roster) -> Self:
@@ -148,7 +148,7 @@ class LinkCommand(BaseCommand, frozen=True, kw_only=True):
 
     links: Links
 
-    def expressions(self) -> tuple[Targets, ...]:
+    def target_expressions(self) -> tuple[Targets, ...]:
         return (self.links.source, self.links.target)
 
     def resolved(self, roster: Roster) -> Self:
@@ -225,10 +225,12 @@ def _links_touching(targets: tuple[NodeId, ...], nodes: tuple[NodeId, ...]) -> t
     return tuple((a, b) for a in nodes for b in nodes if a != b and (a in targets or b in targets))
 
 
-def blocked_links_of_shape(shape: str, voters: tuple[NodeId, ...], others: tuple[NodeId, ...] = ()) -> tuple[Pair, ...]:
+def blocked_links_of_shape(
+    shape: str, voters: tuple[NodeId, ...], non_voters: tuple[NodeId, ...] = ()
+) -> tuple[Pair, ...]:
     """Return the links that a ring or bridge partition blocks (Jepsen's "majorities ring" and "bridge").
 
-    The shape is formed from the voters, since only they count for quorum. Each of `others` gets the same links as one
+    The shape is formed from the voters, since only they count for quorum. Each non-voter gets the same links as one
     voter, which is never the bridge.
     """
     count = len(voters)
@@ -244,14 +246,14 @@ def blocked_links_of_shape(shape: str, voters: tuple[NodeId, ...], others: tuple
             raise UsageError(f"a ring partition needs at least 4 voters; the cluster has {count}")
         blocked = {(i, j) for i in range(count) for j in range(count) if min((i - j) % count, (j - i) % count) > reach}
         hosts = list(range(count))
-    positions = [*enumerate(voters), *((hosts[k % len(hosts)], node) for k, node in enumerate(others))]
+    positions = [*enumerate(voters), *((hosts[k % len(hosts)], node) for k, node in enumerate(non_voters))]
     return tuple((a, b) for i, a in positions for j, b in positions if (i, j) in blocked)
 
 
 # ---- parsing -------------------------------------------------------------------------------------------------------
 
 
-def _cut(line: Line) -> Partition | ShapedPartition:
+def _parse_partition(line: Line) -> Partition | ShapedPartition:
     if len(line.words) == 1 and line.words[0].key in PARTITION_SHAPES:
         return ShapedPartition(shape=line.words[0].key, for_us=line.for_us)
     if line.words and line.words[0].text not in ("|", ">") and not starts_with_target(line, line.words[0]):
@@ -264,7 +266,7 @@ def _cut(line: Line) -> Partition | ShapedPartition:
     return Partition(sides=sides, one_way=separator == ">", for_us=line.for_us)
 
 
-def _reject(line: Line) -> Reject:
+def _parse_reject(line: Line) -> Reject:
     sides, _ = _take_sides(line, ("|",), "'|' (a reset affects both directions)")
     return Reject(sides=sides, for_us=line.for_us)
 
@@ -281,17 +283,17 @@ def _take_sides(line: Line, separators: tuple[str, ...], expected: str) -> tuple
         if next_separator.text != "|":
             raise invalid_word(next_separator, "'|' or the end of the line")
         sides.append(take_targets(line))
-    line.end()
+    line.expect_end()
     if len(sides) > _SIDES_MAX:
         raise UsageError(f"too many sides in the partition: {len(sides)} (maximum {_SIDES_MAX})")
     return tuple(sides), separator.text
 
 
-def _isolate(line: Line) -> Isolate:
+def _parse_isolate(line: Line) -> Isolate:
     return line.end_with(Isolate(targets=take_targets(line), for_us=line.for_us))
 
 
-def _slow(line: Line) -> Latency:
+def _parse_latency(line: Line) -> Latency:
     links = take_links(line)
     delay_us = parse_duration_word(line.take("a delay such as 80ms"), "a delay such as 80ms")
     jitter_us = 0
@@ -305,7 +307,7 @@ def _slow(line: Line) -> Latency:
     return line.end_with(Latency(links=links, delay_us=delay_us, jitter_us=jitter_us, for_us=line.for_us))
 
 
-def _random_link_fault(line: Line) -> RandomLinkFault:
+def _parse_random_link_fault(line: Line) -> RandomLinkFault:
     links = take_links(line)
     word = line.take("a percentage such as 20%")
     chance = read_percent(word.text)
@@ -317,7 +319,7 @@ def _random_link_fault(line: Line) -> RandomLinkFault:
     return line.end_with(RandomLinkFault(verb=line.verb.text, links=links, chance=chance, for_us=line.for_us))
 
 
-def _throttle(line: Line) -> Throttle:
+def _parse_throttle(line: Line) -> Throttle:
     links = take_links(line)
     word = line.take("a rate such as 64kB/s")
     rate = read_rate(word.text)
@@ -331,7 +333,7 @@ def _throttle(line: Line) -> Throttle:
 # Available only with a server file.
 REJECT = Verb(
     verb="reject",
-    read=_reject,
+    read=_parse_reject,
     group="network",
     lasts=True,
     usage="reject A B | C D",
@@ -346,7 +348,7 @@ VERBS = (
         verb="cut",
         display_name="partition",
         aliases=("split",),
-        read=_cut,
+        read=_parse_partition,
         group="network",
         lasts=True,
         usage="partition A B | C D · partition A > B · partition ring|bridge",
@@ -357,7 +359,7 @@ VERBS = (
     ),
     Verb(
         verb="isolate",
-        read=_isolate,
+        read=_parse_isolate,
         usage="isolate T",
         group="network",
         lasts=True,
@@ -370,7 +372,7 @@ VERBS = (
         verb="slow",
         display_name="latency",
         aliases=("delay",),
-        read=_slow,
+        read=_parse_latency,
         group="network",
         lasts=True,
         words=("T",),
@@ -381,7 +383,7 @@ VERBS = (
     ),
     Verb(
         verb="loss",
-        read=_random_link_fault,
+        read=_parse_random_link_fault,
         usage="loss T 20% · loss A>B 20%",
         group="network",
         lasts=True,
@@ -393,7 +395,7 @@ VERBS = (
     Verb(
         verb="dup",
         aliases=("duplicate",),
-        read=_random_link_fault,
+        read=_parse_random_link_fault,
         usage="dup T 5% · dup A>B 5%",
         group="network",
         lasts=True,
@@ -404,7 +406,7 @@ VERBS = (
     ),
     Verb(
         verb="reorder",
-        read=_random_link_fault,
+        read=_parse_random_link_fault,
         usage="reorder T 10% · reorder A>B 10%",
         group="network",
         lasts=True,
@@ -415,7 +417,7 @@ VERBS = (
     ),
     Verb(
         verb="throttle",
-        read=_throttle,
+        read=_parse_throttle,
         usage="throttle A>B 64kB/s · throttle T 64kB/s",
         group="network",
         lasts=True,

@@ -1,5 +1,8 @@
 """The commands that exist only in a lab of user-supplied nodes: `finish`, and those that intercept single messages.
 
+There are two kinds of such labs. *Message nodes* exchange JSON messages through faultline's router. *Servers* are
+programs from a server file, which talk to each other over TCP.
+
 The built-in lab never imports this module, so its commands are not part of `model.Command`.
 """
 
@@ -28,7 +31,7 @@ ANY_TYPE = "*"
 _MESSAGE_ID = re.compile(r"m([1-9][0-9]{0,11})\Z", re.IGNORECASE)
 _COUNT = re.compile(r"[1-9][0-9]{0,5}\Z")
 _MESSAGE_ID_EXPECTED = "a message ID such as m1207"
-_CLAUSES = ("from", "to", "times")
+_RULE_KEYWORDS = ("from", "to", "times")
 
 
 class Finish(BaseCommand, frozen=True):
@@ -49,7 +52,7 @@ class MessageRule(BaseCommand, frozen=True):
     receivers: Targets = ()
     times: int = 0
 
-    def expressions(self) -> tuple[Targets, ...]:
+    def target_expressions(self) -> tuple[Targets, ...]:
         return (self.senders, self.receivers)
 
     def resolved(self, roster: Roster) -> Self:
@@ -91,11 +94,14 @@ class ClearRules(BaseCommand, frozen=True):
 
 
 class MessageCommand(BaseCommand, frozen=True):
-    """A command for one undelivered message. If `message` is 0, it applies to the next one (see `OWN_VERBS`)."""
+    """A command for one undelivered message.
+
+    `message` is the message's ID. 0 means the message at which the lab is stopped, or else the oldest held one.
+    """
 
     message: int = 0
 
-    def _text(self, verb: str, *arguments: str) -> str:
+    def _format(self, verb: str, *arguments: str) -> str:
         return " ".join([verb, *([f"m{self.message}"] if self.message else []), *arguments])
 
 
@@ -103,24 +109,24 @@ class Deliver(MessageCommand, frozen=True):
     everything: bool = False  # `deliver all`: deliver every held message
 
     def canonical(self) -> str:
-        return "deliver all" if self.everything else self._text("deliver")
+        return "deliver all" if self.everything else self._format("deliver")
 
 
 class Drop(MessageCommand, frozen=True):
     def canonical(self) -> str:
-        return self._text("drop")
+        return self._format("drop")
 
 
 class Duplicate(MessageCommand, frozen=True):
     def canonical(self) -> str:
-        return self._text("dup")
+        return self._format("dup")
 
 
 class Delay(MessageCommand, frozen=True):
     delay_us: Micros = 0
 
     def canonical(self) -> str:
-        return self._text("delay", write_duration(self.delay_us))
+        return self._format("delay", write_duration(self.delay_us))
 
 
 class Edit(MessageCommand, frozen=True):
@@ -130,7 +136,7 @@ class Edit(MessageCommand, frozen=True):
     value: str = ""
 
     def canonical(self) -> str:
-        return self._text("edit", f"{self.field}={self.value}")
+        return self._format("edit", f"{self.field}={self.value}")
 
 
 class Send(BaseCommand, frozen=True):
@@ -142,7 +148,7 @@ class Send(BaseCommand, frozen=True):
     def canonical(self) -> str:
         return f"send {format_targets(self.target)} {self.body}"
 
-    def expressions(self) -> tuple[Targets, ...]:
+    def target_expressions(self) -> tuple[Targets, ...]:
         return (self.target,)
 
     def resolved(self, roster: Roster) -> Self:
@@ -168,21 +174,21 @@ def _take_message_id(line: Line) -> int:
     return int(line.words.pop(0).text[1:]) if line.words and is_message_id(line.words[0]) else 0
 
 
-def _take_last_message_id(line: Line) -> int:
+def _take_message_id_at_end(line: Line) -> int:
     number = _take_message_id(line)
     if line.words and not number:
         raise invalid_word(line.words[0], _MESSAGE_ID_EXPECTED)
-    line.end()
+    line.expect_end()
     return number
 
 
-def _read_rule(line: Line, rule: Hold | Break) -> Hold | Break | ClearRules:
+def _parse_rule(line: Line, rule: Hold | Break) -> Hold | Break | ClearRules:
     if not line.words:
         raise incomplete_command(line.text, f"a message type, '{ANY_TYPE}' or 'off'")
     if line.words[0].key == "off":
         line.words.pop(0)
         return line.end_with(ClearRules(line.verb.text))
-    if line.words[0].key not in _CLAUSES:
+    if line.words[0].key not in _RULE_KEYWORDS:
         rule = replace(rule, type=line.words.pop(0).text)
     while line.words:
         word = line.words.pop(0)
@@ -191,38 +197,38 @@ def _read_rule(line: Line, rule: Hold | Break) -> Hold | Break | ClearRules:
         elif word.key == "to":
             rule = replace(rule, receivers=parse_target_list(line, line.take(line.dialect.target_noun)))
         elif word.key == "times":
-            rule = replace(rule, times=_read_count(line.take("a number of messages")))
+            rule = replace(rule, times=_parse_count(line.take("a number of messages")))
         else:
-            raise invalid_word(word, "'from', 'to' or 'times'", _CLAUSES)
+            raise invalid_word(word, "'from', 'to' or 'times'", _RULE_KEYWORDS)
     return rule
 
 
-def _read_count(word: Word) -> int:
+def _parse_count(word: Word) -> int:
     if not _COUNT.match(word.text):
         raise invalid_word(word, "a number of messages from 1 to 999999")
     return int(word.text)
 
 
-def _read_break(line: Line) -> Hold | Break | ClearRules:
+def _parse_break(line: Line) -> Hold | Break | ClearRules:
     if line.words and line.words[0].key == "on":
         line.words.pop(0)
-    return _read_rule(line, Break())
+    return _parse_rule(line, Break())
 
 
-def _read_deliver(line: Line) -> Deliver:
+def _parse_deliver(line: Line) -> Deliver:
     if line.words and line.words[0].key == "all":
         line.words.pop(0)
         return line.end_with(Deliver(everything=True))
-    return Deliver(_take_last_message_id(line))
+    return Deliver(_take_message_id_at_end(line))
 
 
-def _read_delay(line: Line) -> Delay:
+def _parse_delay(line: Line) -> Delay:
     number = _take_message_id(line)
     expected = "a delay such as 500ms"
     return line.end_with(Delay(number, parse_duration_word(line.take(expected), expected)))
 
 
-def _read_edit(line: Line) -> Edit:
+def _parse_edit(line: Line) -> Edit:
     number = _take_message_id(line)
     if not line.words:
         raise incomplete_command(line.text, "FIELD=JSON, such as term=7")
@@ -233,7 +239,7 @@ def _read_edit(line: Line) -> Edit:
     return Edit(number, field.strip(), value.strip())
 
 
-def _read_send(line: Line) -> Send:
+def _parse_send(line: Line) -> Send:
     target = parse_target_list(line, line.take(line.dialect.target_noun))
     expected = 'a JSON object such as {"type": "read"}'
     if not line.words:
@@ -250,64 +256,66 @@ def _decode_json(text: str, column: int) -> object:
         raise ParseError(column, f"invalid JSON {text.strip()[:60]!r}: strings need double quotes") from error
 
 
-def _verb(verb: str, usage: str, help: str, example: str, **options: object) -> Verb:
+def _declare_verb(verb: str, usage: str, help: str, example: str, **options: object) -> Verb:
     declared = Verb(verb=verb, usage=usage, help=help, example=example, group="messages", danger="none")
     return replace(declared, **options)
 
 
 # Without an ID, a command applies to the message at which the lab is stopped, or else to the oldest held one.
 OWN_VERBS = (
-    _verb(
+    _declare_verb(
         "hold",
         "hold TYPE|* [from T] [to T] [times N] · hold off",
         "Withhold matching messages while the lab runs.",
         "hold request_vote from n1 times 2",
-        read=lambda line: _read_rule(line, Hold()),
+        read=lambda line: _parse_rule(line, Hold()),
         words=("from", "to", "times", "off", "T"),
     ),
-    _verb(
+    _declare_verb(
         "break",
         "break on TYPE|* [from T] [to T] [times N] · break off",
         "Freeze the lab before a matching message is delivered.",
         "break on append_entries to n2",
-        read=_read_break,
+        read=_parse_break,
         words=("on", "from", "to", "times", "off", "T"),
     ),
-    _verb(
+    _declare_verb(
         "deliver",
         "deliver [ID|all]",
         "Deliver a held or delayed message now.",
         "deliver m1207",
-        read=_read_deliver,
+        read=_parse_deliver,
         words=("all",),
     ),
-    _verb(
+    _declare_verb(
         "drop",
         "drop [ID]",
         "Drop a held or delayed message.",
         "drop m1207",
-        read=lambda line: Drop(_take_last_message_id(line)),
+        read=lambda line: Drop(_take_message_id_at_end(line)),
     ),
-    _verb(
+    _declare_verb(
         "delay",
         "delay [ID] DURATION",
         "Deliver a held or delayed message after this time.",
         "delay m1207 500ms",
-        read=_read_delay,
+        read=_parse_delay,
         aliases=("late",),
     ),
-    _verb(
-        "edit", "edit [ID] FIELD=JSON", "Change a body field of a held message.", "edit m1207 term=7", read=_read_edit
+    _declare_verb(
+        "edit", "edit [ID] FIELD=JSON", "Change a body field of a held message.", "edit m1207 term=7", read=_parse_edit
     ),
-    _verb("send", "send T JSON", "Send a message body to a node.", 'send n1 {"type": "read"}', read=_read_send),
-    _verb(
+    _declare_verb(
+        "send", "send T JSON", "Send a message body to a node.", 'send n1 {"type": "read"}', read=_parse_send
+    ),
+    _declare_verb(
         "step",
         "step",
         "In a frozen lab, deliver the next message and run only its receiver.",
         "step",
         read=lambda line: line.end_with(Step()),
     ),
-    _verb(
+    _declare_verb(
         "finish",
         "finish",
         "Heal all faults, stop the workload and run the final checks.",
@@ -318,12 +326,12 @@ OWN_VERBS = (
 )
 
 # `dup` is also a link fault. The parser selects this form if the only argument is a message ID, or if there is none.
-DUPLICATE = _verb(
+DUPLICATE = _declare_verb(
     "dup",
     "dup [ID]",
     "Deliver a copy of a recent or held message.",
     "dup m1207",
-    read=lambda line: Duplicate(_take_last_message_id(line)),
+    read=lambda line: Duplicate(_take_message_id_at_end(line)),
 )
 
 # The verbs that need the built-in nodes. A lab of user-supplied nodes rejects them.

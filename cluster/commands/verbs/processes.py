@@ -57,19 +57,19 @@ class Wipe(NodeCommand, frozen=True):
         return f"wipe {self.targets_text}"
 
 
-def _pause(line: Line) -> Pause:
+def _parse_pause(line: Line) -> Pause:
     return line.end_with(Pause(targets=take_targets(line), for_us=line.for_us))
 
 
-def _crash(line: Line) -> Crash:
+def _parse_crash(line: Line) -> Crash:
     return line.end_with(Crash(targets=take_targets(line), for_us=line.for_us))
 
 
-def _restart(line: Line) -> Restart:
+def _parse_restart(line: Line) -> Restart:
     return line.end_with(Restart(take_targets(line)))
 
 
-def _wipe(line: Line) -> Wipe:
+def _parse_wipe(line: Line) -> Wipe:
     return line.end_with(Wipe(take_targets(line)))
 
 
@@ -77,7 +77,7 @@ VERBS = (
     Verb(
         verb="pause",
         aliases=("sigstop",),
-        read=_pause,
+        read=_parse_pause,
         usage="pause T [2s]",
         group="process",
         lasts=True,
@@ -89,7 +89,7 @@ VERBS = (
     Verb(
         verb="crash",
         aliases=("kill", "sigkill"),
-        read=_crash,
+        read=_parse_crash,
         usage="crash T",
         group="process",
         lasts=True,
@@ -102,7 +102,7 @@ VERBS = (
     Verb(
         verb="restart",
         aliases=("start",),
-        read=_restart,
+        read=_parse_restart,
         usage="restart T",
         group="process",
         words=("T",),
@@ -112,7 +112,7 @@ VERBS = (
     ),
     Verb(
         verb="wipe",
-        read=_wipe,
+        read=_parse_wipe,
         usage="wipe T",
         group="process",
         words=("T",),

@@ -30,7 +30,7 @@ class Heal(BaseCommand, frozen=True):
             words.append(format_targets(self.targets))
         return " ".join(words)
 
-    def expressions(self) -> tuple[Targets, ...]:
+    def target_expressions(self) -> tuple[Targets, ...]:
         return (self.targets,)
 
     def resolved(self, roster: Roster) -> Self:
@@ -51,7 +51,7 @@ class Reset(BaseCommand, frozen=True):
         return "reset"
 
 
-def _heal(line: Line) -> Heal:
+def _parse_heal(line: Line) -> Heal:
     """Parse the arguments of `heal`: optional fault IDs, then optional targets."""
     ids: list[int] = []
     while line.words:
@@ -75,7 +75,7 @@ def _parser_without_arguments(command: Undo | Reset) -> Callable[[Line], Undo | 
 VERBS = (
     Verb(
         verb="heal",
-        read=_heal,
+        read=_parse_heal,
         usage="heal [ID … | T]",
         group="repair",
         words=("ID", "T"),

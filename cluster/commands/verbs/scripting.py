@@ -40,8 +40,8 @@ class Every(BaseCommand, frozen=True, kw_only=True):
         duration = f" for {write_duration(self.for_us)}" if self.for_us else ""
         return f"every {write_duration(self.every_us)}{duration} {self.command.canonical()}"
 
-    def expressions(self) -> tuple[Targets, ...]:
-        return self.command.expressions()
+    def target_expressions(self) -> tuple[Targets, ...]:
+        return self.command.target_expressions()
 
     def resolved(self, roster: Roster) -> Self:
         check_resolvable(self.command, roster.nodes)
@@ -73,7 +73,7 @@ class Expect(BaseCommand, frozen=True, kw_only=True):
             return f"{format_targets(self.targets)} {'not ' if self.is_negated else ''}{self.condition}"
         return f"{'no ' if self.is_negated else ''}{self.condition}"
 
-    def expressions(self) -> tuple[Targets, ...]:
+    def target_expressions(self) -> tuple[Targets, ...]:
         return (self.targets,)
 
     def resolved(self, roster: Roster) -> Self:
@@ -85,7 +85,7 @@ class Expect(BaseCommand, frozen=True, kw_only=True):
         return self.within_us or self.for_us
 
 
-def _every(line: Line) -> Every:
+def _parse_every(line: Line) -> Every:
     """Parse `5s [for 1min] COMMAND`. The nested command is padded so that its errors have the right column."""
     interval = line.take("an interval such as 5s")
     every_us = parse_duration_word(interval, "an interval such as 5s")
@@ -106,7 +106,7 @@ def _every(line: Line) -> Every:
     return Every(every_us=every_us, command=command, for_us=for_us)
 
 
-def _expect(line: Line) -> Expect:
+def _parse_expect(line: Line) -> Expect:
     """Parse `[no] leader|writes` or `TARGETS [not] STATE`, followed by `within 2s` or `for 5s`."""
     absent = bool(line.words) and line.words[0].key == "no"
     if absent or (line.words and line.words[0].key == "a"):
@@ -127,7 +127,7 @@ def _expect(line: Line) -> Expect:
         line.words.insert(0, first)
         condition, targets, absent = _parse_node_state(line)
     within_us, for_us = _parse_time_limit(line)
-    line.end()
+    line.expect_end()
     return Expect(condition=condition, targets=targets, is_negated=absent, within_us=within_us, for_us=for_us)
 
 
@@ -156,6 +156,7 @@ def _parse_node_state(line: Line) -> tuple[str, Targets, bool]:
 
 
 def _parse_time_limit(line: Line) -> tuple[Micros, Micros]:
+    """Parse `within 2s` or `for 5s` into (within_us, for_us). The other one is 0."""
     word = line.take("'within 2s' or 'for 5s'")
     if word.key not in _DURATION_WORDS:
         raise invalid_word(word, "'within 2s' or 'for 5s'")
@@ -166,7 +167,7 @@ def _parse_time_limit(line: Line) -> tuple[Micros, Micros]:
 VERBS = (
     Verb(
         verb="every",
-        read=_every,
+        read=_parse_every,
         usage="every 5s [for 1min] COMMAND",
         group="script",
         undo="stop repeating",
@@ -176,7 +177,7 @@ VERBS = (
     Verb(
         verb="expect",
         aliases=("assert",),
-        read=_expect,
+        read=_parse_expect,
         usage="expect [no] leader|writes within 2s · expect T [not] up for 5s",
         group="script",
         danger="none",

@@ -33,7 +33,7 @@ class Tune(BaseCommand, frozen=True):
         return " ".join(("tune", *(word for change in self.changes for word in change)))
 
 
-def _tune(line: Line) -> Tune:
+def _parse_tune(line: Line) -> Tune:
     """Parse the arguments of `tune`."""
     changes: dict[str, str] = {}
     while line.words:
@@ -48,7 +48,7 @@ def _tune(line: Line) -> Tune:
     return Tune(tuple(changes.items()))
 
 
-def _set(line: Line) -> SetSetting:
+def _parse_set(line: Line) -> SetSetting:
     """Parse the arguments of `set`."""
     setting = line.take("a setting")
     value = line.take("a value")
@@ -58,7 +58,7 @@ def _set(line: Line) -> SetSetting:
 VERBS = (
     Verb(
         verb="set",
-        read=_set,
+        read=_parse_set,
         usage="set NAME VALUE",
         group="protocol",
         danger="reversible",
@@ -68,7 +68,7 @@ VERBS = (
     ),
     Verb(
         verb="tune",
-        read=_tune,
+        read=_parse_tune,
         usage="tune [FIELD VALUE …]",
         group="protocol",
         danger="reversible",

@@ -99,7 +99,7 @@ class OwnExecutor(CommandExecutor):
             if not delivery.is_ok:
                 raise UsageError(delivery.text)
             node = delivery.value
-            if node not in lab.members.nodes or lab.leases.paused(node):
+            if node not in lab.members.nodes or lab.leases.is_paused(node):
                 return delivery.text
             lab.fleet.set_paused(node, False, "step")
             quiescence = await lab.router.request(partial(AwaitQuiescence, node=node))

@@ -33,7 +33,7 @@ from cluster.supervisor.workload import Workload
 from cluster.telemetry import events as e
 from cluster.telemetry import traffic
 from cluster.telemetry.control import History, HistoryLine, LabSpec, SetPlan, SetRate
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.view import LINE_CHARS_MAX, ClusterView
 
 # The default duration of each fault of the nemesis, and of the period between two faults.
@@ -164,7 +164,9 @@ class OwnLab(Lab):
         faulty_us = self.options.nemesis_interval_us or NEMESIS_FAULTY_US
         while True:
             await self.clock.sleep(self.options.nemesis_interval_us or NEMESIS_HEALED_US)
-            execute(NEMESIS, 0, f"{nemesis.next_fault(leader_of(self.event_hub.view))} for {faulty_us // 1_000}ms")
+            execute(
+                NEMESIS, 0, f"{nemesis.next_fault(find_running_leader(self.event_hub.view))} for {faulty_us // 1_000}ms"
+            )
             await self.clock.sleep(faulty_us)
 
     def _cancel_schedules(self) -> None:
@@ -207,7 +209,7 @@ class OwnLab(Lab):
             case e.FreezeChanged(frozen=frozen):
                 self.router.send(control.SetFrozen(frozen))
             case e.FaultBegan() | e.FaultEnded():
-                paused = tuple(filter(self.leases.paused, self.members.nodes))
+                paused = tuple(filter(self.leases.is_paused, self.members.nodes))
                 if paused != self._paused:
                     self._paused = paused
                     self.router.send(control.SetPaused(paused))

@@ -19,7 +19,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.durations import format_duration
-from cluster.telemetry.roster import leader_of, observers
+from cluster.telemetry.roster import current_observers, find_running_leader
 from cluster.telemetry.view import ClusterView
 from cluster.telemetry.violations import ViolationDetail
 
@@ -27,7 +27,7 @@ WRITES_STOPPED_US: Micros = 1 * SECOND
 CHECK_NAME = "expectations"
 CANCELLED = CommandResult(CommandOutcome.CANCELLED, "the 'every' command ended before this check finished")
 # How early a line may arrive in a live lab, relative to an earlier line.
-_JITTER_US: Micros = 25 * MS
+_ARRIVAL_JITTER_US: Micros = 25 * MS
 
 
 class ExpectationCheck:
@@ -59,7 +59,7 @@ class ExpectationCheck:
         """Record an acknowledged write. Writes outside the window are ignored."""
         if not self.began_us < at_us <= self.deadline_us:
             return
-        self._past_stall = self._past_stall or self._find_stall(at_us)
+        self._past_stall = self._past_stall or self._describe_write_stall(at_us)
         if self._first_write_us is None:
             self._first_write_us = at_us
         self.last_write_us = max(at_us, self.last_write_us or at_us)
@@ -71,7 +71,7 @@ class ExpectationCheck:
         slightly early.
         """
         return bool(self.expect.for_us) and command_at_us >= self.deadline_us - min(
-            _JITTER_US, self.expect.for_us // 10
+            _ARRIVAL_JITTER_US, self.expect.for_us // 10
         )
 
     def evaluate(self, view: ClusterView, now_us: Micros) -> CommandResult | None:
@@ -116,9 +116,9 @@ class ExpectationCheck:
             if self._first_write_us is None:
                 return ""
             return f"a write was acknowledged after {format_duration(self._first_write_us - self.began_us)}"
-        return self._past_stall or self._find_stall(now_us)
+        return self._past_stall or self._describe_write_stall(now_us)
 
-    def _find_stall(self, now_us: Micros) -> str:
+    def _describe_write_stall(self, now_us: Micros) -> str:
         """Describe the gap since the last write if it is long enough to count as stopped writes, or return ""."""
         stall_us = min(WRITES_STOPPED_US, self.expect.window_us)
         last_us = self.began_us if self.last_write_us is None else self.last_write_us
@@ -134,7 +134,7 @@ class ExpectationCheck:
 
 def effective_leader(view: ClusterView) -> NodeId | None:
     """Return the leader if it is healthy and reaches a quorum of healthy voters in both directions."""
-    leader = leader_of(view)
+    leader = find_running_leader(view)
     if leader is None or view.lab is None:
         return None
     blocked = {(link.source, link.target) for link in view.plan.links if link.cut}
@@ -183,7 +183,7 @@ def _has_state(view: ClusterView, node: NodeId, condition: str) -> bool:
 
 def _count_suspicions(view: ClusterView, subject: NodeId) -> tuple[int, int]:
     """Return how many nodes suspect `subject`, and how many could."""
-    states = [view.nodes[name].state for name in observers(view) if name != subject]
+    states = [view.nodes[name].state for name in current_observers(view) if name != subject]
     suspecting = [state for state in states if state and any(b.node == subject and not b.alive for b in state.beliefs)]
     return len(suspecting), len(states)
 
@@ -193,7 +193,7 @@ def _describe_nodes(expect: Expect, view: ClusterView) -> str:
         leader = effective_leader(view)
         if leader is not None:
             return f"{leader} is the leader"
-        claimant = leader_of(view)
+        claimant = find_running_leader(view)
         if claimant is None or _process_state(view, claimant) != "up":
             return "there is no leader"
         return f"there is no leader ({claimant} claims leadership but cannot commit)"

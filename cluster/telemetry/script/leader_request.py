@@ -13,12 +13,12 @@ from cluster.core.raft.membership import Membership
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.durations import format_duration
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.view import ClusterView
 
 # The timeout of a leader request, and of the `put` and `get` commands.
 COMMAND_TIMEOUT_US: Micros = 4 * SECOND
-RETRY_US: Micros = 50 * MS
+RETRY_INTERVAL_US: Micros = 50 * MS
 
 LeaderCommand = model.Transfer | model.Add | model.Remove | model.Replace
 
@@ -28,7 +28,7 @@ class LeaderRequest:
 
     The caller repeats these steps until `evaluate` returns a result:
     1. If `recipient` returns a node, send `order` to that node and call `record_sent`.
-    2. When the node responds, call `record_accepted` or `record_refused`.
+    2. When the node responds, call `record_accepted` or `record_rejected`.
 
     If there is no result after `COMMAND_TIMEOUT_US`, the caller gets one from `conclude`.
     """
@@ -49,7 +49,7 @@ class LeaderRequest:
         """Return the node to which the command must be sent now, or None to wait."""
         if view.frozen or self._is_in_progress(view):
             return None
-        return leader_of(view)
+        return find_running_leader(view)
 
     def record_sent(self, leader: NodeId) -> None:
         self._sent_to = leader
@@ -58,7 +58,7 @@ class LeaderRequest:
     def record_accepted(self) -> None:
         self._is_accepted = True
 
-    def record_refused(self, reason: str, *, temporary: bool) -> None:
+    def record_rejected(self, reason: str, *, temporary: bool) -> None:
         """Record the leader's rejection. A temporary one is retried; any other becomes the result."""
         if temporary:
             self._deferral = reason
@@ -84,7 +84,7 @@ class LeaderRequest:
 
     def _is_complete(self, view: ClusterView) -> bool:
         if isinstance(self.command, model.Transfer):
-            return leader_of(view) == self.command.targets[0]
+            return find_running_leader(view) == self.command.targets[0]
         return view.group is not None and view.group.committed and self._is_in_progress(view)
 
     def _describe_goal(self, view: ClusterView) -> str:
@@ -100,7 +100,7 @@ class LeaderRequest:
 
     def _describe_timeout(self, view: ClusterView) -> str:
         timeout = format_duration(COMMAND_TIMEOUT_US)
-        leader = leader_of(view)
+        leader = find_running_leader(view)
         if self._is_in_progress(view):
             if isinstance(self.command, model.Transfer):
                 now = f"{leader} is the leader" if leader else "there is no leader"

@@ -1,7 +1,7 @@
 """Checks the preconditions of lab commands such as `restart` and `heal`, for the supervisor and the simulator.
 
 The functions raise `UsageError` to reject a command, and `AlreadySatisfied` (a success) if its goal already holds.
-For example, if no node is down, `restart all` is needless, but `restart n3` is rejected: n3 is probably the wrong node.
+For example, if no node is down, `restart all` succeeds, but `restart n3` is rejected: n3 is probably the wrong node.
 
 `requested` is the command as typed, and `resolved` the same command with node names in place of roles.
 """
@@ -18,14 +18,14 @@ from cluster.telemetry.command_outcome import AlreadySatisfied
 from cluster.telemetry.script.leader_request import future_voters
 from cluster.telemetry.view import ClusterView
 
-_GROUPS = frozenset(("followers", "minority", "majority", "rest", "all"))
+_GROUP_TARGETS = frozenset(("followers", "minority", "majority", "rest", "all"))
 
 
 def select_stop_targets(fault: model.Pause | model.Crash, down: Container[NodeId]) -> tuple[NodeId, ...]:
     """Return the targets of a resolved pause or crash that are not already down."""
     targets = tuple(node for node in fault.targets if node not in down)
     if not targets:
-        raise UsageError(f"{_with_verb(fault.targets)} already down")
+        raise UsageError(f"{_subject_with_verb(fault.targets)} already down")
     return targets
 
 
@@ -36,9 +36,11 @@ def select_restart_targets(
     targets = tuple(node for node in resolved.targets if node in down)
     if targets:
         return targets
-    if _GROUPS.issuperset(requested.targets):
+    if _GROUP_TARGETS.issuperset(requested.targets):
         raise AlreadySatisfied("no node is down")
-    raise UsageError(f"{_with_verb(resolved.targets)} not down: use 'crash' first, or use 'resume' for a paused node")
+    raise UsageError(
+        f"{_subject_with_verb(resolved.targets)} not down: use 'crash' first, or use 'resume' for a paused node"
+    )
 
 
 def select_resume_targets(
@@ -48,9 +50,9 @@ def select_resume_targets(
     targets = tuple(node for node in resolved.targets if node in paused)
     if targets:
         return targets
-    if _GROUPS.issuperset(requested.targets):
+    if _GROUP_TARGETS.issuperset(requested.targets):
         raise AlreadySatisfied("no node is paused")
-    raise UsageError(f"{_with_verb(resolved.targets)} not paused")
+    raise UsageError(f"{_subject_with_verb(resolved.targets)} not paused")
 
 
 def check_heal(requested: model.Heal, resolved: model.Heal, matching_faults: Sized) -> None:
@@ -59,16 +61,16 @@ def check_heal(requested: model.Heal, resolved: model.Heal, matching_faults: Siz
         return
     if not requested.targets:
         raise AlreadySatisfied("no active faults")
-    if _GROUPS.issuperset(requested.targets):
+    if _GROUP_TARGETS.issuperset(requested.targets):
         raise AlreadySatisfied("no fault affects these nodes")
     raise UsageError(f"no fault affects {', '.join(resolved.targets)}")
 
 
-def check_wipe(wipe: model.Wipe, with_process: Container[NodeId]) -> None:
+def check_wipe(wipe: model.Wipe, nodes_with_process: Container[NodeId]) -> None:
     """Raise `UsageError` if a target still has a process."""
-    up = [node for node in wipe.targets if node in with_process]
+    up = [node for node in wipe.targets if node in nodes_with_process]
     if up:
-        raise UsageError(f"{_with_verb(up)} still running: use 'crash' before 'wipe'")
+        raise UsageError(f"{_subject_with_verb(up)} still running: use 'crash' before 'wipe'")
 
 
 def check_transfer(transfer: model.Transfer, roster: Roster) -> None:
@@ -91,5 +93,6 @@ def check_replace(change: model.Replace, view: ClusterView) -> None:
         raise UsageError(f"cannot replace {change.targets[0]}: it is not a voter")
 
 
-def _with_verb(nodes: Sequence[NodeId]) -> str:
+def _subject_with_verb(nodes: Sequence[NodeId]) -> str:
+    """Return "n1 is" or "n1, n2 are"."""
     return f"{', '.join(nodes)} {'are' if len(nodes) > 1 else 'is'}"

@@ -23,7 +23,7 @@ from cluster.telemetry.script.schedule import executed_command
 VALUES_MAX = 20  # distinct values of a repeated `get`
 NO_RESPONSE = CommandResult(CommandOutcome.NO_RESPONSE, "no response before the run ended")
 NOT_RUN = CommandResult(CommandOutcome.NOT_RUN, "the run ended before this line was reached")
-_PRECEDENCE = (
+_OUTCOME_PRECEDENCE = (
     CommandOutcome.MISSED,
     CommandOutcome.MET,
     CommandOutcome.DONE,
@@ -40,27 +40,27 @@ class LineResult(msgspec.Struct):
     """All executions of one script line."""
 
     line: ScriptLine
-    counts: dict[CommandOutcome, int] = {}
-    first: dict[CommandOutcome, CommandResult] = {}  # the first result with each outcome
-    values: dict[str | None, int] = {}  # how often a `get` read each value
+    outcome_counts: dict[CommandOutcome, int] = {}
+    first_results: dict[CommandOutcome, CommandResult] = {}  # the first result with each outcome
+    read_values: dict[str | None, int] = {}  # how often a `get` read each value
 
     def add(self, result: CommandResult) -> None:
-        self.counts[result.outcome] = self.counts.get(result.outcome, 0) + 1
-        self.first.setdefault(result.outcome, result)
+        self.outcome_counts[result.outcome] = self.outcome_counts.get(result.outcome, 0) + 1
+        self.first_results.setdefault(result.outcome, result)
         if result.outcome is CommandOutcome.DONE and self._is_read:
             self._count_value(result.value, 1)
 
     def merge(self, other: LineResult) -> None:
         """Add the executions of the same line in another run."""
-        for outcome, count in other.counts.items():
-            self.counts[outcome] = self.counts.get(outcome, 0) + count
-            self.first.setdefault(outcome, other.first[outcome])
-        for value, count in other.values.items():
+        for outcome, count in other.outcome_counts.items():
+            self.outcome_counts[outcome] = self.outcome_counts.get(outcome, 0) + count
+            self.first_results.setdefault(outcome, other.first_results[outcome])
+        for value, count in other.read_values.items():
             self._count_value(value, count)
 
     def _count_value(self, value: str | None, count: int) -> None:
-        if value in self.values or len(self.values) < VALUES_MAX:
-            self.values[value] = self.values.get(value, 0) + count
+        if value in self.read_values or len(self.read_values) < VALUES_MAX:
+            self.read_values[value] = self.read_values.get(value, 0) + count
 
     @property
     def _is_read(self) -> bool:
@@ -69,7 +69,9 @@ class LineResult(msgspec.Struct):
     @property
     def overall(self) -> CommandResult:
         """The result that represents the whole line."""
-        return next((self.first[outcome] for outcome in _PRECEDENCE if outcome in self.first), NOT_RUN)
+        return next(
+            (self.first_results[outcome] for outcome in _OUTCOME_PRECEDENCE if outcome in self.first_results), NOT_RUN
+        )
 
     def describe(self) -> str:
         """Return the line with its overall result, for an error message."""
@@ -77,20 +79,20 @@ class LineResult(msgspec.Struct):
 
     def document(self) -> dict[str, Any]:
         """Return the entry of this line in a JSON report."""
-        occurred = [outcome for outcome in _PRECEDENCE if outcome in self.counts]
+        occurred = [outcome for outcome in _OUTCOME_PRECEDENCE if outcome in self.outcome_counts]
         entry: dict[str, Any] = {
             "line": self.line.number,
             "at_s": self.line.at_us / SECOND,
             "text": self.line.text,
             "outcome": self.overall.outcome.value,
             "detail": self.overall.detail,
-            "counts": {outcome.value: self.counts[outcome] for outcome in occurred},
-            "details": {outcome.value: self.first[outcome].detail for outcome in occurred},
+            "counts": {outcome.value: self.outcome_counts[outcome] for outcome in occurred},
+            "details": {outcome.value: self.first_results[outcome].detail for outcome in occurred},
         }
-        if self._is_read and CommandOutcome.DONE in self.counts:
+        if self._is_read and CommandOutcome.DONE in self.outcome_counts:
             entry["value"] = self.overall.value
-            entry["values"] = [{"value": value, "count": count} for value, count in self.values.items()]
-            entry["values_truncated"] = sum(self.values.values()) < self.counts[CommandOutcome.DONE]
+            entry["values"] = [{"value": value, "count": count} for value, count in self.read_values.items()]
+            entry["values_truncated"] = sum(self.read_values.values()) < self.outcome_counts[CommandOutcome.DONE]
         return entry
 
 
@@ -114,7 +116,7 @@ class ScriptResults:
         for index, known in enumerate(self._results):
             result = LineResult(known.line)
             result.merge(known)
-            if not result.counts:
+            if not result.outcome_counts:
                 result.add(NO_RESPONSE if index in self._started else NOT_RUN)
             results.append(result)
         return results

@@ -27,7 +27,7 @@ class RunVerdict(msgspec.Struct, frozen=True):
 
 
 def derive_verdict(
-    lines: Sequence[LineResult], *, violated: bool, environment: str = "", unknown: str = ""
+    line_results: Sequence[LineResult], *, violated: bool, environment_error: str = "", inconclusive_reason: str = ""
 ) -> RunVerdict:
     """Return the exit code and reason for the first of these that applies.
 
@@ -38,22 +38,22 @@ def derive_verdict(
 
     Args:
         violated: Whether a safety check failed.
-        environment: A description of an environment failure, if any.
-        unknown: The reason why the checks are inconclusive, if they are.
+        environment_error: A description of an environment failure, if any.
+        inconclusive_reason: The reason why the checks are inconclusive, if they are.
     """
-    if missed := [line for line in lines if line.overall.outcome is CommandOutcome.MISSED]:
+    if missed := [line for line in line_results if line.overall.outcome is CommandOutcome.MISSED]:
         return RunVerdict(ExitCode.VIOLATION, f"missed: {_describe_first(missed)}")
     if violated:
         return RunVerdict(ExitCode.VIOLATION)
-    if environment:
-        return RunVerdict(ExitCode.ENVIRONMENT, environment)
-    if unknown:
-        return RunVerdict(ExitCode.UNKNOWN, unknown)
-    if unsuccessful := [line for line in lines if not line.overall.outcome.succeeded]:
+    if environment_error:
+        return RunVerdict(ExitCode.ENVIRONMENT, environment_error)
+    if inconclusive_reason:
+        return RunVerdict(ExitCode.UNKNOWN, inconclusive_reason)
+    if unsuccessful := [line for line in line_results if not line.overall.outcome.succeeded]:
         return RunVerdict(ExitCode.UNKNOWN, f"not executed: {_describe_first(unsuccessful)}")
     return RunVerdict(ExitCode.PASS)
 
 
-def _describe_first(lines: Sequence[LineResult]) -> str:
-    more = f" (and {len(lines) - 1} more in the report)" if len(lines) > 1 else ""
-    return lines[0].describe() + more
+def _describe_first(line_results: Sequence[LineResult]) -> str:
+    more = f" (and {len(line_results) - 1} more in the report)" if len(line_results) > 1 else ""
+    return line_results[0].describe() + more

@@ -15,7 +15,7 @@ from cluster.telemetry.turns import (
     FIELDS,
     HEARTBEAT,
     HEARTBEAT_RESPONSE,
-    NEW_NODE,
+    INITIAL_FIELD_VALUES,
     PRE_VOTE,
     REQUEST_VOTE,
     START,
@@ -76,7 +76,7 @@ def test_final_traced_values_match_the_node_state(run: tuple[RunTrace, SteppedRu
 
 def test_field_change_starts_from_the_previous_value(run: tuple[RunTrace, SteppedRun]) -> None:
     trace, _ = run
-    now = {node: dict(zip(FIELDS, NEW_NODE, strict=True)) for node in {turn.node for turn in trace.turns}}
+    now = {node: dict(zip(FIELDS, INITIAL_FIELD_VALUES, strict=True)) for node in {turn.node for turn in trace.turns}}
     for turn in trace.turns:
         for changed in turn.changed:
             assert changed.before != changed.after
@@ -88,7 +88,7 @@ def test_election_is_traced_with_its_messages_and_fault() -> None:
     trace, _ = traced_run(PAUSED)
     first, second = election_wins(trace)[:2]
     assert second.input_kind == VOTE_RESPONSE
-    assert {second.node, second.sender} <= set(second.why.split())
+    assert {second.node, second.sender} <= set(second.role_change_reasons.split())
     asked = trace.cause_of(second)
     assert asked is not None
     assert asked.input_kind == "disk"  # a vote is sent once it is durable

@@ -207,7 +207,7 @@ def test_rejection_leads_to_the_change_that_its_rule_read(seed):
 def test_entry_behind_a_partition_lists_each_follower():
     trace, course = traced_run(PARTITIONED)
     old = election_wins(trace)[0].node
-    index = next(turn for turn in trace.turns if turn.node == old and turn.truncated is not None).truncated[0]
+    index = next(turn.truncated_range[0] for turn in trace.turns if turn.node == old and turn.truncated_range)
     healed = next(one.step for one in trace.events if isinstance(one.event, FaultEnded))
     answer = explain_commit(trace, old, index, healed)
     assert (

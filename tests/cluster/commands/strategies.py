@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from cluster.commands import model
 from cluster.commands.dialect import incident_dialect
-from cluster.commands.line_reader import LEASE_MAX_US
+from cluster.commands.line_reader import DURATION_MAX_US
 from cluster.commands.normalization import strip_zero_width
 from cluster.commands.settings import setting_sections
 from cluster.commands.tuning import TUNABLE_FIELDS
@@ -23,11 +23,11 @@ atoms = st.one_of(
     st.integers(1, 99).map(lambda place: f"followers.{place}"),
 )
 targets = st.lists(atoms, min_size=1, max_size=5, unique=True).map(tuple)
-for_us = st.one_of(st.just(0), st.integers(1, LEASE_MAX_US))
+for_us = st.one_of(st.just(0), st.integers(1, DURATION_MAX_US))
 new_nodes = st.lists(st.integers(1, 100).map(lambda number: f"n{number}"), min_size=1, max_size=3, unique=True).map(
     tuple
 )
-lengths_us = st.integers(1, LEASE_MAX_US)
+lengths_us = st.integers(1, DURATION_MAX_US)
 links = st.builds(model.Links, targets, st.one_of(st.just(()), targets))
 # Typeable words: no controls, lone surrogates or whitespace, and no invisible character at either end.
 letters = st.characters(exclude_categories=("Cc", "Cs", "Zs", "Zl", "Zp"))
@@ -112,7 +112,7 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
     model.SetSetting: toggle_settings(),
     model.Tune: tunings(),
     model.Every: st.tuples(
-        st.integers(100_000, LEASE_MAX_US),
+        st.integers(100_000, DURATION_MAX_US),
         for_us,
         st.one_of(
             st.builds(model.Pause, targets=targets, for_us=for_us),

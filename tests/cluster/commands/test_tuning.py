@@ -77,12 +77,12 @@ def test_change_affects_exactly_the_declared_settings(field):
     old, new = (asdict(policy.gossip) | asdict(policy.detect) for policy in (before, after))
     assert {name for name in old if old[name] != new[name]} == set(settings_changed_by(changes))
     assert Tuning.from_policy(before).changed_fields(Tuning.from_policy(after)) == (field.name,)
-    assert Tuning.from_policy(after).text(field.name) == field.examples[-1]
+    assert Tuning.from_policy(after).format_value(field.name) == field.examples[-1]
 
 
 @pytest.mark.parametrize("policy", PROFILES.values(), ids=PROFILES)
 def test_returning_to_an_interval_restores_the_profile(policy):
-    original = Tuning.from_policy(policy).text("interval")
+    original = Tuning.from_policy(policy).format_value("interval")
     assert with_tuning(policy, [("interval", "20ms"), ("interval", "7s"), ("interval", original)]) == policy
 
 

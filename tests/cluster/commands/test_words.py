@@ -20,13 +20,13 @@ from cluster.core.errors import UsageError
 
 def test_symbols_are_separate_tokens_unless_disabled() -> None:
     assert split("a|b > c") == [Word("a", 1), Word("|", 2), Word("b", 3), Word(">", 5), Word("c", 7)]
-    assert split("a|b > c", signs=False) == [Word("a|b", 1), Word(">", 5), Word("c", 7)]
+    assert split("a|b > c", split_separators=False) == [Word("a|b", 1), Word(">", 5), Word("c", 7)]
 
 
 @given(st.text(max_size=50), st.booleans())
 def test_word_column_matches_its_position(text: str, signs: bool) -> None:
     try:
-        words = split(text, signs=signs)
+        words = split(text, split_separators=signs)
     except UsageError:
         assert not text.replace("\t", "").isprintable()
         return

@@ -39,7 +39,7 @@ def test_lease_describes_its_fault() -> None:
         "crash n2 for 5s",
         "crash leader for 5s",
     )
-    assert (lease.by, lease.targets, lease.began_us, lease.until_us) == ("ada", ("n2",), 3 * S, 8 * S)
+    assert (lease.client_name, lease.targets, lease.began_us, lease.until_us) == ("ada", ("n2",), 3 * S, 8 * S)
     assert lease.residue == MEMORY_LOST
     assert _grant(leases, "pause n1").residue == ""
 
@@ -56,7 +56,7 @@ def test_lease_without_a_duration_expires_by_default() -> None:
 def test_lease_expires_exactly_at_its_deadline() -> None:
     leases = LeaseTable()
     lease = _grant(leases, "isolate n1 for 1s", now=5)
-    assert leases.deadline() == 5 + S
+    assert leases.next_deadline() == 5 + S
     assert leases.expired(4 + S) == ()
     assert leases.expired(5 + S) == (lease,)
 
@@ -66,7 +66,7 @@ def test_expired_leases_are_reported_in_deadline_order() -> None:
     for text in ("pause n1 3s", "pause n2 1s", "pause n3 2s", "pause n4 9s"):
         _grant(leases, text)
     assert [lease.text for lease in leases.expired(3 * S)] == ["pause n2 for 1s", "pause n3 for 2s", "pause n1 for 3s"]
-    assert leases.deadline() == S
+    assert leases.next_deadline() == S
 
 
 def test_freeze_suspends_deadlines() -> None:
@@ -75,7 +75,7 @@ def test_freeze_suspends_deadlines() -> None:
     leases.freeze(2 * S)
     during = _grant(leases, "pause n2 1s", now=60 * S)
     assert leases.frozen
-    assert leases.deadline() is None
+    assert leases.next_deadline() is None
     assert leases.expired(900 * S) == ()
     leases.freeze(70 * S)  # freezing again has no effect
     moved = {lease.id: lease.until_us for lease in leases.thaw(100 * S)}
@@ -106,9 +106,9 @@ def test_node_stays_paused_until_its_last_pause_ends() -> None:
     leases = LeaseTable()
     one, other = _grant(leases, "pause n1"), _grant(leases, "pause n1,n2")
     leases.end(one.id)
-    assert (leases.paused("n1"), leases.paused("n2"), leases.paused("n3")) == (True, True, False)
+    assert (leases.is_paused("n1"), leases.is_paused("n2"), leases.is_paused("n3")) == (True, True, False)
     leases.end(other.id)
-    assert not leases.paused("n1")
+    assert not leases.is_paused("n1")
 
 
 def test_link_recovers_when_its_last_partition_ends() -> None:
@@ -146,7 +146,7 @@ def test_crash_removes_a_node_from_its_pauses() -> None:
         (both.id, ("n2",), "pause n2 for 7s", 7 * S)
     ]
     assert [lease.id for lease in leases.active()] == [both.id, crash.id]
-    assert leases.crashed("n3")  # releasing pauses does not release a crash
+    assert leases.is_crashed("n3")  # releasing pauses does not release a crash
     assert leases.release(model.Pause, ("n1",)) == ([], [])
 
 
@@ -296,16 +296,16 @@ class Overlap(RuleBasedStateMachine):
     @invariant()
     def the_next_deadline_is_that_of_the_least_time_left(self) -> None:
         if self.leases.frozen:
-            assert self.leases.deadline() is None
+            assert self.leases.next_deadline() is None
         else:
-            assert self.leases.deadline() == (self.now + min(self.left_us.values()) if self.left_us else None)
+            assert self.leases.next_deadline() == (self.now + min(self.left_us.values()) if self.left_us else None)
 
     @invariant()
     def what_holds_is_what_some_lease_says(self) -> None:
         for node in ROSTER.nodes:
             pauses = [x for x in self.known.values() if isinstance(x.command, model.Pause) and node in x.targets]
             crashes = [x for x in self.known.values() if isinstance(x.command, model.Crash) and node in x.targets]
-            assert (self.leases.paused(node), self.leases.crashed(node)) == (bool(pauses), bool(crashes))
+            assert (self.leases.is_paused(node), self.leases.is_crashed(node)) == (bool(pauses), bool(crashes))
         assert self.leases.plan().links == compose(lease.plan for lease in self.known.values()).links
 
 
@@ -320,5 +320,5 @@ def test_ending_all_leases_leaves_no_state(texts: list[str]) -> None:
     for lease in leases.active():
         leases.end(lease.id)
     assert len(leases) == 0
-    assert (leases.plan().links, leases.plan().nodes, leases.deadline()) == ((), (), None)
-    assert not any(leases.paused(node) or leases.crashed(node) for node in ROSTER.nodes)
+    assert (leases.plan().links, leases.plan().nodes, leases.next_deadline()) == ((), (), None)
+    assert not any(leases.is_paused(node) or leases.is_crashed(node) for node in ROSTER.nodes)

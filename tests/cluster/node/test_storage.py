@@ -78,8 +78,8 @@ async def disk(tmp_path: Path) -> AsyncIterator[Disk]:
 async def test_writes_complete_in_order_and_are_durable(disk: Disk) -> None:
     disk.write(*range(1, 101))
     assert disk.storage.busy_us(true_us()) >= 0
-    await disk.until(lambda: disk.is_durable[-1:] == [100])
-    assert disk.is_durable == sorted(disk.is_durable)
+    await disk.until(lambda: disk.durable[-1:] == [100])
+    assert disk.durable == sorted(disk.durable)
     assert disk.storage.busy_us(true_us()) == 0
     assert disk.storage.fsync_us() > 0
     disk.close()
@@ -90,7 +90,7 @@ async def test_fast_disk_is_written_on_the_event_loop(disk: Disk, monkeypatch: p
     monkeypatch.setattr(storage_module, "SLOW_WRITE_US", 60 * SECOND)
     disk.write(1, 2, 3)
     assert disk.at_once
-    assert disk.is_durable == [3]
+    assert disk.durable == [3]
     disk.close()
     assert disk.recover() == 3
 
@@ -101,7 +101,7 @@ async def test_thread_takes_over_after_a_slow_write(disk: Disk, monkeypatch: pyt
     assert disk.at_once
     disk.write(2)
     assert not disk.at_once
-    await disk.until(lambda: disk.is_durable == [1, 2])
+    await disk.until(lambda: disk.durable == [1, 2])
 
 
 async def test_new_segment_is_created_by_the_thread(disk: Disk, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -110,15 +110,15 @@ async def test_new_segment_is_created_by_the_thread(disk: Disk, monkeypatch: pyt
     for token in (1, 2):
         disk.storage.submit(Persist(token, None, None, token, (big,)), true_us())
         assert disk.storage.write() == (token if token == 1 else 0)
-    await disk.until(lambda: disk.is_durable == [2])
+    await disk.until(lambda: disk.durable == [2])
     assert len(list(disk.directory.glob("wal-*.log"))) == 2
 
 
 async def test_busy_caller_gets_an_asynchronous_completion(disk: Disk) -> None:
     disk.storage.submit(Persist(1, None, None, 1, (Entry(1, 1, b"x"),)), true_us())
     assert disk.storage.write(use_thread=True) == 0
-    assert disk.is_durable == []
-    await disk.until(lambda: disk.is_durable == [1])
+    assert disk.durable == []
+    await disk.until(lambda: disk.durable == [1])
 
 
 async def test_no_write_overtakes_those_queued_for_the_thread(disk: Disk) -> None:
@@ -127,7 +127,7 @@ async def test_no_write_overtakes_those_queued_for_the_thread(disk: Disk) -> Non
     disk.storage.set_fault("ok", 0)
     disk.write(2)
     assert not disk.at_once
-    await disk.until(lambda: disk.is_durable[-1:] == [2])
+    await disk.until(lambda: disk.durable[-1:] == [2])
     disk.close()
     assert disk.recover() == 2
 
@@ -136,15 +136,15 @@ async def test_queued_writes_are_group_committed(disk: Disk) -> None:
     """Fifty writes that queue up behind a slow disk need only two group commits."""
     disk.storage.set_fault("slow", 50 * MS)
     disk.write(*range(1, 51))
-    await disk.until(lambda: disk.is_durable[-1:] == [50])
-    assert len(disk.is_durable) <= 3
+    await disk.until(lambda: disk.durable[-1:] == [50])
+    assert len(disk.durable) <= 3
 
 
 async def test_slow_disk_delays_completion(disk: Disk) -> None:
     disk.storage.set_fault("slow", 60 * MS)
     began = true_us()
     disk.write(1)
-    await disk.until(lambda: disk.is_durable == [1])
+    await disk.until(lambda: disk.durable == [1])
     assert true_us() - began >= 60 * MS
 
 
@@ -155,17 +155,17 @@ async def test_hung_disk_completes_nothing_until_healed(disk: Disk) -> None:
     other = Disk(disk.directory / "other")
     other.storage.set_fault("slow", 30 * MS)
     other.write(1)
-    await other.until(lambda: other.is_durable == [1])
+    await other.until(lambda: other.durable == [1])
     other.storage.close()
-    assert disk.is_durable == []
+    assert disk.durable == []
     assert disk.storage.busy_us(true_us()) >= 30 * MS
     disk.storage.set_fault("ok", 0)
-    await disk.until(lambda: disk.is_durable[-1:] == [2])
+    await disk.until(lambda: disk.durable[-1:] == [2])
 
 
 async def test_writes_queued_on_a_hung_disk_are_lost_on_exit(disk: Disk) -> None:
     disk.write(1)
-    await disk.until(lambda: disk.is_durable == [1])
+    await disk.until(lambda: disk.durable == [1])
     disk.storage.set_fault("hang", 0)
     disk.write(2)
     disk.close()
@@ -177,17 +177,17 @@ async def test_failing_disk_warns_acks_nothing_and_recovers_when_healed(disk: Di
     disk.write(1)
     await disk.until(lambda: len(disk.complaints) == 1)
     assert "input/output" in disk.complaints[0]
-    assert disk.is_durable == []
+    assert disk.durable == []
     assert disk.failures == []
     disk.storage.set_fault("ok", 0)
-    await disk.until(lambda: disk.is_durable == [1])
+    await disk.until(lambda: disk.durable == [1])
 
 
 async def test_healed_slow_disk_completes_immediately(disk: Disk) -> None:
     disk.storage.set_fault("slow", 3_600 * SECOND)
     disk.write(1)
     disk.storage.set_fault("ok", 0)
-    await disk.until(lambda: disk.is_durable == [1])
+    await disk.until(lambda: disk.durable == [1])
 
 
 async def test_io_error_is_fatal(disk: Disk) -> None:
@@ -199,7 +199,7 @@ async def test_io_error_is_fatal(disk: Disk) -> None:
     await disk.until(lambda: disk.failures != [])
     assert "No space left" in disk.failures[0]
     disk.write(2)
-    assert disk.is_durable == []
+    assert disk.durable == []
 
 
 async def test_write_queue_is_bounded(disk: Disk, monkeypatch: pytest.MonkeyPatch) -> None:

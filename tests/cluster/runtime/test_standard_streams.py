@@ -29,4 +29,4 @@ def test_slow_reader_of_a_non_blocking_pipe_receives_everything() -> None:
     with os.fdopen(reading, encoding="utf-8") as file:
         assert list(file) == LINES
     writer.join()
-    assert raw.lost == ""
+    assert raw.write_error == ""

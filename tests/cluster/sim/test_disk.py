@@ -30,10 +30,10 @@ def entry(index: int, size: int = 10) -> Persist:
 def test_write_is_durable_only_after_completion() -> None:
     bench = Bench()
     bench.disk.submit(entry(1))
-    assert bench.is_durable == []
+    assert bench.durable == []
     assert not bench.disk.idle
     bench.tick()
-    assert bench.is_durable == [1]
+    assert bench.durable == [1]
     assert bench.disk.idle
     assert len(bench.disk.recover().entries) == 1
 
@@ -44,7 +44,7 @@ def test_writes_submitted_during_a_write_are_batched() -> None:
         bench.disk.submit(entry(index))
     bench.tick()
     bench.tick()
-    assert bench.is_durable == [1, 3]
+    assert bench.durable == [1, 3]
     assert bench.due == []
 
 
@@ -63,7 +63,7 @@ def test_crash_keeps_durable_entries_and_any_prefix_of_the_rest() -> None:
         assert [len(e.data) for e in recovered.entries] == [10, *[700] * (len(recovered.entries) - 1)]
         kept.add(len(recovered.entries))
         bench.tick()
-        assert bench.is_durable == [1, 2], "a crashed process receives no completion"
+        assert bench.durable == [1, 2], "a crashed process receives no completion"
     assert kept == {2, 3, 4, 5}
 
 
@@ -74,7 +74,7 @@ def test_hung_disk_resumes_when_healed_and_loses_pending_writes_in_a_crash() -> 
     assert bench.due == []
     bench.disk.set_fault("ok", 0)
     bench.tick()
-    assert bench.is_durable == [1]
+    assert bench.durable == [1]
     bench.disk.set_fault("hang", 0)
     bench.disk.submit(entry(2))
     bench.disk.crash()

@@ -19,7 +19,7 @@ from cluster.session.live import LiveSession, LostSupervisor
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import CommandDone, Event, FaultBegan
 from cluster.telemetry.fold import fold
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.view import ClusterView
 
 DEADLINE_S = 60.0  # generous: on a loaded machine a lab can be ten times slower
@@ -60,7 +60,8 @@ class Listener:
         except TimeoutError as late:
             nodes = self.view.nodes.values()
             late.add_note(
-                f"{[(n.node, n.process, n.reason, n.last_warning) for n in nodes]}, leader {leader_of(self.view)}"
+                f"{[(n.node, n.process, n.reason, n.last_warning) for n in nodes]}, "
+                f"leader {find_running_leader(self.view)}"
             )
             raise
         return self.view
@@ -105,7 +106,7 @@ class Listener:
 
 def standing(view: ClusterView) -> bool:
     """Return whether all nodes are up and there is a leader."""
-    return leader_of(view) is not None and all(node.process == "up" for node in view.nodes.values())
+    return find_running_leader(view) is not None and all(node.process == "up" for node in view.nodes.values())
 
 
 class Labs:

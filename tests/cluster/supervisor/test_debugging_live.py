@@ -22,7 +22,7 @@ from cluster.session.live_debugger import LiveDebugger, open_live_debugger
 from cluster.supervisor.profiles import PROFILES
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import ClockGap, Event, RoleReported
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 from tests.cluster.node.lab import poll_until
 from tests.cluster.supervisor.labs import Labs, ProcessWatcher, children_of, state_of
 from tests.marks import exhaustive_except
@@ -56,7 +56,7 @@ async def debugger(labs: Labs) -> AsyncIterator[RecordingDebugger]:
 
 
 async def test_breakpoint_stops_a_node_before_it_reads_the_message(debugger: RecordingDebugger) -> None:
-    old = leader_of(debugger.view)
+    old = find_running_leader(debugger.view)
     await debugger.execute("break on RequestVote with term > 1")
     await debugger.execute("crash leader")
     (stands,) = (await debugger.execute("go")).text
@@ -70,7 +70,7 @@ async def test_breakpoint_stops_a_node_before_it_reads_the_message(debugger: Rec
 
     await debugger.execute("break off")
     await debugger.execute("continue 2s")
-    assert leader_of(debugger.view) not in (None, old)
+    assert find_running_leader(debugger.view) not in (None, old)
     assert (await debugger.execute(f"show {caught} term")).text == (f"{caught}  term 2",)
 
 

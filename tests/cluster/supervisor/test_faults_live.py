@@ -20,7 +20,7 @@ from cluster.telemetry.events import (
     RoleReported,
     SuspicionChanged,
 )
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.view import ClusterView
 from tests.cluster.supervisor.labs import Labs, children_of, parent_of, standing, state_of
 
@@ -64,13 +64,13 @@ async def test_crash_ends_the_pause_and_undo_restarts_the_node(labs: Labs) -> No
 
 async def test_externally_killed_node_is_reported_and_can_be_restarted(labs: Labs) -> None:
     lab = await labs.open()
-    victim = leader_of(lab.view)
+    victim = find_running_leader(lab.view)
     assert victim is not None
     os.kill(lab.view.nodes[victim].pid, signal.SIGKILL)
     view = await lab.until(lambda view: _process(view, victim) == "down")
     assert view.nodes[victim].reason == "SIGKILL from outside"
     assert not view.faults  # an external kill is not an injected fault
-    await lab.until(lambda view: leader_of(view) not in (None, victim))
+    await lab.until(lambda view: find_running_leader(view) not in (None, victim))
     await lab.order(f"restart {victim}")
     await lab.until(standing)
 
@@ -127,7 +127,7 @@ async def test_node_restarted_during_a_partition_stays_isolated(labs: Labs) -> N
     view = await lab.until(lambda view: (state := view.nodes["n3"].state) and dict(state.dropped).get("n1", 0) > 0)
     assert [known.fault.kind for known in view.faults.values()] == ["isolate"]
     await lab.order("heal")
-    view = await lab.until(lambda view: (state := view.nodes["n3"].state) and state.leader == leader_of(view))
+    view = await lab.until(lambda view: (state := view.nodes["n3"].state) and state.leader == find_running_leader(view))
     assert view.sides == (("n1", "n2", "n3"),)
 
 
@@ -136,7 +136,7 @@ async def test_deposed_leader_loses_no_acknowledged_write(labs: Labs) -> None:
     await lab.until(lambda view: view.ops and view.ops.ok > 20)
     cut = await lab.fault("cut leader | rest")
     old = cut.targets[0]
-    await lab.until(lambda view: leader_of(view) not in (None, old))
+    await lab.until(lambda view: find_running_leader(view) not in (None, old))
     await lab.until(lambda view, ok=lab.view.ops.ok if lab.view.ops else 0: view.ops and view.ops.ok > ok + 20)
     await lab.order(f"heal {cut.id}")
     await lab.until(lambda view: view.acked)
@@ -215,9 +215,9 @@ async def test_put_get_and_workload_rate_commands(labs: Labs) -> None:
 
 async def test_transfer_moves_leadership(labs: Labs) -> None:
     lab = await labs.open()
-    target = next(node for node in lab.view.nodes if node != leader_of(lab.view))
+    target = next(node for node in lab.view.nodes if node != find_running_leader(lab.view))
     await lab.order(f"transfer {target}")
-    await lab.until(lambda view: leader_of(view) == target)
+    await lab.until(lambda view: find_running_leader(view) == target)
     assert (await lab.ask(f"transfer {target}")).answer == f"{target} is already the leader"
 
 

@@ -9,7 +9,7 @@ from cluster.core.types import SECOND
 from cluster.supervisor.profiles import PROFILES
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import ClockGap, RoleReported, SuspicionChanged
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 from tests.cluster.supervisor.labs import Labs
 from tui.widgets.drawing.node_glyphs import display_states
 
@@ -45,11 +45,11 @@ async def test_freeze_and_thaw_do_not_disturb_the_cluster(labs: Labs, cut: str) 
 
 async def test_freeze_on_election_shows_the_stale_and_the_new_leader(labs: Labs) -> None:
     lab = await labs.open(LabSpec(nodes=5, seed=13, policy=STEADY))
-    old = leader_of(lab.view)
+    old = find_running_leader(lab.view)
     await lab.order("to role leader")
     await lab.order("cut leader,followers.1 | rest")
     view = await lab.until(lambda view: view.freeze_duration_us > SECOND)
-    new = leader_of(view)
+    new = find_running_leader(view)
     assert new != old
     assert new is not None
     leader = view.nodes[new].state

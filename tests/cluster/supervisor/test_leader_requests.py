@@ -38,7 +38,7 @@ class FakeNodes:
 
 @pytest.fixture
 async def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[FakeLab]:
-    monkeypatch.setattr(leader_requests, "RETRY_US", 100)
+    monkeypatch.setattr(leader_requests, "RETRY_INTERVAL_US", 100)
     async with fake_lab(tmp_path) as lab:
         group(lab, THREE, 1)
         yield lab

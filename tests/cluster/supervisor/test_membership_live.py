@@ -9,7 +9,7 @@ import pytest
 
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import AckedCounted
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.view import ClusterView
 from tests.cluster.supervisor.labs import Labs, Listener
 
@@ -38,11 +38,11 @@ async def test_node_is_added_and_the_leader_is_removed(labs: Labs) -> None:
     view = await lab.until(lambda view: _has_voters(view, "n1", "n2", "n3", "n4"))
     assert view.lab is not None
     assert (view.lab.nodes, view.lab.quorum) == (("n1", "n2", "n3", "n4"), 3)
-    old = leader_of(view)
+    old = find_running_leader(view)
     assert old is not None
     await lab.order("remove leader")
     rest = {"n1", "n2", "n3", "n4"} - {old}
-    view = await lab.until(lambda view: _has_voters(view, *rest) and leader_of(view) in rest)
+    view = await lab.until(lambda view: _has_voters(view, *rest) and find_running_leader(view) in rest)
     view = await lab.until(lambda view: view.nodes[old].state is not None and view.nodes[old].state.role == "observer")
     # The clients find the new leader, and no write is lost.
     before = view.ops.ok if view.ops else 0
@@ -56,8 +56,10 @@ async def test_node_is_added_and_the_leader_is_removed(labs: Labs) -> None:
 async def test_crashed_voter_is_replaced_in_one_change(labs: Labs) -> None:
     lab = await open_serving_lab(labs, LabSpec(nodes=4, voters=3, clients=2))
     await lab.fault("crash n3")
-    await lab.until(lambda view: view.nodes["n3"].process == "down" and leader_of(view) not in (None, "n3"))
-    await lab.until(lambda view: view.group is not None and view.group.committed and view.group.node == leader_of(view))
+    await lab.until(lambda view: view.nodes["n3"].process == "down" and find_running_leader(view) not in (None, "n3"))
+    await lab.until(
+        lambda view: view.group is not None and view.group.committed and view.group.node == find_running_leader(view)
+    )
     await lab.order("replace n3 n4")
     await lab.until(lambda view: _has_voters(view, "n1", "n2", "n4"))
     # After its restart, n3 is no longer a voter.
@@ -72,7 +74,7 @@ async def test_crashed_voter_is_replaced_in_one_change(labs: Labs) -> None:
 async def test_clients_find_the_leader_after_all_initial_voters_are_gone(labs: Labs) -> None:
     lab = await open_serving_lab(labs, LabSpec(nodes=2, voters=1, clients=2))
     await lab.order("replace n1 n2")
-    await lab.until(lambda view: _has_voters(view, "n2") and leader_of(view) == "n2")
+    await lab.until(lambda view: _has_voters(view, "n2") and find_running_leader(view) == "n2")
     await lab.order("crash n1")
     # While the leader is paused, no initial voter is left to redirect the clients.
     await lab.order("pause n2 1200ms")
@@ -93,7 +95,7 @@ async def test_two_nodes_added_concurrently_both_join(labs: Labs) -> None:
 @pytest.mark.exhaustive
 async def test_change_waits_for_the_next_leader(labs: Labs) -> None:
     lab = await open_serving_lab(labs, LabSpec(nodes=4, voters=3, clients=1))
-    old = leader_of(lab.view)
+    old = find_running_leader(lab.view)
     await lab.order("crash leader")
     await lab.order(f"replace {old} n4")
     await lab.until(lambda view: _has_voters(view, *{"n1", "n2", "n3", "n4"} - {old}))
@@ -104,13 +106,13 @@ async def test_membership_survives_a_lab_restart(labs: Labs, tmp_path: Path) -> 
     spec = LabSpec(nodes=1, clients=1, data_dir=str(tmp_path))
     lab = await open_serving_lab(labs, spec)
     await lab.order("replace n1 n2")
-    await lab.until(lambda view: _has_voters(view, "n2") and leader_of(view) == "n2")
+    await lab.until(lambda view: _has_voters(view, "n2") and find_running_leader(view) == "n2")
     await lab.order("put colour blue")
     await lab.session.close(end=True)
     await lab.over()
     again = await open_serving_lab(labs, spec)
     assert again.view.lab is not None
-    assert (again.view.lab.nodes, leader_of(again.view)) == (("n1", "n2"), "n2")
+    assert (again.view.lab.nodes, find_running_leader(again.view)) == (("n1", "n2"), "n2")
     assert (await again.order("get colour")).answer.startswith("colour = blue (n2")
 
 

@@ -11,7 +11,7 @@ from cluster.causes.trace import RunTrace
 from cluster.causes.why import explain_turn
 from cluster.clock.monotonic import now_us
 from cluster.telemetry.control import LabSpec, TraceBatch
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.view import ClusterView
 from tests.cluster.causes.runs import election_wins
 from tests.cluster.supervisor.labs import Labs
@@ -21,7 +21,7 @@ pytestmark = pytest.mark.processes
 
 def _all_follow(view: ClusterView) -> bool:
     """Return whether all nodes know the leader. A node that never knew it would not notice its crash."""
-    leader = leader_of(view)
+    leader = find_running_leader(view)
     return leader is not None and all(
         node.state is not None and node.state.leader == leader for node in view.nodes.values()
     )
@@ -32,10 +32,10 @@ async def test_election_is_traced_back_to_the_leader_crash(labs: Labs) -> None:
     heard: list[TraceBatch] = []
     lab.session.subscribe_to_trace(heard.append)
     view = await lab.until(_all_follow)
-    old = leader_of(view)
+    old = find_running_leader(view)
     await lab.order(f"crash {old}")
-    view = await lab.until(lambda view: leader_of(view) not in (None, old))
-    new = leader_of(view)
+    view = await lab.until(lambda view: find_running_leader(view) not in (None, old))
+    new = find_running_leader(view)
     await lab.order("messages off")
     await lab.order("put colour blue")  # by then, every node has received the previous command
     count = len(heard)
@@ -73,4 +73,4 @@ async def test_buffered_reports_reach_a_later_subscriber(labs: Labs) -> None:
     await lab.order("put colour blue")
     batches: list[TraceBatch] = []
     lab.session.subscribe_to_trace(batches.append)
-    assert leader_of(view) in {batch.node for batch in batches}
+    assert find_running_leader(view) in {batch.node for batch in batches}

@@ -8,7 +8,7 @@ from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import ClockGap, NodeState, RoleReported, SuspicionChanged
 from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.view import ClusterView
 from tests.cluster.supervisor.labs import Labs, Listener, standing
 
@@ -36,7 +36,7 @@ async def message_rate(lab: Listener, for_us: Micros) -> float:
 async def measure_failover(lab: Listener) -> tuple[Micros, Micros]:
     """Return the failover time, and the silence before a conviction, both in lab time."""
     since = len(lab.heard)
-    old = leader_of(lab.view)
+    old = find_running_leader(lab.view)
     cut = await lab.fault("cut leader,followers.1 | rest")
 
     def happened() -> tuple[RoleReported, SuspicionChanged] | None:

@@ -10,7 +10,7 @@ from cluster.core.raft.membership import Membership
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry import events as e
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.fold import RULES, fold, fold_all
+from cluster.telemetry.fold import HANDLERS, fold, fold_all
 from cluster.telemetry.view import (
     CHECKS_MAX,
     CLIENTS_MAX,
@@ -18,7 +18,7 @@ from cluster.telemetry.view import (
     FAULTS_MAX,
     LEADER_TERMS_MAX,
     LOG_LINES_MAX,
-    SERIES_MAX,
+    SAMPLES_MAX,
     ClusterView,
 )
 from tests.tui import sample_raft_gossip
@@ -81,7 +81,7 @@ def test_repeated_fault_event_updates_the_deadline_without_a_log_line() -> None:
 
 
 def test_every_event_has_exactly_one_rule() -> None:
-    assert set(RULES) == set(get_args(e.Event))
+    assert set(HANDLERS) == set(get_args(e.Event))
 
 
 def test_new_leader_ends_the_previous_leader_term() -> None:
@@ -194,7 +194,7 @@ def test_view_is_bounded() -> None:
     reigns = [leads("n1", term, term) for term in range(1, 1_500)]
     beats = [e.Heartbeat(at * 500_000, 0) for at in range(1, 1_000)]
     view = folded(*reigns, *beats)
-    assert (len(view.log), len(view.leader_terms), len(view.series)) == (LOG_LINES_MAX, LEADER_TERMS_MAX, SERIES_MAX)
+    assert (len(view.log), len(view.leader_terms), len(view.series)) == (LOG_LINES_MAX, LEADER_TERMS_MAX, SAMPLES_MAX)
     assert view.log_total == 1_500
 
 

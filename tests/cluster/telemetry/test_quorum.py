@@ -59,7 +59,7 @@ def test_leaderless_status_depends_on_whether_an_election_can_succeed() -> None:
 
 def test_each_partition_side_has_its_own_status() -> None:
     view = fold_all(sample.healthy(), sample.cut(sample.ZERO + 60 * SECOND, 1, ("n1", "n2", "n4"), ("n3", "n5")))
-    assert [(quorum.status, quorum.count) for quorum in quorum_statuses(view)] == [(NO_LEADER, 3), (NO_QUORUM, 2)]
+    assert [(quorum.status, quorum.voter_count) for quorum in quorum_statuses(view)] == [(NO_LEADER, 3), (NO_QUORUM, 2)]
 
 
 def test_stalled_writes_are_reported_although_nodes_look_healthy() -> None:

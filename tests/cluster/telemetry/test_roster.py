@@ -8,7 +8,7 @@ from cluster.core.types import NodeId
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.roster import build_roster, leader_of
+from cluster.telemetry.roster import build_roster, find_running_leader
 from cluster.telemetry.view import EMPTY, ClusterView
 from tests.cluster.telemetry.sample_events import fault, opened, process, role, state, up
 
@@ -51,7 +51,7 @@ def _view(*events: e.Event) -> ClusterView:
     ],
 )
 def test_leader_is_derived_from_events(events: list[e.Event], leader: NodeId | None) -> None:
-    assert leader_of(_view(*events)) == leader
+    assert find_running_leader(_view(*events)) == leader
 
 
 def test_roster_tracks_processes_faults_and_partitions() -> None:

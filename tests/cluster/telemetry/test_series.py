@@ -6,10 +6,10 @@ import pytest
 
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.view import EMPTY, SAMPLE_US, Sample
+from cluster.telemetry.view import EMPTY, SAMPLE_INTERVAL_US, Sample
 from tests.cluster.telemetry.sample_events import opened, ops, process, role, state, up
 
-HALF = SAMPLE_US
+HALF = SAMPLE_INTERVAL_US
 
 
 def _series(*events: e.Event) -> tuple[Sample, ...]:

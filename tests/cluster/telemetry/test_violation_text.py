@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.telemetry.events import CheckStatusChanged
-from cluster.telemetry.histories import client_of, first_process
+from cluster.telemetry.histories import client_of_process, first_process_number
 from cluster.telemetry.violation_text import describe_check
 from cluster.telemetry.violations import ViolationDetail
 
@@ -14,11 +14,11 @@ def violated(detail):
 
 @pytest.mark.parametrize(("client", "life"), [("c1", 1), ("c4", 7), ("c99", 3)])
 def test_process_number_identifies_its_client(client, life):
-    assert client_of(first_process(client, life) + 12) == client
+    assert client_of_process(first_process_number(client, life) + 12) == client
 
 
 def test_operation_is_described_with_short_names():
-    detail = ViolationDetail(("n4",), "2ab5e1/3392/k2", ("c4.1.28",), "read", first_process("c2", 1))
+    detail = ViolationDetail(("n4",), "2ab5e1/3392/k2", ("c4.1.28",), "read", first_process_number("c2", 1))
     assert describe_check(violated(detail)) == "c2 read 'c4.1.28' from k2 on n4: no linearizable order exists"
 
 

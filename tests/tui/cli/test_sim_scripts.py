@@ -63,7 +63,7 @@ def test_known_script_has_its_exit_code(sim, known):
 
 
 def test_known_outcomes_catch_a_planted_evaluator_bug(sim, monkeypatch):
-    monkeypatch.setattr(expectation.ExpectationCheck, "_find_stall", lambda self, now_us: "")
+    monkeypatch.setattr(expectation.ExpectationCheck, "_describe_write_stall", lambda self, now_us: "")
     known = KnownScript("writes", "for", "all down", "400ms", "at")
     code, report = sim(known.text, "--calm")
     with pytest.raises(AssertionError):

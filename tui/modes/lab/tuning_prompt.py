@@ -19,7 +19,7 @@ _FIELD_NAMES = tuple(TUNABLE_FIELDS)
 
 def selectable_values(field: TunableField, tuning: Tuning) -> list[str]:
     """Return the field's typical values and its current one. Quantities are in ascending order."""
-    current = tuning.text(field.name)
+    current = tuning.format_value(field.name)
     if current in field.examples:
         return list(field.examples)
     return sorted((*field.examples, current), key=field.parse)
@@ -28,7 +28,7 @@ def selectable_values(field: TunableField, tuning: Tuning) -> list[str]:
 def build_prompt(field_name: str, tuning: Tuning) -> Prompt:
     """Return the prompt for one setting. `Prompt.value` holds `field_name`, not the setting's value."""
     field = TUNABLE_FIELDS[field_name]
-    current = tuning.text(field_name)
+    current = tuning.format_value(field_name)
     values = "".join(f"[{value}]" if value == current else f" {value} " for value in selectable_values(field, tuning))
     position = f"{_FIELD_NAMES.index(field_name) + 1}/{len(_FIELD_NAMES)}"
     return Prompt(TUNE_COMMAND, f"tune {position} {field_name}:  {values}", field_name, hints(field.help, KEYS_HINT))
@@ -57,7 +57,7 @@ class TuningPrompt:
             self.open(tuning)
         elif key in ("left", "right"):
             values = selectable_values(TUNABLE_FIELDS[prompt.value], tuning)
-            index = values.index(tuning.text(prompt.value)) + (1 if key == "right" else -1)
+            index = values.index(tuning.format_value(prompt.value)) + (1 if key == "right" else -1)
             if 0 <= index < len(values):
                 self._send(f"tune {prompt.value} {values[index]}")
         elif key == "e":

@@ -5,7 +5,7 @@ from __future__ import annotations
 from cluster.core.types import NodeId
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import CheckStatusChanged
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.traffic import NodeTraffic
 from cluster.telemetry.view import ClusterView
 
@@ -15,7 +15,7 @@ _PROCESS_STATES = {"down": "dead", "paused": "paused", "starting": "starting"}
 def find_leader(view: ClusterView) -> NodeId | None:
     """Return the inferred leader. A freeze pauses all processes, but does not end the leader's term."""
     if not view.frozen:
-        return leader_of(view)
+        return find_running_leader(view)
     return next((term.node for term in reversed(view.leader_terms) if not term.ended_us), None)
 
 

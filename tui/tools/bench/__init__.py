@@ -1,7 +1,8 @@
 """The benchmarks of `faultline bench`.
 
 Each benchmark is a module in `suites` and needs no registration. It provides a docstring (its help text),
-`PARAMETERS` (its click options), and `measure(tell, **parameters) -> Report`, where `tell` prints a progress line.
+`PARAMETERS` (its click options), and `measure(report_progress, **parameters) -> Report`. The first argument is a
+function that prints a progress line.
 
 Invariants:
 - Benchmarks measure the unmodified product, which has no benchmark-only hooks.

@@ -9,14 +9,14 @@ import re
 import sys
 
 from cluster.core.errors import EnvironmentFailed
-from tui.tools.bench.pilot import EFFECT_TIMEOUT_S, START_TIMEOUT_S, Latencies, environment, press
+from tui.tools.bench.pilot import EFFECT_TIMEOUT_S, START_TIMEOUT_S, Latencies, dashboard_environment, time_key_press
 from tui.tools.bench.process_tree import DashboardProcesses, cpu_percent_by_role
 from tui.tools.bench.screen import Screen
 from tui.tools.bench.terminal import ScreenCondition, Terminal
 
 SETTLE_S = 1.0  # the wait for the screen to settle before a phase
-THINK_S = 0.2  # the pause between key presses
-FEW_ROWS = 4  # how far the cursor moves down from the first row before keys are timed
+KEY_PAUSE_S = 0.2  # the pause between key presses
+START_ROW_OFFSET = 4  # how far the cursor moves down from the first row before keys are timed
 # A typical keyboard repeat rate.
 REPEATS_PER_S = 30
 DOWN = "\x1b[B"
@@ -24,12 +24,12 @@ UP = "\x1b[A"
 HOME = "\x1b[H"
 END = "\x1b[F"
 ENTER = "\r"
-KEY_HELD = "4 time, ↓ held"  # the report's label for the phase in which an arrow key is held down
-_MESSAGE = re.compile(r"message (m\d+)")
+KEY_HELD_LABEL = "4 time, ↓ held"  # the report's label for the phase in which an arrow key is held down
+_SELECTED_MESSAGE = re.compile(r"message (m\d+)")
 
 
-def measure_time_screen(
-    nodes: int, size: tuple[int, int], for_s: float, presses: int
+def measure_timeline(
+    node_count: int, size: tuple[int, int], duration_s: float, presses: int
 ) -> tuple[dict[str, dict[str, float]], Latencies]:
     """Return the CPU use per phase in percent of a core, and the key latencies in ms."""
     command = [
@@ -40,11 +40,11 @@ def measure_time_screen(
         "debug",
         "--live",
         "-n",
-        str(nodes),
+        str(node_count),
         "--for",
-        f"{for_s + 4 * SETTLE_S:.0f}s",
+        f"{duration_s + 4 * SETTLE_S:.0f}s",
     ]
-    terminal = Terminal(command, environment(), *size)
+    terminal = Terminal(command, dashboard_environment(), *size)
     try:
         if terminal.until(_is_frozen, START_TIMEOUT_S) is None:
             title = " ".join(terminal.current_screen().row(0).split())
@@ -54,29 +54,29 @@ def measure_time_screen(
         keys: Latencies = {}
         terminal.type(" ")
         terminal.read_for(SETTLE_S)
-        before = processes.usage()
-        terminal.read_for(for_s)
-        cpu["4 time"] = cpu_percent_by_role(before, processes.usage())
+        before = processes.read_cpu_usage()
+        terminal.read_for(duration_s)
+        cpu["4 time"] = cpu_percent_by_role(before, processes.read_cpu_usage())
         if terminal.until(_is_frozen, START_TIMEOUT_S) is None:
             raise EnvironmentFailed("the cluster did not freeze again after the measurement")
         terminal.read_for(SETTLE_S)  # let the cursor move to the point where the cluster froze
         # Go to the first election, because some keys have no effect at either end of the timeline.
-        for key in (HOME, *FEW_ROWS * (DOWN,)):
+        for key in (HOME, *START_ROW_OFFSET * (DOWN,)):
             terminal.type(key)
-            terminal.read_for(THINK_S)
+            terminal.read_for(KEY_PAUSE_S)
         for number in range(presses):
             back = number % 2 == 1
             for name, key in (("time: row", UP if back else DOWN), ("time: message", "," if back else ".")):
                 keys.setdefault(name, []).append(
-                    press(terminal, key, _moved_from(_selection(terminal.current_screen())))
+                    time_key_press(terminal, key, _selection_differs_from(_read_selection(terminal.current_screen())))
                 )
-                terminal.read_for(THINK_S)
+                terminal.read_for(KEY_PAUSE_S)
         arrow = _seek_steady_traffic(terminal)
-        before = processes.usage()
-        for _ in range(round(for_s * REPEATS_PER_S)):
+        before = processes.read_cpu_usage()
+        for _ in range(round(duration_s * REPEATS_PER_S)):
             terminal.type(arrow)
             terminal.read_for(1 / REPEATS_PER_S)
-        cpu[KEY_HELD] = cpu_percent_by_role(before, processes.usage())
+        cpu[KEY_HELD_LABEL] = cpu_percent_by_role(before, processes.read_cpu_usage())
         return cpu, keys
     finally:
         terminal.type("qq")
@@ -89,8 +89,8 @@ def _seek_steady_traffic(terminal: Terminal) -> str:
     The timeline collapses such traffic into one row. If the run ends with a collapsed row, expand it first.
     """
     terminal.type(END)
-    terminal.read_for(THINK_S)  # the screen may still show an earlier collapsed row as selected
-    if terminal.until(_on_collapsed_row, 2 * THINK_S) is None:
+    terminal.read_for(KEY_PAUSE_S)  # the screen may still show an earlier collapsed row as selected
+    if terminal.until(_on_collapsed_row, 2 * KEY_PAUSE_S) is None:
         return UP
     terminal.type(ENTER)
     if terminal.until(lambda screen: not _on_collapsed_row(screen), EFFECT_TIMEOUT_S) is None:
@@ -106,11 +106,11 @@ def _is_frozen(screen: Screen) -> bool:
     return "live cluster: FROZEN" in screen.row(0)
 
 
-def _moved_from(here: tuple[str, str]) -> ScreenCondition:
-    return lambda screen: _selection(screen) != here
+def _selection_differs_from(previous_selection: tuple[str, str]) -> ScreenCondition:
+    return lambda screen: _read_selection(screen) != previous_selection
 
 
-def _selection(screen: Screen) -> tuple[str, str]:
+def _read_selection(screen: Screen) -> tuple[str, str]:
     """Return the cursor's row and the selected message. Several messages can share a row."""
-    chosen = _MESSAGE.search("\n".join(screen.rows))
+    chosen = _SELECTED_MESSAGE.search("\n".join(screen.rows))
     return next((f"{y} {row}" for y, row in enumerate(screen.rows) if "▸" in row), ""), chosen[1] if chosen else ""

@@ -35,11 +35,11 @@ class GossipCluster:
         on_step: Called with the result of each step of each node.
     """
 
-    def __init__(self, size: int, policy: GossipPolicy, seed: int) -> None:
+    def __init__(self, node_count: int, policy: GossipPolicy, seed: int) -> None:
         self.now_us: Micros = 0
         self.link_fault: LinkFault | None = None
         self.on_step: StepListener = lambda node, ready: None
-        self.nodes = tuple(f"n{number}" for number in range(1, size + 1))
+        self.nodes = tuple(f"n{number}" for number in range(1, node_count + 1))
         self._policy = policy
         self._rng = SeededRng(seed, "network")
         self._queue: list[tuple[Micros, int, NodeId, GossipInput]] = []
@@ -49,12 +49,12 @@ class GossipCluster:
         self._gossip: dict[NodeId, Gossip] = {}
         everyone = Ack2(tuple(EndpointState(node, _GENERATION).full_delta() for node in self.nodes))
         for node in self.nodes:
-            gossip = Gossip(node, self.nodes, _GENERATION, policy, SeededRng(seed, node), nodes_max=size)
+            gossip = Gossip(node, self.nodes, _GENERATION, policy, SeededRng(seed, node), nodes_max=node_count)
             gossip.step(GossipReceived(node, everyone), 0)
             self._gossip[node] = gossip
             self._schedule(self._rng.randrange(policy.interval_us), node, Tick())
 
-    def retune(self, policy: GossipPolicy) -> None:
+    def set_policy(self, policy: GossipPolicy) -> None:
         self._policy = policy
         for gossip in self._gossip.values():
             gossip.retune(policy)

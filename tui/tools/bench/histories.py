@@ -35,7 +35,7 @@ class HistorySpec(msgspec.Struct, frozen=True):
     unknown_probability: float = 0.0
 
 
-class _Key:
+class _KeySimulation:
     """One key and its clients. Each operation takes effect atomically between its invocation and its response."""
 
     def __init__(self, spec: HistorySpec, key: int, rng: random.Random) -> None:
@@ -45,30 +45,30 @@ class _Key:
         self._free = [f"{key}.{client}" for client in range(spec.clients)]
         self._pending: list[list[Any]] = []  # [process, f, value, (outcome, result) or None while not applied]
         self._state: str | None = None
-        self._written = self._lost = 0
-        self.left = spec.operations // spec.keys
+        self._written = self._indeterminate_count = 0
+        self.operations_left = spec.operations // spec.keys
 
     @property
-    def busy(self) -> bool:
-        return bool(self._pending) or self.left > 0
+    def has_more_records(self) -> bool:
+        return bool(self._pending) or self.operations_left > 0
 
     def next_record(self) -> dict[str, Any]:
         """Return the next invocation or response record."""
         while True:
-            if self._free and self.left and (not self._pending or self._rng.random() < 0.5):
-                return self._begin()
+            if self._free and self.operations_left and (not self._pending or self._rng.random() < 0.5):
+                return self._invoke()
             operation = self._rng.choice(self._pending)
             if operation[3] is not None:
-                return self._end(operation, *operation[3])
+                return self._complete(operation, *operation[3])
             if operation[1] not in ("read", "get") and self._rng.random() < self._spec.unknown_probability:
-                return self._end(operation, "info", operation[2])
+                return self._complete(operation, "info", operation[2])
             operation[3] = self._apply(operation[1], operation[2])
 
-    def _begin(self) -> dict[str, Any]:
+    def _invoke(self) -> dict[str, Any]:
         process = self._free.pop(self._rng.randrange(len(self._free)))
         f = self._rng.choice(self._spec.operation_types)
         self._written += 1
-        self.left -= 1
+        self.operations_left -= 1
         new = f"<{self._written}>"
         value: Any = new
         if f in ("read", "get"):
@@ -91,38 +91,40 @@ class _Key:
             self._state = value
         return "ok", value
 
-    def _end(self, operation: list[Any], kind: str, value: Any) -> dict[str, Any]:
+    def _complete(self, operation: list[Any], kind: str, value: Any) -> dict[str, Any]:
         self._pending.remove(operation)
         process, f = operation[:2]
         record = {"type": kind, "process": process, "f": f, "key": self._name, "value": value}
         if kind == "info":
-            self._lost += 1
-            process = f"{process.partition('+')[0]}+{self._lost}"
+            self._indeterminate_count += 1
+            process = f"{process.partition('+')[0]}+{self._indeterminate_count}"
         self._free.append(process)
         return record
 
 
 def generate_history(spec: HistorySpec, seed: int) -> str:
     """Generate a history as JSON lines."""
-    return "".join(msgspec.json.encode(record).decode() + "\n" for record in _records(spec, random.Random(seed)))
+    return "".join(
+        msgspec.json.encode(record).decode() + "\n" for record in _generate_records(spec, random.Random(seed))
+    )
 
 
-def _records(spec: HistorySpec, rng: random.Random) -> Iterator[dict[str, Any]]:
-    keys = [_Key(spec, key, rng) for key in range(spec.keys)]
+def _generate_records(spec: HistorySpec, rng: random.Random) -> Iterator[dict[str, Any]]:
+    keys = [_KeySimulation(spec, key, rng) for key in range(spec.keys)]
     while keys:
         key = rng.choice(keys)
         yield key.next_record()
-        if not key.busy:
+        if not key.has_more_records:
             keys.remove(key)
 
 
-def concurrent_history(operations: int, seed: int) -> str:
+def generate_concurrent_history(operation_count: int, seed: int) -> str:
     """Generate a register history in which all operations overlap: reads, writes and CAS, with unique values."""
     rng = random.Random(seed)
     state: str | None = None
     begun: list[dict[str, Any]] = []
     ended: list[dict[str, Any]] = []
-    for process in range(operations):
+    for process in range(operation_count):
         f = rng.choice(("read", "write", "cas"))
         new = f"u{process}"
         value: Any = {"read": None, "write": new, "cas": [state, new]}[f]

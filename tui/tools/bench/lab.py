@@ -48,7 +48,7 @@ class BenchLab:
     async def submit(self, text: str) -> None:
         await self._session.submit(text)
 
-    async def until(self, condition: Callable[[ClusterView], bool], description: str, timeout_s: float) -> None:
+    async def require(self, condition: Callable[[ClusterView], bool], description: str, timeout_s: float) -> None:
         """Wait like `wait_for`, but raise `EnvironmentFailed` on a timeout too."""
         if not await self.wait_for(condition, description, timeout_s):
             raise EnvironmentFailed(f"timed out after {timeout_s:g} s waiting for {description}")

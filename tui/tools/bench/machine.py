@@ -21,7 +21,7 @@ def describe_machine() -> dict[str, Any]:
         "system": describe_system(),
         "python": f"{platform.python_implementation()} {platform.python_version()}",
         "compiled": native.STATE == native.USED,
-        "libraries": {name: version for name in LIBRARIES if (version := _version(name))},
+        "libraries": {name: version for name in LIBRARIES if (version := _package_version(name))},
         "load_before": round(os.getloadavg()[0], 2),
     }
 
@@ -34,7 +34,7 @@ def format_machine(machine: dict[str, Any]) -> str:
     return f"{hardware}, {machine['system']}, {python}, {libraries}, load {machine['load_before']}"
 
 
-def _version(name: str) -> str:
+def _package_version(name: str) -> str:
     try:
         return importlib.metadata.version(name)
     except importlib.metadata.PackageNotFoundError:

@@ -14,7 +14,7 @@ LIST_ITEMS_MAX: Final = 20
 LOSS_MAX: Final = 0.75
 
 
-class Size(click.ParamType[tuple[int, int]]):
+class TerminalSize(click.ParamType[tuple[int, int]]):
     """A terminal size such as `200x50`, parsed as (columns, lines)."""
 
     name = "size"
@@ -28,7 +28,7 @@ class Size(click.ParamType[tuple[int, int]]):
         return int(found.group(1)), int(found.group(2))
 
 
-class Numbers(click.ParamType[tuple[int, ...]]):
+class PositiveIntegers(click.ParamType[tuple[int, ...]]):
     """A list of positive integers such as `1,16,64`."""
 
     name = "numbers"

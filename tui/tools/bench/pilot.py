@@ -24,8 +24,8 @@ KEY_INTERVAL_S = 0.06
 
 Latencies = dict[str, list[float | None]]  # milliseconds by action; None for a timeout
 
-_BRACKETS = re.compile(r"\[([^\] ]*)\]")
-_CURSOR = re.compile(r"▸.\s+(n\d+)\b")
+_NODE_GLYPHS = re.compile(r"\[([^\] ]*)\]")
+_SELECTED_ROW = re.compile(r"▸.\s+(n\d+)\b")
 
 
 class StartupTimes(msgspec.Struct, frozen=True):
@@ -39,17 +39,17 @@ class StartupTimes(msgspec.Struct, frozen=True):
 class Pilot:
     """Launches `faultline live` with further `options` in a terminal of `columns` × `lines`, and operates it."""
 
-    def __init__(self, nodes: int, voters: int, columns: int, lines: int, *options: str) -> None:
-        self._nodes = nodes
-        command = [sys.executable, "-P", "-m", "tui", "live", "--nodes", str(nodes), "--voters", str(voters)]
-        self.terminal = Terminal([*command, *options], environment(), columns, lines)
+    def __init__(self, node_count: int, voter_count: int, columns: int, lines: int, *options: str) -> None:
+        self._nodes = node_count
+        command = [sys.executable, "-P", "-m", "tui", "live", "--nodes", str(node_count), "--voters", str(voter_count)]
+        self.terminal = Terminal([*command, *options], dashboard_environment(), columns, lines)
 
     def start(self) -> StartupTimes:
         """Wait for the dashboard to be ready. On a timeout, raise `EnvironmentFailed` with the screen's text."""
         conditions: dict[str, ScreenCondition] = {
             "its first frame": lambda screen: any("NODES" in row for row in screen.rows),
             "a leader": lambda screen: "★" in node_glyphs(screen),
-            "all nodes": self._ready,
+            "all nodes": self._is_ready,
         }
         seen_s: dict[str, float] = {}
 
@@ -69,13 +69,13 @@ class Pilot:
             )
         return StartupTimes(*(1_000 * (seen_s[label] - self.terminal.began_s) for label in conditions))
 
-    def _ready(self, screen: Screen) -> bool:
+    def _is_ready(self, screen: Screen) -> bool:
         """Return whether the screen shows all nodes running and a leader."""
         strip = node_glyphs(screen)
         return len(strip) == self._nodes and "★" in strip and not set(strip) & set("◌✖‖")
 
-    def press(self, keys: str, condition: ScreenCondition) -> float | None:
-        return press(self.terminal, keys, condition)
+    def time_key_press(self, keys: str, condition: ScreenCondition) -> float | None:
+        return time_key_press(self.terminal, keys, condition)
 
     def quit(self) -> None:
         """Quit with the keyboard. The second `q` confirms."""
@@ -83,7 +83,7 @@ class Pilot:
         self.terminal.close()
 
 
-def press(terminal: Terminal, keys: str, condition: ScreenCondition) -> float | None:
+def time_key_press(terminal: Terminal, keys: str, condition: ScreenCondition) -> float | None:
     """Type `keys`, and return the ms from the last key until the screen meets `condition`.
 
     An escape sequence counts as one key. Return None if the effect does not appear within `EFFECT_TIMEOUT_S`.
@@ -106,16 +106,16 @@ def press(terminal: Terminal, keys: str, condition: ScreenCondition) -> float | 
 
 def node_glyphs(screen: Screen) -> str:
     """Return one state glyph per node, such as ★ for the leader, from the brackets in the screen's second row."""
-    return "".join(_BRACKETS.findall(screen.row(1)))
+    return "".join(_NODE_GLYPHS.findall(screen.row(1)))
 
 
 def selected_node(screen: Screen) -> str:
     """Return the selected node in the node table, or "" if none is visible."""
-    found = next(filter(None, (_CURSOR.search(row) for row in screen.rows)), None)
+    found = next(filter(None, (_SELECTED_ROW.search(row) for row in screen.rows)), None)
     return found.group(1) if found else ""
 
 
-def environment() -> dict[str, str]:
+def dashboard_environment() -> dict[str, str]:
     """Return the environment for a dashboard process: a true-colour UTF-8 terminal, and this copy of faultline."""
     root = str(Path(__file__).resolve().parents[3])
     path = os.pathsep.join(filter(None, (root, os.environ.get("PYTHONPATH", ""))))

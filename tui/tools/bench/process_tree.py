@@ -14,7 +14,7 @@ import psutil
 ROLES = ("front", "supervisor", "zygote", "cluster")
 
 
-class Usage(msgspec.Struct, frozen=True):
+class CpuUsage(msgspec.Struct, frozen=True):
     """CPU seconds used so far, by role.
 
     "front" is the UI process, "supervisor" manages the lab, "zygote" forks the lab's processes, "cluster" is the nodes
@@ -41,15 +41,15 @@ class DashboardProcesses:
             "bench": [psutil.Process()],
         }
 
-    def usage(self) -> Usage:
+    def read_cpu_usage(self) -> CpuUsage:
         """Return the CPU time used so far. Processes that have exited count as zero."""
         at_s = time.monotonic()
-        busy_s = _machine_s()
-        cpu_s = {role: sum(_cpu_s(process) for process in members) for role, members in self._members.items()}
-        return Usage(at_s, {**cpu_s, "others": busy_s - sum(cpu_s.values())})
+        busy_s = _machine_cpu_s()
+        cpu_s = {role: sum(_process_cpu_s(process) for process in members) for role, members in self._members.items()}
+        return CpuUsage(at_s, {**cpu_s, "others": busy_s - sum(cpu_s.values())})
 
 
-def cpu_percent_by_role(before: Usage, after: Usage) -> dict[str, float]:
+def cpu_percent_by_role(before: CpuUsage, after: CpuUsage) -> dict[str, float]:
     """Return each role's CPU use between two readings, in percent of a core.
 
     Results are clamped at zero, because the kernel counts in ticks and "others" is a difference.
@@ -58,13 +58,13 @@ def cpu_percent_by_role(before: Usage, after: Usage) -> dict[str, float]:
     return {role: max(0.0, round(100 * (after.cpu_s[role] - before.cpu_s[role]) / span_s, 1)) for role in after.cpu_s}
 
 
-def _machine_s() -> float:
+def _machine_cpu_s() -> float:
     """Return the busy seconds of all cores since boot."""
     times = psutil.cpu_times()
     return float(sum(times) - times.idle - getattr(times, "iowait", 0.0) - getattr(times, "guest", 0.0))
 
 
-def _cpu_s(process: psutil.Process) -> float:
+def _process_cpu_s(process: psutil.Process) -> float:
     try:
         times = process.cpu_times()
     except psutil.NoSuchProcess:

@@ -24,9 +24,9 @@ from cluster.session.live import LiveSession
 from cluster.session.server_spec import NO_WORKLOAD, build_server_spec
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.traffic import RUNNING
-from tui.tools.bench.baselines.etcd import put_load
+from tui.tools.bench.baselines.etcd import run_put_load
 from tui.tools.bench.baselines.interface import LoadResult
 
 IN_FLIGHT: Final = 64  # puts, when measuring throughput; latency is measured with one
@@ -72,10 +72,10 @@ async def measure_overhead(for_us: Micros) -> Overhead:
 
 def compare(latency_rounds: Sequence[Round], throughput_rounds: Sequence[Round]) -> Overhead:
     """Summarize the rounds. Raise `EnvironmentFailed` if a put failed, or if none completed in some round."""
-    if any(result.failed or not result.done for pair in (*latency_rounds, *throughput_rounds) for result in pair):
+    if any(result.failed or not result.succeeded for pair in (*latency_rounds, *throughput_rounds) for result in pair):
         raise EnvironmentFailed("etcd stalled or failed puts during the benchmark; retry on a less busy machine")
     latencies = [[median(result.latencies_us) / MS for result in pair] for pair in latency_rounds]
-    rates = [[result.done / result.took_s for result in pair] for pair in throughput_rounds]
+    rates = [[result.succeeded / result.elapsed_s for result in pair] for pair in throughput_rounds]
     return Overhead(
         direct_latency_ms=median(direct for direct, _ in latencies),
         proxied_latency_ms=median(proxied for _, proxied in latencies),
@@ -122,11 +122,11 @@ class _Lab:
 
     async def load(self, in_flight: int) -> LoadResult:
         view = self._view
-        leader = next((server for server in view.servers if server.node == leader_of(view)), None)
+        leader = next((server for server in view.servers if server.node == find_running_leader(view)), None)
         if leader is None or view.closed:
             raise EnvironmentFailed(view.traffic.failure or view.closed or "the cluster has no leader")
         port = int(leader.client_address.removeprefix(f"{LOOPBACK}:"))
-        return await put_load(port, in_flight, _ROUND_US / SECOND, warm_up_s=_WARM_UP_S)
+        return await run_put_load(port, in_flight, _ROUND_US / SECOND, warm_up_s=_WARM_UP_S)
 
 
 @asynccontextmanager

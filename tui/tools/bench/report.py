@@ -21,14 +21,14 @@ class Target(msgspec.Struct, frozen=True):
     at_least: bool = False
 
     @property
-    def met(self) -> bool:
+    def is_met(self) -> bool:
         return self.measured >= self.limit if self.at_least else self.measured <= self.limit
 
-    def document(self) -> dict[str, Any]:
-        return {**msgspec.to_builtins(self), "met": self.met}
+    def build_document(self) -> dict[str, Any]:
+        return {**msgspec.to_builtins(self), "met": self.is_met}
 
-    def line(self) -> str:
-        mark = "✓" if self.met else "✗"
+    def format_line(self) -> str:
+        mark = "✓" if self.is_met else "✗"
         relation = "≥" if self.at_least else "≤"
         return f"  {mark} {self.label:<58} {self.measured:8.2f} {self.unit:<3} (target {relation} {self.limit:g})"
 
@@ -56,21 +56,21 @@ def summarise(values: Sequence[float], timed_out: int = 0) -> Summary:
     """Compute the nearest-rank quantiles of a non-empty sample. Each quantile is a measured value."""
     ordered = sorted(values)
     assert ordered, "nothing was measured"
-    p50, p90, p99, most = (round(_rank(ordered, share), 1) for share in (0.5, 0.9, 0.99, 1.0))
+    p50, p90, p99, most = (round(_nearest_rank_quantile(ordered, share), 1) for share in (0.5, 0.9, 0.99, 1.0))
     return Summary(len(ordered), p50, p90, p99, most, timed_out)
 
 
-def _rank(ordered: Sequence[float], share: float) -> float:
-    return ordered[max(0, -(-int(share * 1_000) * len(ordered) // 1_000) - 1)]
+def _nearest_rank_quantile(ordered: Sequence[float], fraction: float) -> float:
+    return ordered[max(0, -(-int(fraction * 1_000) * len(ordered) // 1_000) - 1)]
 
 
 def table(heading: Sequence[str], rows: Sequence[Sequence[str]]) -> list[str]:
     """Format a table with the first column aligned left and the others aligned right."""
     widths = [max(len(row[column]) for row in (heading, *rows)) for column in range(len(heading))]
-    return ["  " + "  ".join(_padded(row, widths)) for row in (heading, *rows)]
+    return ["  " + "  ".join(_pad_row(row, widths)) for row in (heading, *rows)]
 
 
-def _padded(row: Sequence[str], widths: Sequence[int]) -> list[str]:
+def _pad_row(row: Sequence[str], widths: Sequence[int]) -> list[str]:
     return [
         cell.ljust(width) if place == 0 else cell.rjust(width)
         for place, (cell, width) in enumerate(zip(row, widths, strict=True))

@@ -17,7 +17,7 @@ _TOKEN = re.compile(
     re.DOTALL,
 )
 # An incomplete escape sequence is discarded once it has this many characters.
-UNFINISHED_MAX = 4_096
+INCOMPLETE_ESCAPE_CHARS_MAX = 4_096
 
 
 class Screen:
@@ -50,9 +50,9 @@ class Screen:
             elif token["final"] is not None:
                 self._execute_escape(token["final"], token["parameters"])
             elif token["control"] is not None:
-                self._control(token["control"])
+                self._execute_control(token["control"])
         rest = text[end:]
-        self._unfinished = rest if len(rest) < UNFINISHED_MAX else ""
+        self._unfinished = rest if len(rest) < INCOMPLETE_ESCAPE_CHARS_MAX else ""
 
     def _print(self, text: str) -> None:
         if self._y < self.lines:
@@ -69,7 +69,7 @@ class Screen:
         elif final == "K" and self._y < self.lines:
             self._cells[self._y][self._x :] = " " * max(0, self.columns - self._x)
 
-    def _control(self, control: str) -> None:
+    def _execute_control(self, control: str) -> None:
         if control == "\n":
             self._y += 1
         elif control == "\r":

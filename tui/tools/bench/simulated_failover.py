@@ -15,24 +15,24 @@ from cluster.sim.world import World
 
 # Election timeout ranges in ms, from figure 16 of the Raft paper.
 TIMEOUT_RANGES_MS: Final = ((150, 150), (150, 155), (150, 200), (150, 300), (12, 24))
-SETTLED_US: Final[Micros] = 2 * SECOND  # the time that the cluster runs before the leader can fail
+WARM_UP_US: Final[Micros] = 2 * SECOND  # the time that the cluster runs before the leader can fail
 # With a fixed election timeout, split votes can repeat indefinitely.
 FAILOVER_MAX_US: Final[Micros] = 30 * SECOND
 STEPS_MAX: Final = 5_000_000
 
 
-def failover_us(fault_type: str, timeout_range_ms: tuple[int, int], seed: int, nodes: int) -> Micros:
+def simulate_failover_us(fault_type: str, timeout_range_ms: tuple[int, int], seed: int, node_count: int) -> Micros:
     """Return the time from the leader's failure to the next leader, at most `FAILOVER_MAX_US`.
 
     `fault_type` is "crash" or "pause". `timeout_range_ms` is the minimum and the maximum election timeout.
     """
     least, most = (bound * MS for bound in timeout_range_ms)
-    at_us = SETTLED_US + random.Random(seed).randrange(least)
+    at_us = WARM_UP_US + random.Random(seed).randrange(least)
     schedule = (f"at {at_us / SECOND:.6f} {fault_type} leader for 60s",)
     world = World(
         Setup(
             seed=seed,
-            nodes=nodes,
+            nodes=node_count,
             faults=(),
             schedule=schedule,
             calm=True,

@@ -27,7 +27,7 @@ import psutil
 from cluster.core.errors import EnvironmentFailed
 from scenarios.drill.history import load_all
 from scenarios.drill.team import RESPONDERS_MAX
-from tui.tools.bench.pilot import environment
+from tui.tools.bench.pilot import dashboard_environment
 from tui.tools.bench.report import Progress, Report, Summary, Target, summarise, table
 
 SEED = 1
@@ -190,7 +190,7 @@ async def _run_host(home: Path, incident: str, batches: int) -> AsyncIterator[as
         stdin=asyncio.subprocess.PIPE,
         stdout=asyncio.subprocess.DEVNULL,
         stderr=asyncio.subprocess.PIPE,
-        env={**environment(), "XDG_STATE_HOME": os.fspath(home)},
+        env={**dashboard_environment(), "XDG_STATE_HOME": os.fspath(home)},
     )
     try:
         yield host

@@ -76,9 +76,9 @@ class Terminal:
             at_s = time.monotonic()
         return at_s
 
-    def read_for(self, for_s: float) -> None:
-        """Read output for `for_s` seconds. Parsing is deferred until the screen is needed."""
-        deadline_s = time.monotonic() + for_s
+    def read_for(self, duration_s: float) -> None:
+        """Read output for `duration_s` seconds. Parsing is deferred until the screen is needed."""
+        deadline_s = time.monotonic() + duration_s
         while self._read(deadline_s):
             pass
 

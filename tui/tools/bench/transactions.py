@@ -15,7 +15,7 @@ _ACTIVE_KEYS = 10  # the number of keys in use at any time
 _WRITES_PER_KEY_MAX = 16  # after this many writes, a key is replaced by a new one
 _STEPS_MAX = 4
 _INDEFINITE_RATIO = 0.01  # the share of transactions that end with an unknown outcome ("info")
-_STALE_TRANSACTIONS = 50  # the age, in commits, of the snapshot that `stale` isolation reads
+_STALE_SNAPSHOT_AGE = 50  # the age, in commits, of the snapshot that `stale` isolation reads
 
 Step = tuple[str, int, Any]  # function, key, value
 
@@ -24,21 +24,21 @@ class DatabaseSpec(NamedTuple):
     """The behavior of a simulated database.
 
     Attributes:
-        write: The write step, `append` or `w`.
+        write_function: The write step, `append` or `w`.
         isolation: `strict` runs each transaction atomically. `snapshot` is snapshot isolation. `stale` reads from an
             old snapshot and detects no conflicts, so nearly all transactions form one strongly connected component
             of the dependency graph.
     """
 
-    write: str
+    write_function: str
     isolation: str = "strict"
 
 
 class _Simulation:
     """Clients that each invoke, commit and complete one transaction after another, interleaved at random."""
 
-    def __init__(self, store: DatabaseSpec, seed: int) -> None:
-        self._store = store
+    def __init__(self, database: DatabaseSpec, seed: int) -> None:
+        self._store = database
         self._rng = Random(seed)
         self._keys = list(range(_ACTIVE_KEYS))
         self._new_keys = count(_ACTIVE_KEYS)
@@ -47,9 +47,9 @@ class _Simulation:
         self._versions: dict[int, list[tuple[int, int]]] = {}  # (commit number, value) by key
         self._commits = 0
 
-    def run(self, transactions: int) -> Iterator[tuple[str, int, list[Step]]]:
+    def run(self, transaction_count: int) -> Iterator[tuple[str, int, list[Step]]]:
         """Yield the type, process and value of each record."""
-        tickets = iter(range(transactions))
+        tickets = iter(range(transaction_count))
         clients = [self._run_client(process, tickets) for process in range(CLIENTS)]
         while clients:
             client = self._rng.choice(clients)
@@ -61,8 +61,10 @@ class _Simulation:
             if record is not None:
                 yield record
 
-    def _run_client(self, process: int, tickets: Iterator[int]) -> Iterator[tuple[str, int, list[Step]] | None]:
-        for _ in tickets:
+    def _run_client(
+        self, process: int, remaining_transactions: Iterator[int]
+    ) -> Iterator[tuple[str, int, list[Step]] | None]:
+        for _ in remaining_transactions:
             request = [self._sample_step() for _ in range(self._rng.randint(1, _STEPS_MAX))]
             snapshot = self._commits
             yield "invoke", process, request
@@ -82,14 +84,18 @@ class _Simulation:
         value = self._writes_requested[key] = self._writes_requested.get(key, 0) + 1
         if value == _WRITES_PER_KEY_MAX:
             self._keys[slot] = next(self._new_keys)
-        return self._store.write, key, value
+        return self._store.write_function, key, value
 
-    def _commit(self, request: list[Step], start: int) -> list[Step] | None:
-        """Execute a transaction that was invoked at commit number `start`. Return None if it aborts."""
+    def _commit(self, request: list[Step], start_commit: int) -> list[Step] | None:
+        """Execute a transaction that was invoked at commit number `start_commit`. Return None if it aborts."""
         isolation = self._store.isolation
-        snapshot = {"strict": self._commits, "snapshot": start, "stale": start - _STALE_TRANSACTIONS}[isolation]
+        snapshot = {"strict": self._commits, "snapshot": start_commit, "stale": start_commit - _STALE_SNAPSHOT_AGE}[
+            isolation
+        ]
         written = (key for name, key, _ in request if name != "r")
-        if isolation == "snapshot" and any(at > start for key in written for at, _ in self._versions.get(key, ())):
+        if isolation == "snapshot" and any(
+            at > start_commit for key in written for at, _ in self._versions.get(key, ())
+        ):
             return None
         self._commits += 1
         result: list[Step] = []
@@ -101,20 +107,22 @@ class _Simulation:
                 continue
             has_written = bool(versions) and versions[-1][0] == self._commits
             visible = [element for at, element in versions if at <= snapshot or has_written]
-            result.append((name, key, (visible if self._store.write == "append" else visible[-1]) if visible else None))
+            result.append(
+                (name, key, (visible if self._store.write_function == "append" else visible[-1]) if visible else None)
+            )
         return result
 
 
-def generate_transactions(store: DatabaseSpec, transactions: int, seed: int = 1) -> Iterator[str]:
+def generate_transactions(database: DatabaseSpec, transaction_count: int, seed: int = 1) -> Iterator[str]:
     """Yield the lines of a history of a simulated database."""
-    for index, (kind, process, steps) in enumerate(_Simulation(store, seed).run(transactions)):
+    for index, (kind, process, steps) in enumerate(_Simulation(database, seed).run(transaction_count)):
         yield _format_record(index, kind, process, steps)
 
 
-def generate_single_cycle(transactions: int) -> Iterator[str]:
+def generate_single_cycle(transaction_count: int) -> Iterator[str]:
     """Yield the lines of a history whose only cycle includes every transaction: each misses the next one's append."""
-    for number in range(transactions):
-        steps: list[Step] = [("append", number, 1), ("r", (number + 1) % transactions, None)]
+    for number in range(transaction_count):
+        steps: list[Step] = [("append", number, 1), ("r", (number + 1) % transaction_count, None)]
         yield _format_record(2 * number, "invoke", number % CLIENTS, steps)
         yield _format_record(2 * number + 1, "ok", number % CLIENTS, steps)
 

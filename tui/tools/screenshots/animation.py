@@ -28,17 +28,17 @@ from cluster.core.errors import EnvironmentFailed
 from tui.tools.screenshots.svg import require_package
 
 FPS = 10
-LEADER = "★".encode()  # the first occurrence in the output marks the cluster as ready
+LEADER_GLYPH = "★".encode()  # the first occurrence in the output marks the cluster as ready
 READY_TIMEOUT_S = 20.0
 SETTLE_FRAMES = 3  # skipped, so that the first frame, which serves as the still preview, is fully drawn
-HOLD_S = 2.0  # extra time for the last frame before the animation loops
-BURST_S = 0.010  # writes closer together than this form one screen update
+LAST_FRAME_HOLD_S = 2.0  # extra time for the last frame before the animation loops
+BURST_GAP_S = 0.010  # writes closer together than this form one screen update
 EXIT_TIMEOUT_S = 10.0
 # At this size, a DejaVu Sans Mono cell (0.602 × 1.164 em) is 8 pixels wide and slightly more than 15 high.
 FONT_SIZE = 13.289
-CELL = (8, 15)
-MARGIN = 8
-COLOURS = 128
+CELL_SIZE_PX = (8, 15)
+MARGIN_PX = 8
+PALETTE_SIZE = 128
 _FOREGROUND = "#d5dde6"
 _BACKGROUND = "#0b1017"
 # pyte reports the 16 ANSI colours by name, and all others as hex digits. The values are xterm's defaults.
@@ -62,7 +62,7 @@ _ANSI_COLOURS = {
     "brightwhite": "#ffffff",
 }
 # Terminal queries and modes that pyte does not support. None of them has a visible effect.
-_INVISIBLE = re.compile(
+_UNSUPPORTED_SEQUENCES = re.compile(
     rb"\x1b\[[<>=][0-9;]*[a-zA-Z]|\x1b\[\?[0-9;]*\$p|\x1b[P_][^\x1b]*\x1b\\|\x1b\]1[0-9];[^\x07\x1b]*(?:\x07|\x1b\\)"
 )
 
@@ -88,24 +88,24 @@ class TerminalRecording(NamedTuple):
     leader_s: float
 
 
-def record(
-    arguments: Sequence[str], size: tuple[int, int], keystrokes: Sequence[TypedKeys], seconds: float
+def record_terminal(
+    arguments: Sequence[str], size: tuple[int, int], keystrokes: Sequence[TypedKeys], duration_s: float
 ) -> TerminalRecording:
-    """Run `faultline ARGUMENTS` in a terminal, type `keystrokes`, and quit `seconds` after the first leader appears."""
+    """Run `faultline ARGUMENTS` in a terminal, type `keystrokes`, and quit `duration_s` after a leader appears."""
     presses = sorted((act.at_s + place * act.every_s, key) for act in keystrokes for place, key in enumerate(act.keys))
     program, terminal = _start_in_terminal(arguments, size)
     began = time.monotonic()
     chunks: list[tuple[float, bytes]] = []
     try:
-        while not (chunks and LEADER in chunks[-1][1]):
-            chunks += _read(terminal, began, until_s=READY_TIMEOUT_S)
+        while not (chunks and LEADER_GLYPH in chunks[-1][1]):
+            chunks += _read_chunk(terminal, began, until_s=READY_TIMEOUT_S)
             if time.monotonic() - began > READY_TIMEOUT_S:
                 raise EnvironmentFailed(f"no leader appeared on screen within {READY_TIMEOUT_S:.0f} s")
         leader_s = chunks[-1][0]
-        while (now_s := time.monotonic() - began - leader_s) < seconds:
+        while (now_s := time.monotonic() - began - leader_s) < duration_s:
             while presses and presses[0][0] <= now_s:
                 os.write(terminal, presses.pop(0)[1].encode())
-            chunks += _read(terminal, began, until_s=leader_s + min([seconds, *(at for at, _ in presses[:1])]))
+            chunks += _read_chunk(terminal, began, until_s=leader_s + min([duration_s, *(at for at, _ in presses[:1])]))
         os.write(terminal, b"qq")  # the second q confirms
         _wait_for_exit(program, terminal)
     finally:
@@ -135,66 +135,66 @@ def _start_in_terminal(arguments: Sequence[str], size: tuple[int, int]) -> tuple
     return program, terminal
 
 
-def _read(terminal: int, began: float, until_s: float) -> list[tuple[float, bytes]]:
+def _read_chunk(terminal_fd: int, began_s: float, until_s: float) -> list[tuple[float, bytes]]:
     """Read the next chunk of output. Return an empty list if none arrives before `until_s`."""
-    wait_s = max(0.0, until_s - (time.monotonic() - began))
-    if not select.select([terminal], [], [], wait_s)[0]:
+    wait_s = max(0.0, until_s - (time.monotonic() - began_s))
+    if not select.select([terminal_fd], [], [], wait_s)[0]:
         return []
     try:
-        return [(time.monotonic() - began, os.read(terminal, 65_536))]
+        return [(time.monotonic() - began_s, os.read(terminal_fd, 65_536))]
     except OSError as error:
         raise EnvironmentFailed("faultline exited during the recording") from error
 
 
-def _wait_for_exit(program: subprocess.Popen[bytes], terminal: int) -> None:
+def _wait_for_exit(program: subprocess.Popen[bytes], terminal_fd: int) -> None:
     """Wait for the program to exit. Keep reading its output, because a full terminal buffer would block it."""
     deadline = time.monotonic() + EXIT_TIMEOUT_S
     while program.poll() is None:
         if time.monotonic() > deadline:
             raise EnvironmentFailed(f"faultline did not quit within {EXIT_TIMEOUT_S:.0f} s after the recording")
-        if select.select([terminal], [], [], 0.1)[0]:
+        if select.select([terminal_fd], [], [], 0.1)[0]:
             try:
-                os.read(terminal, 65_536)
+                os.read(terminal_fd, 65_536)
             except OSError:  # the program has closed the terminal and is about to exit
                 program.wait(EXIT_TIMEOUT_S)
 
 
-def bursts(chunks: Sequence[tuple[float, bytes]]) -> list[tuple[float, bytes]]:
+def merge_into_bursts(chunks: Sequence[tuple[float, bytes]]) -> list[tuple[float, bytes]]:
     """Merge consecutive writes into bursts, each with the time of its last write."""
     joined: list[tuple[float, bytes]] = []
     for at_s, data in chunks:
-        if joined and at_s - joined[-1][0] < BURST_S:
+        if joined and at_s - joined[-1][0] < BURST_GAP_S:
             joined[-1] = (at_s, joined[-1][1] + data)
         else:
             joined.append((at_s, data))
     return joined
 
 
-def frames(recording: TerminalRecording) -> Iterator[tuple[Any, int]]:
+def render_frames(recording: TerminalRecording) -> Iterator[tuple[Any, int]]:
     """Yield (image, duration in ms) for each frame. Identical consecutive frames are merged."""
     pyte = require_package("pyte")
     screen = pyte.Screen(*recording.size)
     stream = pyte.ByteStream(screen)
     painter = _CellPainter(*recording.size)
-    waiting = bursts(recording.chunks)
+    waiting = merge_into_bursts(recording.chunks)
     end_s = recording.chunks[-1][0] if recording.chunks else 0.0
     shown = None
     held_ms = 0
     for number in range(int(recording.leader_s * FPS) + SETTLE_FRAMES, int(end_s * FPS) + 1):
         while waiting and waiting[0][0] <= number / FPS:
-            stream.feed(_INVISIBLE.sub(b"", waiting.pop(0)[1]))
+            stream.feed(_UNSUPPORTED_SEQUENCES.sub(b"", waiting.pop(0)[1]))
         if painter.draw(screen) and shown is not None:
             yield shown, held_ms
             held_ms = 0
         shown = painter.image.copy()
         held_ms = held_ms + 1_000 // FPS
     if shown is not None:
-        yield shown, held_ms + round(1_000 * HOLD_S)
+        yield shown, held_ms + round(1_000 * LAST_FRAME_HOLD_S)
 
 
 def write_gif(recording: TerminalRecording, path: Path) -> None:
     """Write the recording, from the first leader onwards, as a GIF with one palette for all frames."""
-    rendered = list(frames(recording))
+    rendered = list(render_frames(recording))
     if not rendered:
         raise EnvironmentFailed("cannot write the GIF: the recording has no frames")
     palette = _build_palette([image for image, _ in rendered])
@@ -218,7 +218,7 @@ def _build_palette(images: list[Any]) -> Any:
     sheet = image_module.new("RGB", (width, height * len(chosen)))
     for place, image in enumerate(chosen):
         sheet.paste(image, (0, place * height))
-    return sheet.quantize(COLOURS)
+    return sheet.quantize(PALETTE_SIZE)
 
 
 class _CellPainter:
@@ -239,7 +239,7 @@ class _CellPainter:
         self._tiles: dict[tuple[str, str, str, bool], Any] = {}
         self._size = (width, height)
         self.image = self._image_module.new(
-            "RGB", (width * CELL[0] + 2 * MARGIN, height * CELL[1] + 2 * MARGIN), _BACKGROUND
+            "RGB", (width * CELL_SIZE_PX[0] + 2 * MARGIN_PX, height * CELL_SIZE_PX[1] + 2 * MARGIN_PX), _BACKGROUND
         )
 
     def draw(self, screen: Any) -> bool:
@@ -251,16 +251,18 @@ class _CellPainter:
                 cell = _cell_style(line[x])
                 if self._cells.get((x, y)) != cell:
                     self._cells[x, y] = cell
-                    self.image.paste(self._tile(cell), (MARGIN + x * CELL[0], MARGIN + y * CELL[1]))
+                    self.image.paste(
+                        self._render_cell(cell), (MARGIN_PX + x * CELL_SIZE_PX[0], MARGIN_PX + y * CELL_SIZE_PX[1])
+                    )
                     changed = True
         screen.dirty.clear()
         return changed
 
-    def _tile(self, cell: tuple[str, str, str, bool]) -> Any:
+    def _render_cell(self, cell: tuple[str, str, str, bool]) -> Any:
         tile = self._tiles.get(cell)
         if tile is None:
             letter, fore, back, bold = cell
-            tile = self._tiles[cell] = self._image_module.new("RGB", CELL, back)
+            tile = self._tiles[cell] = self._image_module.new("RGB", CELL_SIZE_PX, back)
             self._draw_module.Draw(tile).text((0, -1), letter, font=self._fonts[bold], fill=fore)
         return tile
 

@@ -1,6 +1,7 @@
 """Renders the dashboard for a fixed cluster view, without a terminal, as SVG and as text.
 
-The app is the real one, and only the session is idle. The screenshot shows an operator's keys and the view's time.
+It runs the real app with a session that produces no events. The footer shows the keys of an operator, and the clock
+shows the view's time.
 """
 
 from __future__ import annotations
@@ -24,7 +25,9 @@ from tui.state import UiState
 from tui.terminal.snapshot import has_pending_work, render_frame, render_text
 from tui.tools.screenshots.svg import render_svg
 
-_IDLE_TURNS = 2  # a single idle turn can occur between a message and its effect
+# The app counts as idle after this many event loop iterations without work. A single one can occur between a message
+# and its effect.
+_IDLE_ITERATIONS = 2
 
 
 class Screenshot(NamedTuple):
@@ -70,7 +73,7 @@ async def capture_dashboard(
         for key in keys:
             await pilot.press(key)
             await wait_until_painted(app, pilot)
-        screenshot = Screenshot(_svg(app, title), render_text(app))
+        screenshot = Screenshot(_export_svg(app, title), render_text(app))
         await session.close()
     if app.errors:
         raise AssertionError(app.errors[0])
@@ -83,17 +86,17 @@ async def wait_until_painted(app: FaultlineApp, pilot: Pilot[None]) -> None:
     `pilot.pause()` alone returns when the process uses little CPU time, which also happens on a busy machine.
     """
     idle = 0
-    while idle < _IDLE_TURNS and app.return_code is None:  # a crashed app never finishes its work
+    while idle < _IDLE_ITERATIONS and app.return_code is None:  # a crashed app never finishes its work
         await pilot.pause()
-        idle = 0 if _has_work(app) else idle + 1
+        idle = 0 if _has_pending_work(app) else idle + 1
 
 
-def _has_work(app: FaultlineApp) -> bool:
+def _has_pending_work(app: FaultlineApp) -> bool:
     is_answering = any(worker.name == COMMAND_TASK_NAME and worker.is_running for worker in app.workers)
     return app.frame_due or is_answering or has_pending_work(app)
 
 
-def _svg(app: FaultlineApp, title: str) -> str:
+def _export_svg(app: FaultlineApp, title: str) -> str:
     colours = app.get_css_variables()
     update = render_frame(app)
     return render_svg(

@@ -20,28 +20,28 @@ SMALL = (80, 24)
 LARGE = (200, 50)
 
 
-class Run(NamedTuple):
-    """A lab that runs `script` and is recorded for `seconds`. Several screenshots can share the recording."""
+class LabRun(NamedTuple):
+    """A lab that runs `script` and is recorded for `duration_s`. Several screenshots can share the recording."""
 
     name: str
-    nodes: int
-    voters: int
-    seconds: int
+    node_count: int
+    voter_count: int
+    duration_s: int
     script: str = ""
 
 
-class Shot(NamedTuple):
-    """A screenshot of the dashboard, taken from the recording of a `Run`.
+class LabShot(NamedTuple):
+    """A screenshot of the dashboard, taken from the recording of a `LabRun`.
 
     Attributes:
-        run: The name of the `Run`.
+        run_name: The name of the `LabRun`.
         condition: The state of the cluster to wait for.
         delay_us: The delay between the condition first holding and the capture.
         keys: The keys to press before the capture.
     """
 
     name: str
-    run: str
+    run_name: str
     size: tuple[int, int]
     condition: Condition
     delay_us: Micros = 0
@@ -49,16 +49,16 @@ class Shot(NamedTuple):
 
 
 RUNS = (
-    Run("calm", 5, 5, 14, "at 1 workload 80"),
-    Run("pause", 5, 5, 11, "at 6 pause followers.1 3s"),
-    Run(
+    LabRun("calm", 5, 5, 14, "at 1 workload 80"),
+    LabRun("pause", 5, 5, 11, "at 6 pause followers.1 3s"),
+    LabRun(
         "cut",
         7,
         7,
         14,
         "at 1 workload 120\nat 8 cut leader,followers.1 | rest for 6s\nat 8 pause followers.1 5s",
     ),
-    Run(
+    LabRun(
         "faults",
         12,
         7,
@@ -72,7 +72,7 @@ RUNS = (
         "at 8.1 crash n12\n"
         "at 9 rumour the bridge is out",
     ),
-    Run(
+    LabRun(
         "crowd",
         50,
         5,
@@ -86,14 +86,14 @@ RUNS = (
 )
 
 SHOTS = (
-    Shot("healthy", "calm", MEDIUM, conditions.healthy),
-    Shot("cut", "cut", MEDIUM, conditions.stale_leader),
-    Shot("raft", "cut", MEDIUM, conditions.has_conflicting_entries, SECOND // 2, ("2",)),
-    Shot("gossip", "faults", MEDIUM, conditions.rumour_stopped_by_partition, SECOND // 2, ("3",)),
-    Shot("faults", "faults", MEDIUM, conditions.many_faults, SECOND, ("6",)),
-    Shot("phi", "pause", MEDIUM, conditions.fault_has_ended, SECOND, ("7",)),
-    Shot("small", "cut", SMALL, conditions.stale_leader),
-    Shot("large", "crowd", LARGE, conditions.split_view, 3 * SECOND // 2),
+    LabShot("healthy", "calm", MEDIUM, conditions.is_healthy),
+    LabShot("cut", "cut", MEDIUM, conditions.has_stale_leader),
+    LabShot("raft", "cut", MEDIUM, conditions.has_conflicting_entries, SECOND // 2, ("2",)),
+    LabShot("gossip", "faults", MEDIUM, conditions.rumour_stopped_by_partition, SECOND // 2, ("3",)),
+    LabShot("faults", "faults", MEDIUM, conditions.has_many_faults, SECOND, ("6",)),
+    LabShot("phi", "pause", MEDIUM, conditions.fault_has_ended, SECOND, ("7",)),
+    LabShot("small", "cut", SMALL, conditions.has_stale_leader),
+    LabShot("large", "crowd", LARGE, conditions.has_split_gossip_views, 3 * SECOND // 2),
 )
 
 
@@ -142,13 +142,13 @@ DEBUG_SHOT = DebugShot("debug", 4, ("at 1 cut leader,followers.1 | rest for 420m
 
 
 class Animation(NamedTuple):
-    """An animation of `faultline ARGUMENTS`, recorded for `seconds` after the first leader appears."""
+    """An animation of `faultline ARGUMENTS`, recorded for `duration_s` after the first leader appears."""
 
     name: str
     arguments: tuple[str, ...]
     size: tuple[int, int]
     keystrokes: tuple[TypedKeys, ...]
-    seconds: float
+    duration_s: float
 
 
 ANIMATION = Animation(

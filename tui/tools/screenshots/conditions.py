@@ -35,13 +35,13 @@ def view_when(events: Iterable[Event], condition: Condition, delay_us: Micros = 
     return view if until_us >= 0 else None
 
 
-def healthy(view: ClusterView) -> bool:
+def is_healthy(view: ClusterView) -> bool:
     """Check that all nodes are up, there is a leader, and the charts have enough samples."""
     states = set(display_states(view).values())
     return "leader" in states and states <= {"leader", "follower", "observer"} and len(view.series) >= 16
 
 
-def stale_leader(view: ClusterView) -> bool:
+def has_stale_leader(view: ClusterView) -> bool:
     """Check for a leader, a paused node, and a stale leader (a node that still claims to lead an older term)."""
     return {"leader", "stale", "paused"} <= set(display_states(view).values())
 
@@ -75,12 +75,12 @@ def rumour_stopped_by_partition(view: ClusterView) -> bool:
     return any(informed == set(side) & up for side in view.sides)
 
 
-def split_view(view: ClusterView) -> bool:
+def has_split_gossip_views(view: ClusterView) -> bool:
     """Check for a partition with as many different gossip views of the set of live nodes as it has sides."""
     return len(view.sides) > 1 and count_live_sets(view) == len(view.sides)
 
 
-def many_faults(view: ClusterView) -> bool:
+def has_many_faults(view: ClusterView) -> bool:
     """Check for at least four active faults and two past faults."""
     return len(view.faults) >= 4 and len(view.past_faults) >= 2
 

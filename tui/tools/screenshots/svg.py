@@ -26,15 +26,15 @@ FONT = "DejaVu Sans Mono"
 PNG_WIDTH = 2_000
 CELL_WIDTH_MIN = 12  # minimum cell width in pixels; narrower glyphs run together
 # Rich spaces lines 1.22 × 20 units apart. A DejaVu Sans Mono cell is 1.164 em high and 0.602 em wide.
-_LINE = 20 * 1.22
-_EM = _LINE / 1.164
-_CELL_ASPECT = 0.602 * _EM / 20
+_LINE_HEIGHT = 20 * 1.22
+_FONT_SIZE = _LINE_HEIGHT / 1.164
+_CELL_ASPECT = 0.602 * _FONT_SIZE / 20
 
-_FORMAT = f"""\
+_SVG_TEMPLATE = f"""\
 <svg class="rich-terminal" viewBox="0 0 {{width}} {{height}}" xmlns="http://www.w3.org/2000/svg">
     <style>
     .{{unique_id}}-matrix {{{{ font-family: '{FONT}', monospace; \
-font-size: {_EM:.3f}px; line-height: {{line_height}}px; }}}}
+font-size: {_FONT_SIZE:.3f}px; line-height: {{line_height}}px; }}}}
     .{{unique_id}}-title {{{{ font-family: '{FONT}', monospace; font-size: 15px; }}}}
     {{styles}}
     </style>
@@ -84,13 +84,13 @@ def render_svg(screen: RenderableType, size: tuple[int, int], title: str, backgr
     fore = Color.parse(foreground).get_truecolor()
     theme = TerminalTheme(back, fore, [back] * 8)
     svg = console.export_svg(
-        title=escape_line(title), theme=theme, code_format=_FORMAT, font_aspect_ratio=_CELL_ASPECT, unique_id="fl"
+        title=escape_line(title), theme=theme, code_format=_SVG_TEMPLATE, font_aspect_ratio=_CELL_ASPECT, unique_id="fl"
     )
     # The window already has this background. Cells that repeat it would leave hairlines between them.
     return re.sub(rf'<rect fill="{background}" x=[^>]*/>', "", svg)
 
 
-def write(svg: str, columns: int, path: Path) -> None:
+def write_svg_and_png(svg: str, columns: int, path: Path) -> None:
     """Write `path`.svg and `path`.png for a screen that is `columns` cells wide."""
     cairosvg = require_package("cairosvg")
     path.with_suffix(".svg").write_text(svg, encoding="utf-8")

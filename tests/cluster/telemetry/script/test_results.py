@@ -41,10 +41,13 @@ def test_overall_outcome_and_exit_code(outcomes, overall, code):
 
 def test_violation_outranks_environment_which_outranks_unknown():
     rejected = [line_with("rejected")]
-    assert derive_verdict([line_with("missed")], violated=False, environment="disk", unknown="gap").code == 1
-    assert derive_verdict(rejected, violated=True, environment="disk").code == 1
-    assert derive_verdict(rejected, violated=False, environment="disk", unknown="gap").code == 4
-    assert derive_verdict([line_with("done")], violated=False, unknown="gap").code == 3
+    assert (
+        derive_verdict([line_with("missed")], violated=False, environment_error="disk", inconclusive_reason="gap").code
+        == 1
+    )
+    assert derive_verdict(rejected, violated=True, environment_error="disk").code == 1
+    assert derive_verdict(rejected, violated=False, environment_error="disk", inconclusive_reason="gap").code == 4
+    assert derive_verdict([line_with("done")], violated=False, inconclusive_reason="gap").code == 3
 
 
 def test_values_of_a_repeated_get_are_bounded_and_say_so():

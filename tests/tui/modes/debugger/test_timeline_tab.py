@@ -222,7 +222,7 @@ async def test_key_w_on_the_phi_chart_starts_tracing_and_asks_about_the_charted_
         for node in healthy().nodes:
             replica = Replica(node, tuple(healthy().nodes), (), Policy(), random.Random(1), 1)
             replica.handle(Tick(), NOW_US)
-            reports = GossipTracer(replica, is_new_process=False).reports(Tick(), (), NOW_US)
+            reports = GossipTracer(replica, is_new_process=False).trace_turn(Tick(), (), NOW_US)
             note = capture_turn(NOW_US, NOW_US, RECORD, read_fields(replica), events=reports)
             session.hear(TraceBatch(node, encode_turn_reports([note])))
         session.emit(Heartbeat(NOW_US + SECOND // 2, 0))

@@ -16,7 +16,7 @@ from tui.tools.bench.histories import (
     APPEND_OPERATIONS,
     REGISTER_OPERATIONS,
     HistorySpec,
-    concurrent_history,
+    generate_concurrent_history,
     generate_history,
 )
 from tui.tools.bench.suites import check
@@ -37,7 +37,7 @@ def test_history_has_requested_size_and_is_reproducible(load: HistorySpec) -> No
 
 
 def test_concurrent_history_operations_all_overlap() -> None:
-    (own,) = build_operations(read(concurrent_history(20, 1))).by_key.values()
+    (own,) = build_operations(read(generate_concurrent_history(20, 1))).by_key.values()
     assert max(o.invoked_at for o in own) < min(o.returned_at for o in own)
 
 

@@ -15,7 +15,7 @@ from cluster.core.detect.phi import DETECTORS
 from cluster.core.policy import DetectPolicy, Policy
 from cluster.core.types import MS, SECOND
 from tui.cli import run
-from tui.tools.bench.detect.plot import COLUMNS, plot_tradeoff
+from tui.tools.bench.detect.plot import PLOT_WIDTH, plot_tradeoff
 from tui.tools.bench.detect.silences import SilenceRecorder, count_convictions, detection_times_us
 from tui.tools.bench.detect.sweep import SettingResult, fastest_without_false_positives, sweep_settings
 from tui.tools.bench.detect.trial import Condition, Trial
@@ -104,8 +104,8 @@ def test_plot_places_each_setting_on_both_log_axes():
     assert rows == {
         "≥ 1,000": "A",
         "≥ 100": "",
-        "≥ 10": " " * (COLUMNS // 2) + "n",
-        "none": " " * (COLUMNS - 1) + "t",
+        "≥ 10": " " * (PLOT_WIDTH // 2) + "n",
+        "none": " " * (PLOT_WIDTH - 1) + "t",
     }
     assert max(map(len, lines)) <= 80
 

@@ -42,12 +42,12 @@ def test_quantiles_are_measured_values() -> None:
 
 
 def test_chart_ends_at_100_percent() -> None:
-    lines = list(failover._chart([100.0, 150.0, 300.0]))
+    lines = list(failover._draw_distribution([100.0, 150.0, 300.0]))
     assert lines[-1].endswith("100%")
     assert "300 ms" in lines[-1]
 
 
 def test_target_is_median_over_minimum_election_timeout() -> None:
-    report = failover._report(5, "demo", {"crash": [150 * MS, 180 * MS, 300 * MS], "pause": [200 * MS]})
-    assert (report.targets[0].measured, report.targets[0].met) == (1.2, True)
+    report = failover._build_live_report(5, "demo", {"crash": [150 * MS, 180 * MS, 300 * MS], "pause": [200 * MS]})
+    assert (report.targets[0].measured, report.targets[0].is_met) == (1.2, True)
     assert report.document["trials_ms"]["crash"] == [150.0, 180.0, 300.0]

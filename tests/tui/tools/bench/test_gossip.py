@@ -31,7 +31,7 @@ def test_simulated_convergence_is_close_to_theory():
 
 def test_push_only_gossip_misses_the_target(monkeypatch):
     monkeypatch.setattr(simulated, "_POLICY", GossipPolicy(pull=False))
-    assert not build_report(measure(Case(16, 3, 0.0)), memory_mb=1).targets[0].met
+    assert not build_report(measure(Case(16, 3, 0.0)), memory_mb=1).targets[0].is_met
 
 
 def test_trial_that_times_out_counts_as_its_limit(monkeypatch):

@@ -9,7 +9,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from tests.tui.tools.bench import http2_server
 from tui.tools.bench.baselines import etcd
 from tui.tools.bench.baselines.faultline import Faultline
-from tui.tools.bench.baselines.grpc_load import GrpcLoad, put_request
+from tui.tools.bench.baselines.grpc_load import GrpcLoad, encode_put_request
 from tui.tools.bench.baselines.interface import (
     CONNECTIONS_MAX,
     LoadCounter,
@@ -22,7 +22,7 @@ from tui.tools.bench.suites import raft
 
 def loaded(per_s: int, cpu_s: float) -> LoadResult:
     return LoadResult(
-        done=per_s, failed=0, took_s=1.0, latencies_us=[1_000] * per_s, server_cpu_s=cpu_s, load_cpu_s=0.1
+        succeeded=per_s, failed=0, elapsed_s=1.0, latencies_us=[1_000] * per_s, server_cpu_s=cpu_s, load_cpu_s=0.1
     )
 
 
@@ -50,14 +50,14 @@ def test_ratios_use_best_setting_of_each_round() -> None:
         ("pysyncobj", 64): [loaded(100, 0.2), loaded(100, 0.2)],
         ("pysyncobj-fast", 64): [loaded(150, 0.3), loaded(50, 0.1)],
     }
-    per_s, cpu = raft._ratios(figures, "pysyncobj", 64)
+    per_s, cpu = raft._ratios_to_baseline(figures, "pysyncobj", 64)
     assert per_s == pytest.approx((2.0 + 10.0) / 2)
     assert cpu == pytest.approx((0.5 + 0.25) / 2)
 
 
 def test_throughput_and_cpu_targets_are_independent() -> None:
-    missed, kept = raft._targets({("etcd", 64): (2.9, 0.30)})
-    assert (missed.met, kept.met) == (False, True)
+    missed, kept = raft._build_targets({("etcd", 64): (2.9, 0.30)})
+    assert (missed.is_met, kept.is_met) == (False, True)
 
 
 def test_unknown_baseline_is_a_usage_error() -> None:
@@ -72,7 +72,7 @@ async def test_missing_etcd_is_an_environment_error(monkeypatch: pytest.MonkeyPa
 
 
 def test_put_request_is_valid_protobuf() -> None:
-    assert put_request(b"k", b"v" * 200) == b"\x0a\x01k\x12\xc8\x01" + b"v" * 200
+    assert encode_put_request(b"k", b"v" * 200) == b"\x0a\x01k\x12\xc8\x01" + b"v" * 200
 
 
 async def test_grpc_load_respects_http2_flow_control() -> None:
@@ -81,7 +81,7 @@ async def test_grpc_load_respects_http2_flow_control() -> None:
     listening = await loop.create_server(lambda: server, "127.0.0.1", 0)
     slots = LoadCounter()
     slots.counting = True
-    load = GrpcLoad(etcd.PUT, 600, slots)
+    load = GrpcLoad(etcd.PUT_METHOD_PATH, 600, slots)
     await loop.create_connection(lambda: load, "127.0.0.1", listening.sockets[0].getsockname()[1])
     load.begin()
     async with asyncio.timeout(10):
@@ -90,8 +90,8 @@ async def test_grpc_load_respects_http2_flow_control() -> None:
     load.close()
     listening.close()
     assert server.violations == []
-    assert server.paths == {etcd.PUT}
-    assert slots.done > 0
+    assert server.paths == {etcd.PUT_METHOD_PATH}
+    assert slots.succeeded > 0
     assert slots.failed > 0
     assert struct.unpack(">BI", server.first_message[:5]) == (0, len(server.first_message) - 5)
 
@@ -103,11 +103,11 @@ async def test_faultline_cluster_serves_load_and_cleans_up() -> None:
     servers = system._servers
     assert servers is not None
     try:
-        found = await system.load(4, 0.2)
+        found = await system.run_load(4, 0.2)
     finally:
         await system.stop()
-    assert found.done > 0
+    assert found.succeeded > 0
     assert found.failed == 0
-    assert len(found.latencies_us) == found.done
+    assert len(found.latencies_us) == found.succeeded
     assert not servers.path.exists()
     assert all(process.returncode is not None for process in servers.processes)

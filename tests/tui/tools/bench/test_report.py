@@ -29,9 +29,9 @@ def test_quantiles_are_ordered_samples(values: list[int]) -> None:
 @pytest.mark.parametrize(("measured", "met"), [(59.9, True), (60.0, True), (60.1, False)])
 def test_a_target_is_met_up_to_its_limit(measured: float, met: bool) -> None:
     target = Target("key", 60.0, measured, "ms")
-    assert target.met is met
-    assert target.document()["met"] is met
-    assert ("✓" if met else "✗") in target.line()
+    assert target.is_met is met
+    assert target.build_document()["met"] is met
+    assert ("✓" if met else "✗") in target.format_line()
 
 
 def test_table_aligns_columns() -> None:

@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import pytest
 
-from tui.tools.bench.screen import UNFINISHED_MAX, Screen
+from tui.tools.bench.screen import INCOMPLETE_ESCAPE_CHARS_MAX, Screen
 
 
 def shown(*texts: str, columns: int = 12, lines: int = 3) -> list[str]:
@@ -45,6 +45,6 @@ def test_text_is_clipped_to_screen() -> None:
 
 def test_unterminated_escape_sequence_is_discarded() -> None:
     screen = Screen(4, 1)
-    screen.feed("\x1b]0;" + "x" * UNFINISHED_MAX)
+    screen.feed("\x1b]0;" + "x" * INCOMPLETE_ESCAPE_CHARS_MAX)
     screen.feed("\x1b[1;1Hok")
     assert screen.row(0) == "ok  "

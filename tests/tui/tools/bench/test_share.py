@@ -10,7 +10,7 @@ from tui.tools.bench.suites.share import Cost, Delivery, MirrorResults, _measure
 def test_targets_apply_to_the_cost_above_the_unshared_dashboard() -> None:
     results = MirrorResults(Cost(20.0, 60.0), Cost(25.0, 100.0), Cost(29.0, 111.0), Delivery(8.0, 70.0, 1))
     targets = build_report(100, 5, (200, 50), results).targets
-    assert [(target.measured, target.met) for target in targets] == [(9.0, True), (51.0, False), (1, False)]
+    assert [(target.measured, target.is_met) for target in targets] == [(9.0, True), (51.0, False), (1, False)]
 
 
 @pytest.mark.exhaustive

@@ -12,15 +12,15 @@ from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from tui.tools.bench.suites import sim
 
-SMALL = {label: msgspec.structs.replace(setup, steps=2_000) for label, setup in sim.LOADS.items()}
+SMALL = {label: msgspec.structs.replace(setup, steps=2_000) for label, setup in sim.WORKLOADS.items()}
 
 
 def test_report_has_every_workload_and_target(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sim, "LOADS", SMALL)
+    monkeypatch.setattr(sim, "WORKLOADS", SMALL)
     monkeypatch.setattr(sim, "MILLION", 1_000)
     report = sim.measure(lambda line: None, seeds=2, rounds=2, millions=3)
     assert json.loads(json.dumps(report.document)) == report.document
-    assert set(report.document["loads"]) == set(sim.LOADS)
+    assert set(report.document["loads"]) == set(sim.WORKLOADS)
     assert len(report.document["memory_mb"]) == 3
     assert len(report.targets) == 3
 
@@ -35,6 +35,6 @@ def test_message_count_excludes_heartbeats_and_lost_messages() -> None:
 
 def test_run_with_violation_fails_benchmark(monkeypatch: pytest.MonkeyPatch) -> None:
     broken = Setup(seed=0, steps=3_000, mistakes=("apply_before_commit",))
-    monkeypatch.setattr(sim, "LOADS", {"as drawn": broken, "busy": broken})
+    monkeypatch.setattr(sim, "WORKLOADS", {"as drawn": broken, "busy": broken})
     with pytest.raises(FaultlineError, match="did not pass its checks"):
         sim.measure(lambda line: None, seeds=1, rounds=1, millions=0)

@@ -10,7 +10,7 @@ import pytest
 
 from tui.cli import run
 from tui.cli.bench import benchmark_names
-from tui.tools.bench.debugger_pilot import KEY_HELD
+from tui.tools.bench.debugger_pilot import KEY_HELD_LABEL
 from tui.tools.bench.pilot import StartupTimes, node_glyphs, selected_node
 from tui.tools.bench.report import Report
 from tui.tools.bench.screen import Screen
@@ -52,7 +52,7 @@ def report() -> Report:
         }
     }
     keys = {"screen: cursor": [10.0, 20.0, None], "cluster: pause": [40.0, 50.0, 55.0]}
-    return dashboard._report(50, 5, (200, 50), [StartupTimes(900.0, 1_200.0, 1_300.0)], cpu, keys)
+    return dashboard._build_report(50, 5, (200, 50), [StartupTimes(900.0, 1_200.0, 1_300.0)], cpu, keys)
 
 
 def test_timed_out_key_is_recorded_as_its_timeout() -> None:
@@ -61,7 +61,7 @@ def test_timed_out_key_is_recorded_as_its_timeout() -> None:
 
 
 def test_report_marks_missed_targets() -> None:
-    met = {target.label: target.met for target in report().targets}
+    met = {target.label: target.is_met for target in report().targets}
     assert met["dashboard CPU usage on screen 1 live"] is False
     assert met["median time until all nodes and a leader are shown"] is True
     assert met["p99 input latency, all screen keys"] is False
@@ -69,13 +69,13 @@ def test_report_marks_missed_targets() -> None:
 
 
 def test_held_key_has_higher_cpu_target_than_idle_screen() -> None:
-    cpu = {name: {"front": 12.0} for name in ("4 time", KEY_HELD)}
-    found = dashboard._report(
+    cpu = {name: {"front": 12.0} for name in ("4 time", KEY_HELD_LABEL)}
+    found = dashboard._build_report(
         5, 5, (200, 50), [StartupTimes(900.0, 1_200.0, 1_300.0)], cpu, {"time: row": [10.0, 200.0]}
     )
-    met = {target.label: target.met for target in found.targets}
+    met = {target.label: target.is_met for target in found.targets}
     assert met["dashboard CPU usage on screen 4 time"] is False
-    assert met[f"dashboard CPU usage on screen {KEY_HELD}"] is True
+    assert met[f"dashboard CPU usage on screen {KEY_HELD_LABEL}"] is True
     assert met["p99 input latency, all time keys"] is False
 
 

@@ -79,11 +79,11 @@ def test_cpu_use_is_reported_by_role() -> None:
     try:
         terminal.until(lambda screen: "40x5" in screen.row(0), 20.0)
         processes = DashboardProcesses(terminal.pid)
-        before = processes.usage()
+        before = processes.read_cpu_usage()
         spent_until_s = time.process_time() + 0.05
         while time.process_time() < spent_until_s:
             pass
-        found = cpu_percent_by_role(before, processes.usage())
+        found = cpu_percent_by_role(before, processes.read_cpu_usage())
     finally:
         terminal.type("q")
         terminal.close()

@@ -21,13 +21,16 @@ def recording(*chunks: tuple[float, bytes]) -> TerminalRecording:
 
 
 def test_close_writes_are_merged_into_a_burst() -> None:
-    assert animation.bursts([(0.0, b"a"), (0.005, b"b"), (0.012, b"c"), (0.5, b"d")]) == [(0.012, b"abc"), (0.5, b"d")]
+    assert animation.merge_into_bursts([(0.0, b"a"), (0.005, b"b"), (0.012, b"c"), (0.5, b"d")]) == [
+        (0.012, b"abc"),
+        (0.5, b"d"),
+    ]
 
 
 def test_identical_frames_are_merged() -> None:
-    frames = list(animation.frames(recording((0.0, HOME + b"one"), (0.95, HOME + b"two"), (1.45, b"\x1b[?25l"))))
+    frames = list(animation.render_frames(recording((0.0, HOME + b"one"), (0.95, HOME + b"two"), (1.45, b"\x1b[?25l"))))
     held = [milliseconds for _, milliseconds in frames]
-    assert held == [700, 500 + round(1_000 * animation.HOLD_S)]
+    assert held == [700, 500 + round(1_000 * animation.LAST_FRAME_HOLD_S)]
     assert frames[0][0].size == (20 * 8 + 16, 3 * 15 + 16)
     assert frames[0][0].tobytes() != frames[1][0].tobytes()
 
@@ -35,14 +38,14 @@ def test_identical_frames_are_merged() -> None:
 def test_unsupported_sequences_are_not_drawn() -> None:
     queries = b"\x1b[>1u\x1b[?2026$p\x1b[=5u\x1b]11;?\x07\x1bP+q544e\x1b\\"
     plain, asked = (
-        next(animation.frames(recording((0.0, HOME + text + b"one"), (0.5, b""))))[0] for text in (b"", queries)
+        next(animation.render_frames(recording((0.0, HOME + text + b"one"), (0.5, b""))))[0] for text in (b"", queries)
     )
     assert plain.tobytes() == asked.tobytes()
 
 
 def test_colours_bold_and_reverse_are_drawn() -> None:
     looks = {
-        next(animation.frames(recording((0.0, HOME + style + b"X"), (0.5, b""))))[0].tobytes()
+        next(animation.render_frames(recording((0.0, HOME + style + b"X"), (0.5, b""))))[0].tobytes()
         for style in (b"", b"\x1b[38;2;255;0;0m", b"\x1b[48;2;0;0;255m", b"\x1b[1m", b"\x1b[7m")
     }
     assert len(looks) == 5
@@ -54,7 +57,7 @@ def test_named_ansi_colour_is_drawn_like_its_palette_entry(index: int) -> None:
     code = 30 + index if index < 8 else 90 + index - 8
     named = b"\x1b[%dmX\x1b[0;%dmX" % (code, code + 10)
     indexed = b"\x1b[38;5;%dmX\x1b[0;48;5;%dmX" % (index, index)
-    first, second = (next(animation.frames(recording((0.0, text), (0.5, b""))))[0] for text in (named, indexed))
+    first, second = (next(animation.render_frames(recording((0.0, text), (0.5, b""))))[0] for text in (named, indexed))
     assert first.tobytes() == second.tobytes()
 
 
@@ -72,10 +75,10 @@ def test_empty_recording_is_an_error(tmp_path: Path) -> None:
 
 def test_early_exit_fails_recording() -> None:
     with pytest.raises(EnvironmentFailed, match="exited during the recording"):
-        animation.record(["--version"], (80, 24), [TypedKeys(0.0, "q")], 1.0)
+        animation.record_terminal(["--version"], (80, 24), [TypedKeys(0.0, "q")], 1.0)
 
 
 def test_catalog_animation_types_valid_command_and_ends_after_last_key() -> None:
     typed = ANIMATION.keystrokes[0].keys.removeprefix(":")
     assert parse(typed)
-    assert max(act.at_s + len(act.keys) * act.every_s for act in ANIMATION.keystrokes) < ANIMATION.seconds
+    assert max(act.at_s + len(act.keys) * act.every_s for act in ANIMATION.keystrokes) < ANIMATION.duration_s

@@ -29,20 +29,20 @@ def test_short_recording_gives_last_view_and_unmet_condition_gives_none() -> Non
 
 
 def test_stale_leader_needs_newer_leader_and_paused_node() -> None:
-    assert conditions.stale_leader(sample.split_brain())
-    assert not conditions.stale_leader(sample.healthy())
+    assert conditions.has_stale_leader(sample.split_brain())
+    assert not conditions.has_stale_leader(sample.healthy())
 
 
 def test_healthy_needs_all_nodes_up_and_chart_data() -> None:
     view = fold_all(sample.healthy(), [e.Heartbeat(NOW + half * SECOND // 2, 1) for half in range(400)])
-    assert conditions.healthy(view)
-    assert not conditions.healthy(sample.healthy())
-    assert not conditions.healthy(fold(view, e.ProcessChanged(view.now_us, "n1", "down", 1, 1, "SIGKILL")))
+    assert conditions.is_healthy(view)
+    assert not conditions.is_healthy(sample.healthy())
+    assert not conditions.is_healthy(fold(view, e.ProcessChanged(view.now_us, "n1", "down", 1, 1, "SIGKILL")))
 
 
 def test_split_view_needs_one_membership_view_per_side() -> None:
-    assert conditions.split_view(sample.split_brain())
-    assert not conditions.split_view(sample.healthy())
+    assert conditions.has_split_gossip_views(sample.split_brain())
+    assert not conditions.has_split_gossip_views(sample.healthy())
 
 
 def test_has_conflicting_entries_wait_for_the_new_leaders_own_commit() -> None:
@@ -53,4 +53,4 @@ def test_has_conflicting_entries_wait_for_the_new_leaders_own_commit() -> None:
 def test_every_script_parses_and_every_screenshot_has_a_run() -> None:
     for run in RUNS:
         assert parse_script(run.script, run.name)
-    assert {shot.run for shot in SHOTS} == {run.name for run in RUNS}
+    assert {shot.run_name for shot in SHOTS} == {run.name for run in RUNS}

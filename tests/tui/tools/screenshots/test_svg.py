@@ -39,7 +39,7 @@ def test_default_background_is_painted_once() -> None:
 
 
 def test_write_creates_svg_and_png_of_expected_width(tmp_path: Path) -> None:
-    drawing.write(svg(80), 80, tmp_path / "a")
+    drawing.write_svg_and_png(svg(80), 80, tmp_path / "a")
     with Image.open(tmp_path / "a.png") as image:
         assert image.width == pytest.approx(drawing.PNG_WIDTH, rel=0.05)
     assert (tmp_path / "a.svg").read_text(encoding="utf-8") == svg(80)

@@ -232,7 +232,7 @@ def state_change_glyph(turn: Turn) -> Span:
         return "★", "leader"
     if role is not None and role.after in ("candidate", "precandidate"):
         return "▲", "candidate"
-    if turn.truncated is not None:  # the node truncated its log
+    if turn.truncated_range is not None:  # the node truncated its log
         return "!", "bad"
     if role is not None and role.after in ("observer", "learner"):
         return "○", str(role.after)

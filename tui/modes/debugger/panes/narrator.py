@@ -229,9 +229,9 @@ def _explain_append(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
     """Explain an append or heartbeat by its main effect: log truncation, a new leader, or replication."""
     leader = sent[0].sender
     receivers = _format_node_names(message.receiver for message in sent)
-    truncation = next((turn for turn in row.turns if turn.truncated is not None), None)
-    if truncation is not None and truncation.truncated is not None:
-        first, last = truncation.truncated
+    truncation = next((turn for turn in row.turns if turn.truncated_range is not None), None)
+    if truncation is not None and truncation.truncated_range is not None:
+        first, last = truncation.truncated_range
         entries_text = (
             f"{truncation.node} has {format_entry_range(first, last)} from another term, "
             f"in conflict with {leader}'s log"

@@ -123,7 +123,7 @@ def main_turn(diagram_row: DiagramRow, message: int) -> Turn | None:
 def _importance_of_turn(turn: Turn) -> int:
     return (
         3 * (turn.change("role") is not None)
-        + 2 * (turn.truncated is not None)
+        + 2 * (turn.truncated_range is not None)
         + (not turn.is_observed and bool(describe_effects(PROTOCOLS, turn)))
     )
 

@@ -23,7 +23,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.view import LANDMARKS, LogLine
+from cluster.telemetry.view import KEY_EVENT_KINDS, LogLine
 from tui.widgets.drawing.spans import duration
 
 GROUP_GAP_MAX_US: Micros = 1_000_000
@@ -133,14 +133,14 @@ def _group_cached(lines: tuple[LogLine, ...], is_large_cluster: bool) -> tuple[L
         pattern, subject, measures = _split_measurements(line, is_large_cluster)
         key = (line.kind, line.fault, pattern)
         open_group = open_groups.get(key)
-        if line.kind in LANDMARKS:
+        if line.kind in KEY_EVENT_KINDS:
             open_groups.clear()
         elif open_group is not None and line.at_us - open_group.last.at_us <= GROUP_GAP_MAX_US:
             open_group.add(line, subject, measures)
             continue
         _close_opposite_groups(open_groups, line)
         builders.append(_GroupBuilder(line, subject, measures))
-        if line.kind not in LANDMARKS:
+        if line.kind not in KEY_EVENT_KINDS:
             open_groups[key] = builders[-1]
     return tuple(_sort_by_event_time(entry.build() for entry in builders))
 

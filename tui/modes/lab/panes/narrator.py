@@ -17,9 +17,9 @@ from cluster.telemetry.events import NodeState
 from cluster.telemetry.quorum import (
     NO_WRITES,
     blocked_links,
-    can_store,
     current_leader,
     faulty_disks,
+    has_working_disk,
     is_running,
     largest_voter_group,
     quorum_size,
@@ -139,7 +139,9 @@ def situation_key(view: ClusterView) -> Hashable:
     """Return a value that changes only when the narrated situation does, and not with backlogs or elapsed times."""
     rule, (text, _) = _first_matching_rule(view)
     if rule is _narrate_no_write_commits:
-        stalled = [(quorum.leader, quorum.count) for quorum in quorum_statuses(view) if quorum.status == NO_WRITES]
+        stalled = [
+            (quorum.leader, quorum.voter_count) for quorum in quorum_statuses(view) if quorum.status == NO_WRITES
+        ]
         return rule, stalled[0], tuple(sorted(faulty_disks(view).items()))
     if rule is _narrate_catching_up:
         leader = _require_leader(view)
@@ -220,7 +222,7 @@ def _narrate_leaderless(view: ClusterView) -> Sentence | None:
             f"and quorum is {needed}.",
             "bad",
         )
-    writable = sum(can_store(view, voter) for voter in largest_voter_group(view, blocked_links(view)))
+    writable = sum(has_working_disk(view, voter) for voter in largest_voter_group(view, blocked_links(view)))
     if writable < needed:
         writable_text = f"only {writable}" if writable else "none"
         return (
@@ -240,9 +242,9 @@ def _narrate_no_write_commits(view: ClusterView) -> Sentence | None:
     pending = leader.last_index - leader.commit if leader is not None else 0
     pending_note = f" {count(pending, 'write')} pending, none lost." if pending > 0 else ""
     stalled = f"Writes are stalled under leader {blocked_quorum.leader}: {blocked_quorum.reason}."
-    if blocked_quorum.count < quorum_size(view):
+    if blocked_quorum.voter_count < quorum_size(view):
         return (
-            f"{stalled} {blocked_quorum.count} of {len(voters_of(view))} voters can write to disk, "
+            f"{stalled} {blocked_quorum.voter_count} of {len(voters_of(view))} voters can write to disk, "
             f"{quorum_size(view)} needed.{pending_note}",
             "bad",
         )

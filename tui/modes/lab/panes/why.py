@@ -13,8 +13,8 @@ from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState, PeerProgress, VoteReported
 from cluster.telemetry.quorum import (
     blocked_links,
-    can_store,
     current_leader,
+    has_working_disk,
     is_running,
     largest_voter_group,
     quorum_size,
@@ -92,7 +92,7 @@ def explain_missing_leader(view: ClusterView) -> list[StyledText]:
     if len(group) < quorum:
         lines.append((_describe_missing_quorum(view, group, quorum, total), "bad"))
         return lines
-    writable = [voter for voter in group if can_store(view, voter)]
+    writable = [voter for voter in group if has_working_disk(view, voter)]
     if len(writable) < quorum:
         writable_text = (
             f"only {join_names(writable)} can write to disk" if writable else "no reachable voter can write to disk"

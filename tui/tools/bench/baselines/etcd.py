@@ -16,7 +16,7 @@ from tui.tools.bench.baselines.sandbox import ServerProcesses
 
 LEADER_TIMEOUT_S: Final = 20.0
 POLL_INTERVAL_S: Final = 0.1
-PUT: Final = b"/etcdserverpb.KV/Put"
+PUT_METHOD_PATH: Final = b"/etcdserverpb.KV/Put"
 
 
 class Etcd:
@@ -28,14 +28,14 @@ class Etcd:
         self._servers: ServerProcesses | None = None
         self._leader_port = 0
 
-    async def start(self, nodes: int) -> None:
+    async def start(self, node_count: int) -> None:
         program = shutil.which("etcd")
         if program is None:
             raise EnvironmentFailed("etcd not found on PATH (Debian, Ubuntu: apt-get install etcd-server)")
-        self._servers = servers = ServerProcesses(self.name, 2 * nodes)
-        clients = servers.ports[:nodes]
-        peers = servers.ports[nodes:]
-        names = [f"n{number}" for number in range(1, nodes + 1)]
+        self._servers = servers = ServerProcesses(self.name, 2 * node_count)
+        clients = servers.ports[:node_count]
+        peers = servers.ports[node_count:]
+        names = [f"n{number}" for number in range(1, node_count + 1)]
         urls = [f"http://127.0.0.1:{port}" for port in peers]
         cluster = ",".join(f"{name}={url}" for name, url in zip(names, urls, strict=True))
         for name, port, url in zip(names, clients, urls, strict=True):
@@ -79,26 +79,26 @@ class Etcd:
                 f"etcd elected no leader within {LEADER_TIMEOUT_S:g} s: {self._servers.last_error_line('n1')}"
             ) from None
 
-    async def load(self, inflight: int, for_s: float) -> LoadResult:
+    async def run_load(self, in_flight: int, duration_s: float) -> LoadResult:
         assert self._servers is not None, "start() must be called first"
-        return await put_load(self._leader_port, inflight, for_s, self._servers.pids)
+        return await run_put_load(self._leader_port, in_flight, duration_s, self._servers.pids)
 
     async def stop(self) -> None:
         if self._servers is not None:
             self._servers.close()
 
 
-async def put_load(
-    port: int, inflight: int, for_s: float, pids: Sequence[int] = (), warm_up_s: float = WARM_UP_S
+async def run_put_load(
+    port: int, in_flight: int, duration_s: float, pids: Sequence[int] = (), warm_up_s: float = WARM_UP_S
 ) -> LoadResult:
-    """Keep `inflight` puts in flight to the member at `port`, and measure them and the CPU time of `pids`."""
+    """Keep `in_flight` puts in flight to the member at `port`, and measure them and the CPU time of `pids`."""
     counter = LoadCounter()
     loop = asyncio.get_running_loop()
-    loads = [GrpcLoad(PUT, share, counter) for share in slots_per_connection(inflight)]
+    loads = [GrpcLoad(PUT_METHOD_PATH, share, counter) for share in slots_per_connection(in_flight)]
     for load in loads:
         await loop.create_connection(lambda load=load: load, "127.0.0.1", port)  # type: ignore[misc]
         load.begin()
-    result = await measure_load(counter, pids, for_s, warm_up_s)
+    result = await measure_load(counter, pids, duration_s, warm_up_s)
     for load in loads:
         load.close()
     return result

@@ -41,12 +41,12 @@ class Faultline:
         self._leader_found: asyncio.Future[NodeId] | None = None
         self._members: dict[NodeId, int] = {}
 
-    async def start(self, nodes: int) -> None:
+    async def start(self, node_count: int) -> None:
         loop = asyncio.get_running_loop()
-        self._servers = servers = ServerProcesses(self.name, nodes)
+        self._servers = servers = ServerProcesses(self.name, node_count)
         self._leader_found = leader_found = loop.create_future()
         control = str(servers.path / "control.sock")
-        self._server = await loop.create_unix_server(lambda: _Listener(leader_found), control)
+        self._server = await loop.create_unix_server(lambda: _LeaderListener(leader_found), control)
         self._members = {f"n{number}": port for number, port in enumerate(servers.ports, 1)}
         for number, node in enumerate(self._members, 1):
             spec = NodeSpec(
@@ -72,19 +72,19 @@ class Faultline:
                 f"faultline elected no leader within {LEADER_TIMEOUT_S:g} s: {servers.last_error_line('n1')}"
             ) from None
 
-    async def load(self, inflight: int, for_s: float) -> LoadResult:
+    async def run_load(self, in_flight: int, duration_s: float) -> LoadResult:
         assert self._servers is not None, "start() must be called first"
         assert self._leader_found is not None, "start() must be called first"
         port = self._members[self._leader_found.result()]
         counter = LoadCounter()
-        loads = [_Load(self._secret, share, counter) for share in slots_per_connection(inflight)]
+        loads = [_LoadConnection(self._secret, share, counter) for share in slots_per_connection(in_flight)]
         loop = asyncio.get_running_loop()
         for load in loads:
             await loop.create_connection(lambda load=load: load, "127.0.0.1", port)  # type: ignore[misc]
             await load.accepted
         for load in loads:
             load.begin()
-        result = await measure_load(counter, self._servers.pids, for_s)
+        result = await measure_load(counter, self._servers.pids, duration_s)
         for load in loads:
             load.close()
         return result
@@ -96,7 +96,7 @@ class Faultline:
             self._servers.close()
 
 
-class _Listener(asyncio.Protocol):
+class _LeaderListener(asyncio.Protocol):
     """Receives a node's control connection in place of the supervisor, and reports the first leader."""
 
     def __init__(self, leader_found: asyncio.Future[NodeId]) -> None:
@@ -114,17 +114,21 @@ class _Listener(asyncio.Protocol):
                     self._leader_found.set_result(event.node)
 
 
-class _Load(asyncio.Protocol):
-    """One connection with `slots` puts in flight. A request's ID is its slot, so frames can be encoded in advance."""
+class _LoadConnection(asyncio.Protocol):
+    """One connection that keeps `slot_count` puts in flight.
 
-    def __init__(self, secret: bytes, slots: int, counter: LoadCounter) -> None:
+    Each slot sends its next put when the previous one completes. A request's ID is its slot number, so frames can be
+    encoded in advance.
+    """
+
+    def __init__(self, secret: bytes, slot_count: int, counter: LoadCounter) -> None:
         self._secret = secret
         self._counter = counter
         self._frames = encode_requests(
-            slots, lambda slot, key, value: wire.CLIENT.encode(wire.ClientRequest(slot, Put(key, value)))
+            slot_count, lambda slot, key, value: wire.CLIENT.encode(wire.ClientRequest(slot, Put(key, value)))
         )
-        self._next_request = [0] * slots
-        self._sent_ns = [0] * slots
+        self._next_request = [0] * slot_count
+        self._sent_ns = [0] * slot_count
         self._splitter = FrameSplitter()
         self.accepted: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._transport: asyncio.Transport

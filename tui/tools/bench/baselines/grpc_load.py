@@ -41,15 +41,15 @@ _FRAME_HEADER_BYTES: Final = 9
 
 
 class GrpcLoad(asyncio.Protocol):
-    """One connection with `slots` calls in flight. A call that ends without a response message counts as failed."""
+    """One connection with `slot_count` calls in flight. A call that ends without a response counts as failed."""
 
-    def __init__(self, path: bytes, slots: int, counter: LoadCounter) -> None:
-        self._headers = _header_block(path)
+    def __init__(self, path: bytes, slot_count: int, counter: LoadCounter) -> None:
+        self._headers = _encode_headers(path)
         self._counter = counter
         self._messages = encode_requests(
-            slots, lambda slot, key, value: _grpc_message(put_request(key.encode(), value.encode()))
+            slot_count, lambda slot, key, value: _encode_grpc_message(encode_put_request(key.encode(), value.encode()))
         )
-        self._next_request = [0] * slots
+        self._next_request = [0] * slot_count
         self._calls: dict[int, _Call] = {}
         self._waiting: deque[int] = deque()  # slots blocked by flow control
         self._stream = -1
@@ -60,8 +60,8 @@ class GrpcLoad(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
         set_nodelay(self._transport)
-        settings = _frame(_SETTINGS, 0, 0, struct.pack(">HI", _INITIAL_WINDOW_SIZE, _WINDOW_MAX))
-        widen = _frame(_WINDOW_UPDATE, 0, 0, struct.pack(">I", _WINDOW_MAX - _WINDOW_DEFAULT))
+        settings = _encode_frame(_SETTINGS, 0, 0, struct.pack(">HI", _INITIAL_WINDOW_SIZE, _WINDOW_MAX))
+        widen = _encode_frame(_WINDOW_UPDATE, 0, 0, struct.pack(">I", _WINDOW_MAX - _WINDOW_DEFAULT))
         self._transport.write(_PREFACE + settings + widen)
 
     def begin(self) -> None:
@@ -87,27 +87,27 @@ class GrpcLoad(asyncio.Protocol):
         if out:
             self._transport.write(b"".join(out))
 
-    def _handle_frame(self, kind: int, flags: int, stream: int, payload: bytes, out: list[bytes]) -> None:
+    def _handle_frame(self, kind: int, flags: int, stream: int, payload: bytes, outgoing_frames: list[bytes]) -> None:
         if kind in (_DATA, _HEADERS, _RST_STREAM):
             call = self._calls.get(stream)
             if call is not None:
-                call.answered = call.answered or kind == _DATA
+                call.has_response = call.has_response or kind == _DATA
                 if kind == _RST_STREAM or flags & _END_STREAM:
-                    self._finish_call(stream, call, out)
+                    self._finish_call(stream, call, outgoing_frames)
         elif kind == _WINDOW_UPDATE and stream == 0:
             self._window += int.from_bytes(payload, "big")
             while self._waiting and (frames := self._start_call(self._waiting.popleft())):
-                out.append(frames)
+                outgoing_frames.append(frames)
         elif kind in (_SETTINGS, _PING) and not flags & _ACK:
-            out.append(_frame(kind, _ACK, 0, payload if kind == _PING else b""))
+            outgoing_frames.append(_encode_frame(kind, _ACK, 0, payload if kind == _PING else b""))
         elif kind == _GOAWAY:
             self._transport.abort()
 
-    def _finish_call(self, stream: int, call: _Call, out: list[bytes]) -> None:
+    def _finish_call(self, stream: int, call: _Call, outgoing_frames: list[bytes]) -> None:
         del self._calls[stream]
-        self._counter.record(call.answered, time.perf_counter_ns() - call.sent_ns)
+        self._counter.record(call.has_response, time.perf_counter_ns() - call.sent_ns)
         if self._counter.running:
-            out.append(self._start_call(call.slot))
+            outgoing_frames.append(self._start_call(call.slot))
 
     def _start_call(self, slot: int) -> bytes:
         """Return the frames of the slot's next call. If the window is too small, queue the slot and return b""."""
@@ -120,48 +120,54 @@ class GrpcLoad(asyncio.Protocol):
         self._next_request[slot] = (self._next_request[slot] + 1) % len(messages)
         self._stream = stream = self._stream + 2
         self._calls[stream] = _Call(slot)
-        return _frame(_HEADERS, _END_HEADERS, stream, self._headers) + _frame(_DATA, _END_STREAM, stream, message)
+        return _encode_frame(_HEADERS, _END_HEADERS, stream, self._headers) + _encode_frame(
+            _DATA, _END_STREAM, stream, message
+        )
 
 
 class _Call:
-    __slots__ = ("answered", "sent_ns", "slot")
+    __slots__ = ("has_response", "sent_ns", "slot")
 
     def __init__(self, slot: int) -> None:
         self.slot = slot
         self.sent_ns = time.perf_counter_ns()
-        self.answered = False
+        self.has_response = False
 
 
-def _frame(kind: int, flags: int, stream: int, payload: bytes) -> bytes:
+def _encode_frame(kind: int, flags: int, stream: int, payload: bytes) -> bytes:
     return struct.pack(">IBI", len(payload) << 8 | kind, flags, stream) + payload
 
 
-def _header_block(path: bytes) -> bytes:
+def _encode_headers(path: bytes) -> bytes:
     """Encode the request headers with HPACK.
 
     In the static table (RFC 7541, appendix A), 3 is `:method: POST` and 6 is `:scheme: http`. 4, 1 and 31 are the
     names `:path`, `:authority` and `content-type`.
     """
-    fields = bytes([0x80 | 3, 0x80 | 6, 4]) + _literal(path) + bytes([1]) + _literal(b"localhost")
-    fields += bytes([0x0F, 31 - 15]) + _literal(b"application/grpc")
-    return fields + bytes([0]) + _literal(b"te") + _literal(b"trailers")
+    fields = (
+        bytes([0x80 | 3, 0x80 | 6, 4]) + _encode_hpack_literal(path) + bytes([1]) + _encode_hpack_literal(b"localhost")
+    )
+    fields += bytes([0x0F, 31 - 15]) + _encode_hpack_literal(b"application/grpc")
+    return fields + bytes([0]) + _encode_hpack_literal(b"te") + _encode_hpack_literal(b"trailers")
 
 
-def _literal(text: bytes) -> bytes:
+def _encode_hpack_literal(text: bytes) -> bytes:
     assert len(text) < 127, "longer ones need a length of several bytes"
     return bytes([len(text)]) + text
 
 
-def _grpc_message(message: bytes) -> bytes:
+def _encode_grpc_message(message: bytes) -> bytes:
     return struct.pack(">BI", 0, len(message)) + message
 
 
-def put_request(key: bytes, value: bytes) -> bytes:
+def encode_put_request(key: bytes, value: bytes) -> bytes:
     """Encode etcd's `PutRequest`. Field 1 is the key and field 2 the value, both of protobuf wire type 2."""
-    return b"".join(bytes([number << 3 | 2]) + _varint(len(field)) + field for number, field in ((1, key), (2, value)))
+    return b"".join(
+        bytes([number << 3 | 2]) + _encode_varint(len(field)) + field for number, field in ((1, key), (2, value))
+    )
 
 
-def _varint(value: int) -> bytes:
+def _encode_varint(value: int) -> bytes:
     out = bytearray()
     while value > 0x7F:
         out.append(value & 0x7F | 0x80)

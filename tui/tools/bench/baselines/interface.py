@@ -2,7 +2,7 @@
 
 Invariants:
 - Every system gets the same number of nodes on loopback and the same closed loop: a fixed number of puts in flight
-  ("slots") over at most `CONNECTIONS_MAX` connections, with `VALUE_BYTES` values and `KEYS` possible keys.
+  ("slots") over at most `CONNECTIONS_MAX` connections, with `VALUE_BYTES` values and `KEY_COUNT` possible keys.
 - The CPU time of the servers and of the load generator is reported separately, so that a saturated load generator is
   not mistaken for the system's limit.
 """
@@ -17,7 +17,7 @@ import msgspec
 import psutil
 
 VALUE_BYTES: Final = 100
-KEYS: Final = 20_000
+KEY_COUNT: Final = 20_000
 CONNECTIONS_MAX: Final = 8
 # Enough distinct keys that caching does not inflate the result, and few enough to encode in advance.
 REQUESTS_PER_SLOT: Final = 64
@@ -28,15 +28,15 @@ class LoadResult(msgspec.Struct, frozen=True):
     """The result of one measurement, without its warm-up.
 
     Attributes:
-        done: The number of successful puts.
+        succeeded: The number of successful puts.
         latencies_us: The latency of each successful put.
         server_cpu_s: The CPU time of all nodes.
         load_cpu_s: The CPU time of the load generator, or -1 if the load runs inside a node.
     """
 
-    done: int
+    succeeded: int
     failed: int
-    took_s: float
+    elapsed_s: float
     latencies_us: list[int]
     server_cpu_s: float
     load_cpu_s: float
@@ -47,12 +47,12 @@ class BenchedSystem(Protocol):
 
     name: str
 
-    async def start(self, nodes: int) -> None:
+    async def start(self, node_count: int) -> None:
         """Start the cluster and wait for a leader. Raise `EnvironmentFailed` if it cannot run on this machine."""
         ...
 
-    async def load(self, inflight: int, for_s: float) -> LoadResult:
-        """Keep `inflight` puts in flight, warm up, and then measure for `for_s` seconds."""
+    async def run_load(self, in_flight: int, duration_s: float) -> LoadResult:
+        """Keep `in_flight` puts in flight, warm up, and then measure for `duration_s` seconds."""
         ...
 
     async def stop(self) -> None:
@@ -66,7 +66,7 @@ class LoadCounter:
     def __init__(self) -> None:
         self.running = True
         self.counting = False
-        self.done = 0
+        self.succeeded = 0
         self.failed = 0
         self.latencies_us: list[int] = []
 
@@ -74,29 +74,29 @@ class LoadCounter:
         if not self.counting:
             return
         if ok:
-            self.done += 1
+            self.succeeded += 1
             self.latencies_us.append(elapsed_ns // 1_000)
         else:
             self.failed += 1
 
 
-def slots_per_connection(inflight: int) -> list[int]:
+def slots_per_connection(in_flight: int) -> list[int]:
     """Divide the requests in flight among the connections, and return the number of slots for each."""
-    connections = min(CONNECTIONS_MAX, inflight)
-    return [inflight // connections + (number < inflight % connections) for number in range(connections)]
+    connections = min(CONNECTIONS_MAX, in_flight)
+    return [in_flight // connections + (number < in_flight % connections) for number in range(connections)]
 
 
-def encode_requests(slots: int, encode: Callable[[int, str, str], bytes]) -> list[list[bytes]]:
+def encode_requests(slot_count: int, encode: Callable[[int, str, str], bytes]) -> list[list[bytes]]:
     """Pre-encode a reproducible list of puts for each slot with `encode(slot, key, value)`."""
-    rng = random.Random(slots)
+    rng = random.Random(slot_count)
     value = "v" * VALUE_BYTES
     return [
-        [encode(slot, f"key-{rng.randrange(KEYS):012}", value) for _ in range(REQUESTS_PER_SLOT)]
-        for slot in range(slots)
+        [encode(slot, f"key-{rng.randrange(KEY_COUNT):012}", value) for _ in range(REQUESTS_PER_SLOT)]
+        for slot in range(slot_count)
     ]
 
 
-def cpu_s(pids: Sequence[int]) -> float:
+def total_cpu_s(pids: Sequence[int]) -> float:
     """Return the total user and system CPU seconds of the processes."""
     times = [psutil.Process(pid).cpu_times() for pid in pids]
     return float(sum(each.user + each.system for each in times))

@@ -6,29 +6,29 @@ import asyncio
 import time
 from collections.abc import Sequence
 
-from tui.tools.bench.baselines.interface import WARM_UP_S, LoadCounter, LoadResult, cpu_s
+from tui.tools.bench.baselines.interface import WARM_UP_S, LoadCounter, LoadResult, total_cpu_s
 
 
 async def measure_load(
-    counter: LoadCounter, pids: Sequence[int], for_s: float, warm_up_s: float = WARM_UP_S
+    counter: LoadCounter, pids: Sequence[int], duration_s: float, warm_up_s: float = WARM_UP_S
 ) -> LoadResult:
-    """Let a running load warm up, measure it for `for_s` seconds, and then stop it from sending.
+    """Let a running load warm up, measure it for `duration_s` seconds, and then stop it from sending.
 
     The load reports its completed requests to `counter`. `pids` are the server processes, whose CPU time is measured.
     """
     await asyncio.sleep(warm_up_s)
-    servers_before = cpu_s(pids)
+    servers_before = total_cpu_s(pids)
     load_before = time.process_time()
     began = time.perf_counter()
     counter.counting = True
-    await asyncio.sleep(for_s)
+    await asyncio.sleep(duration_s)
     counter.counting = counter.running = False
     took_s = time.perf_counter() - began
     return LoadResult(
-        done=counter.done,
+        succeeded=counter.succeeded,
         failed=counter.failed,
-        took_s=took_s,
+        elapsed_s=took_s,
         latencies_us=counter.latencies_us,
-        server_cpu_s=cpu_s(pids) - servers_before,
+        server_cpu_s=total_cpu_s(pids) - servers_before,
         load_cpu_s=time.process_time() - load_before,
     )

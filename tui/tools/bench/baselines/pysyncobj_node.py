@@ -21,7 +21,7 @@ from typing import Any
 from pysyncobj import FAIL_REASON, SyncObj, SyncObjConf, replicated
 
 WARM_UP_S = 1.0
-KEYS = 20_000
+KEY_COUNT = 20_000
 VALUE = "v" * 100
 
 
@@ -48,7 +48,7 @@ class ClosedLoopLoad:
         self.latencies_us: list[int] = []
 
     def put(self) -> None:
-        key = f"key-{random.randrange(KEYS):012}"
+        key = f"key-{random.randrange(KEY_COUNT):012}"
         self.store.put(key, VALUE, callback=self._completion_callback(time.perf_counter_ns()))
 
     def _completion_callback(self, sent_ns: int) -> Callable[[object, object], None]:
@@ -71,18 +71,18 @@ class ClosedLoopLoad:
         for _ in range(inflight):
             self.put()
         stop.wait(WARM_UP_S)
-        send({"warm": True})
+        write_response({"warm": True})
         self.counting = True
         began = time.perf_counter()
         stop.wait(for_s)
         self.counting = False
         took_s = time.perf_counter() - began
         self.running = False
-        send({"over": True})
+        write_response({"over": True})
         return {"done": self.done, "failed": self.failed, "took_s": took_s, "latencies_us": self.latencies_us}
 
 
-def send(message: dict[str, Any]) -> None:
+def write_response(message: dict[str, Any]) -> None:
     sys.stdout.write(json.dumps(message) + "\n")
     sys.stdout.flush()
 
@@ -92,9 +92,9 @@ def main() -> None:
     for line in sys.stdin:
         request = json.loads(line)
         if request["do"] == "status":
-            send({"leads": bool(store._isLeader())})
+            write_response({"leads": bool(store._isLeader())})
         else:
-            send(ClosedLoopLoad(store).run(request["inflight"], request["for_s"]))
+            write_response(ClosedLoopLoad(store).run(request["inflight"], request["for_s"]))
 
 
 if __name__ == "__main__":

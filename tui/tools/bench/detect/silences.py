@@ -65,7 +65,7 @@ class SilenceRecorder:
         return Silence(at_us - self._arrivals_us[peer], window.mean_us, window.std_us)
 
 
-def limit_us(silence: Silence, policy: DetectPolicy) -> Micros:
+def conviction_limit_us(silence: Silence, policy: DetectPolicy) -> Micros:
     """Return the length at which the policy's detector convicts, given the statistics of `silence`."""
     return silence_limit_us(
         policy.decider,
@@ -81,11 +81,11 @@ def count_convictions(silences: Sequence[Silence], policies: Iterable[DetectPoli
     """Count the silences that each policy convicts. Each policy must be at least as tolerant as the one before it."""
     counts = []
     for policy in policies:
-        silences = [silence for silence in silences if silence.length_us >= limit_us(silence, policy)]
+        silences = [silence for silence in silences if silence.length_us >= conviction_limit_us(silence, policy)]
         counts.append(len(silences))
     return counts
 
 
-def detection_times_us(at_crashes: Iterable[Silence], policy: DetectPolicy) -> list[Micros]:
+def detection_times_us(silences_at_crashes: Iterable[Silence], policy: DetectPolicy) -> list[Micros]:
     """Return the time from each crash to its conviction, given each observer's silence at the moment of the crash."""
-    return [max(0, limit_us(silence, policy) - silence.length_us) for silence in at_crashes]
+    return [max(0, conviction_limit_us(silence, policy) - silence.length_us) for silence in silences_at_crashes]

@@ -63,12 +63,12 @@ class TrialResult(NamedTuple):
 class Trial:
     """One simulated cluster, with a silence recorder for each node."""
 
-    def __init__(self, nodes: int, policy: Policy, condition: Condition, seed: int) -> None:
+    def __init__(self, node_count: int, policy: Policy, condition: Condition, seed: int) -> None:
         self._policy = policy
         self._condition = condition
         self._round_us = policy.gossip.interval_us
         self._rng = SeededRng(seed, "faults")
-        self._cluster = GossipCluster(nodes, policy.gossip, seed)
+        self._cluster = GossipCluster(node_count, policy.gossip, seed)
         self._cluster.on_step = self._record_heartbeats
         self._recorders = {node: SilenceRecorder(policy.detect) for node in self._cluster.nodes}
         self._silences: list[Silence] = []

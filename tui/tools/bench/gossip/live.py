@@ -35,7 +35,7 @@ async def measure_live(report_progress: Progress, cases: Sequence[Case], trials:
     async with asyncio.TaskGroup() as tasks:
         lab = await BenchLab.open(spec, tasks)
         try:
-            await lab.until(_have_all_nodes_reported, "all nodes to start", _TIMEOUT_S)
+            await lab.require(_have_all_nodes_reported, "all nodes to start", _TIMEOUT_S)
             for case in cases:
                 report_progress(f"live: {case.nodes} nodes, fan-out {case.fanout}, {case.loss:.0%} loss")
                 await _apply_case(lab, case)
@@ -60,7 +60,7 @@ async def _apply_case(lab: BenchLab, case: Case) -> None:
     await lab.submit(f"tune fanout {case.fanout}")
     if case.loss:
         await lab.submit(f"loss all {write_percent(case.loss)}")
-    await lab.until(is_applied, "the fan-out and message loss settings to take effect", _TIMEOUT_S)
+    await lab.require(is_applied, "the fan-out and message loss settings to take effect", _TIMEOUT_S)
 
 
 async def _run_trials(lab: BenchLab, case: Case, trials: int, interval_us: Micros, rng: random.Random) -> list[Spread]:
@@ -76,7 +76,7 @@ async def _run_trials(lab: BenchLab, case: Case, trials: int, interval_us: Micro
     texts = [f"fanout {case.fanout} loss {case.loss} trial {trial}" for trial in range(trials)]
     for text in texts:
         await spread(text)
-    await lab.until(lambda view: meter.nodes_with_rate() == case.nodes, "the nodes' traffic counters", _TIMEOUT_S)
+    await lab.require(lambda view: meter.nodes_with_rate() == case.nodes, "the nodes' traffic counters", _TIMEOUT_S)
     spreads = []
     for text in texts:
         arrivals_us = meter.arrivals_us(text)

@@ -34,7 +34,7 @@ def measure_simulated(report_progress: Progress, cases: Sequence[Case], trials: 
     cluster.run_for(_POLICY.interval_us)
     for case in cases:
         report_progress(f"simulated: {case.nodes} nodes, fan-out {case.fanout}, {case.loss:.0%} loss")
-        cluster.retune(msgspec.structs.replace(_POLICY, fanout=case.fanout))
+        cluster.set_policy(msgspec.structs.replace(_POLICY, fanout=case.fanout))
         cluster.link_fault = LinkFault("", "", loss=case.loss)
         yield summarize_case("simulated", case, [_spread_rumor(cluster, case, rng) for _ in range(trials)])
 

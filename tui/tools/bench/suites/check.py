@@ -34,7 +34,7 @@ from tui.tools.bench.histories import (
     APPEND_OPERATIONS,
     REGISTER_OPERATIONS,
     HistorySpec,
-    concurrent_history,
+    generate_concurrent_history,
     generate_history,
     with_late_stale_read,
 )
@@ -67,7 +67,7 @@ PARAMETERS: list[click.Parameter] = [
 
 OVERLAPPING_OPERATIONS = 150  # the number of operations in the history in which all operations overlap
 OVERLAPPING_TARGET_MS = 50.0  # the performance target for the median time to check that history
-LONG_CLIENTS = 8  # the number of clients in the history of `--long`
+LONG_HISTORY_CLIENTS = 8  # the number of clients in the history of `--long`
 # The other types of history to generate.
 HISTORY_SPECS = (
     HistorySpec(
@@ -103,16 +103,16 @@ TRANSACTION_LOADS: dict[str, tuple[Callable[[int], Iterator[str]], str]] = {
 }
 # The performance targets below apply only to a run with exactly this many transactions.
 TARGET_TRANSACTIONS = 100_000
-TARGET_S = 30  # maximum time for one check
-TARGET_MIB = 1024  # maximum peak memory
-TARGET_GROWTH = 15  # maximum factor by which the run time grows for ten times as many transactions
+TARGET_CHECK_S = 30  # maximum time for one check
+TARGET_MEMORY_MIB = 1024  # maximum peak memory
+TARGET_TIME_GROWTH = 15  # maximum factor by which the run time grows for ten times as many transactions
 
 
 class CheckTimes(msgspec.Struct, frozen=True):
     """The results for one history, before and after corrupting a read. All times are CPU times.
 
     Attributes:
-        read_ms: The time to parse the history.
+        parse_ms: The time to parse the history.
         check_ms: The time to check the original history.
         steps: The search steps of that check.
         verdict: The verdict on the original history.
@@ -120,7 +120,7 @@ class CheckTimes(msgspec.Struct, frozen=True):
         corrupted_verdict: The verdict on the corrupted history.
     """
 
-    read_ms: float
+    parse_ms: float
     check_ms: float
     steps: int
     verdict: str
@@ -139,7 +139,7 @@ def measure(report_progress: Progress, *, rounds: int, long: int = 0, transactio
     """Check `rounds` histories of each type, and long histories of the sizes `long` and `transactions` if set."""
     histories_by_type = {
         f"register, {OVERLAPPING_OPERATIONS} operations at once": [
-            concurrent_history(OVERLAPPING_OPERATIONS, seed) for seed in range(rounds)
+            generate_concurrent_history(OVERLAPPING_OPERATIONS, seed) for seed in range(rounds)
         ]
     }
     rows: dict[str, dict[str, float | int | list[str]]] = {}
@@ -147,10 +147,12 @@ def measure(report_progress: Progress, *, rounds: int, long: int = 0, transactio
         histories_by_type[spec.label] = [generate_history(spec, seed) for seed in range(rounds)]
     for label, texts in histories_by_type.items():
         report_progress(label)
-        rows[label] = _row([_check_twice(text) for text in texts], _memory_mb(texts[0]))
+        rows[label] = _summarize_rounds(
+            [_check_original_and_corrupted(text) for text in texts], _measure_memory_mb(texts[0])
+        )
     lines = table(
         ["history", "parse ms", "check ms", "max ms", "corrupted ms", "steps", "MB"],
-        [_cells(label, row) for label, row in rows.items()],
+        [_format_row(label, row) for label, row in rows.items()],
     )
     verdicts = sorted({str(row["verdicts"]) for row in rows.values()})
     lines += ["", f"verdicts (original, corrupted): {'; '.join(verdicts)}", ""]
@@ -164,7 +166,7 @@ def measure(report_progress: Progress, *, rounds: int, long: int = 0, transactio
     document: dict[str, Any] = {"rounds": rounds, "histories": rows}
     if long:
         document["long"] = results = _measure_long_history(report_progress, long)
-        lines += [f"`faultline check` on a single-key history ({long} operations, {LONG_CLIENTS} clients):"]
+        lines += [f"`faultline check` on a single-key history ({long} operations, {LONG_HISTORY_CLIENTS} clients):"]
         lines += [
             f"  {one['verdict']}: {one['verdict_s']} s to the verdict, {one['whole_s']} s total, {one['memory_mb']} MB"
             for one in results
@@ -175,9 +177,9 @@ def measure(report_progress: Progress, *, rounds: int, long: int = 0, transactio
     return Report(document | report.document, (*lines, *report.lines), (target, *report.targets))
 
 
-def _measure_transactions(report_progress: Progress, transactions: int) -> Report:
+def _measure_transactions(report_progress: Progress, transaction_count: int) -> Report:
     """Time `faultline check` once on each of `TRANSACTION_LOADS`, at a tenth of the size and at the full size."""
-    sizes = (max(1, transactions // 10), transactions)
+    sizes = (max(1, transaction_count // 10), transaction_count)
     rows: dict[str, list[dict[str, Any]]] = {}
     with TemporaryDirectory() as folder:
         path = Path(folder, "history.edn")
@@ -201,32 +203,38 @@ def _measure_transactions(report_progress: Progress, transactions: int) -> Repor
             for label, (small, large) in rows.items()
         ],
     )
-    subject = f"{transactions:,} transactions"
+    subject = f"{transaction_count:,} transactions"
     targets = (
-        Target(f"{subject}, slowest", TARGET_S, max(large["whole_s"] for _, large in rows.values()), "s"),
+        Target(f"{subject}, slowest", TARGET_CHECK_S, max(large["whole_s"] for _, large in rows.values()), "s"),
         Target(
-            f"{subject}, peak memory", TARGET_MIB, max(one["memory_mb"] for _, one in rows.values()) * 1e6 / MIB, "MiB"
+            f"{subject}, peak memory",
+            TARGET_MEMORY_MIB,
+            max(one["memory_mb"] for _, one in rows.values()) * 1e6 / MIB,
+            "MiB",
         ),
-        Target("run time ratio at 10x the transactions, excluding startup", TARGET_GROWTH, max(growth.values()), "x"),
+        Target(
+            "run time ratio at 10x the transactions, excluding startup", TARGET_TIME_GROWTH, max(growth.values()), "x"
+        ),
     )
-    return Report({"transactions": rows}, (*lines, ""), targets if transactions == TARGET_TRANSACTIONS else ())
+    return Report({"transactions": rows}, (*lines, ""), targets if transaction_count == TARGET_TRANSACTIONS else ())
 
 
-def _measure_long_history(report_progress: Progress, operations: int) -> list[dict[str, Any]]:
+def _measure_long_history(report_progress: Progress, operation_count: int) -> list[dict[str, Any]]:
     """Time `faultline check` for `--long`: on one long history, and on a copy with a stale read near the end.
 
     Unlike the other histories, each is checked only once and timed by the wall clock.
     """
-    report_progress(f"generating {operations} operations on one key")
+    report_progress(f"generating {operation_count} operations on one key")
     history = generate_history(
-        HistorySpec("long", operations, LONG_CLIENTS, 1, REGISTER_OPERATIONS, unknown_probability=0.001), seed=1
+        HistorySpec("long", operation_count, LONG_HISTORY_CLIENTS, 1, REGISTER_OPERATIONS, unknown_probability=0.001),
+        seed=1,
     )
     results = []
     with TemporaryDirectory() as folder:
         for label in ("original", "with a corrupted read near the end"):
             path = Path(folder, "history.jsonl")
             path.write_text(history if label == "original" else with_late_stale_read(history), encoding="utf-8")
-            report_progress(f"{operations} operations on one key, {label}")
+            report_progress(f"{operation_count} operations on one key, {label}")
             results.append(_check_in_subprocess(path))
     return results
 
@@ -253,7 +261,7 @@ def _check_in_subprocess(path: Path, *options: str) -> dict[str, Any]:
     }
 
 
-def _check_twice(text: str) -> CheckTimes:
+def _check_original_and_corrupted(text: str) -> CheckTimes:
     began = time.process_time()
     entries = read(text)
     was_read = time.process_time()
@@ -273,7 +281,7 @@ def _with_corrupted_read(entries: list[HistoryEntry]) -> list[HistoryEntry]:
     return [*entries[:middle], msgspec.structs.replace(entries[middle], value="<never>"), *entries[middle + 1 :]]
 
 
-def _memory_mb(text: str) -> float:
+def _measure_memory_mb(text: str) -> float:
     """Return the peak memory needed to parse and check a history."""
     tracemalloc.start()
     try:
@@ -283,9 +291,9 @@ def _memory_mb(text: str) -> float:
         tracemalloc.stop()
 
 
-def _row(results: list[CheckTimes], memory_mb: float) -> dict[str, float | int | list[str]]:
+def _summarize_rounds(results: list[CheckTimes], memory_mb: float) -> dict[str, float | int | list[str]]:
     return {
-        "read_ms": statistics.median(one.read_ms for one in results),
+        "read_ms": statistics.median(one.parse_ms for one in results),
         "judge_ms": statistics.median(one.check_ms for one in results),
         "judge_ms_max": max(one.check_ms for one in results),
         "falsified_ms": statistics.median(one.corrupted_check_ms for one in results),
@@ -295,6 +303,6 @@ def _row(results: list[CheckTimes], memory_mb: float) -> dict[str, float | int |
     }
 
 
-def _cells(label: str, row: dict[str, float | int | list[str]]) -> list[str]:
+def _format_row(label: str, summary: dict[str, float | int | list[str]]) -> list[str]:
     columns = ("read_ms", "judge_ms", "judge_ms_max", "falsified_ms", "steps_max", "memory_mb")
-    return [label, *(str(row[column]) for column in columns)]
+    return [label, *(str(summary[column]) for column in columns)]

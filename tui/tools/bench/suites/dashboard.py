@@ -18,8 +18,8 @@ import msgspec
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros
 from tui.option_types import Duration
-from tui.tools.bench.debugger_pilot import KEY_HELD, measure_time_screen
-from tui.tools.bench.parameters import Size
+from tui.tools.bench.debugger_pilot import KEY_HELD_LABEL, measure_timeline
+from tui.tools.bench.parameters import TerminalSize
 from tui.tools.bench.pilot import EFFECT_TIMEOUT_S, Latencies, Pilot, StartupTimes, node_glyphs, selected_node
 from tui.tools.bench.process_tree import ROLES, DashboardProcesses, cpu_percent_by_role
 from tui.tools.bench.report import Progress, Report, Summary, Target, summarise, table
@@ -33,7 +33,9 @@ PARAMETERS: list[click.Parameter] = [
     click.Option(
         ["--voters"], type=click.IntRange(1, NODES_MAX), default=5, show_default=True, help="Number of voting nodes."
     ),
-    click.Option(["--size"], type=Size(), default="200x50", show_default=True, help="Terminal size, as COLUMNSxROWS."),
+    click.Option(
+        ["--size"], type=TerminalSize(), default="200x50", show_default=True, help="Terminal size, as COLUMNSxROWS."
+    ),
     click.Option(
         ["--for", "for_us"], type=Duration(), default="20s", show_default=True, help="CPU measurement time per screen."
     ),
@@ -53,22 +55,22 @@ PARAMETERS: list[click.Parameter] = [
     ),
 ]
 
-SCREENS = {"1": "live", "2": "raft", "3": "gossip", "6": "faults"}
+SCREEN_NAMES_BY_KEY = {"1": "live", "2": "raft", "3": "gossip", "6": "faults"}
 # A heading near the bottom of each screen. Once it is visible, most of the screen has been drawn.
-HEADINGS = {"1": "METRICS", "2": "REPLICATION", "3": "LIVENESS", "6": "JOURNAL"}
+SCREEN_HEADINGS_BY_KEY = {"1": "METRICS", "2": "REPLICATION", "3": "LIVENESS", "6": "JOURNAL"}
 _COLUMN_LABELS = {"front": "UI", "kB_per_s": "output kB/s"}
 SETTLE_S = 2.0
 # The range of the random delay between presses, so that they are not synchronized with frames.
-THINK_S = (0.15, 0.45)
-# Performance targets, all upper limits. `_FEW` applies to clusters of up to `FEW_NODES` nodes, `_MANY` to larger ones.
-LEADER_MS = 1_500.0  # median time from launch until a leader is shown
-READY_MS = 3_000.0  # median time from launch until all nodes and a leader are shown
-UI_CPU_PERCENT_FEW = 10.0
-UI_CPU_PERCENT_MANY = 25.0
-UI_CPU_PERCENT_KEY_HELD = 15.0
-KEY_P50_MS = 60.0
-KEY_P99_MS = 150.0
-FEW_NODES = 5
+KEY_PAUSE_RANGE_S = (0.15, 0.45)
+# Performance targets, all upper limits. The CPU targets are for the UI process, in a small or a large cluster.
+TARGET_LEADER_MS = 1_500.0  # median time from launch until a leader is shown
+TARGET_READY_MS = 3_000.0  # median time from launch until all nodes and a leader are shown
+TARGET_CPU_PERCENT_SMALL = 10.0
+TARGET_CPU_PERCENT_LARGE = 25.0
+TARGET_CPU_PERCENT_KEY_HELD = 15.0
+TARGET_KEY_P50_MS = 60.0
+TARGET_KEY_P99_MS = 150.0
+SMALL_CLUSTER_NODES_MAX = 5
 
 
 def measure(
@@ -87,26 +89,26 @@ def measure(
     try:
         processes = DashboardProcesses(pilot.terminal.pid)
         cpu = _measure_cpu(progress, pilot, processes, for_us / SECOND)
-        before = processes.usage()
+        before = processes.read_cpu_usage()
         keys = _measure_keys(progress, pilot, nodes, presses)
         if keys:
-            cpu["keys"] = cpu_percent_by_role(before, processes.usage())
+            cpu["keys"] = cpu_percent_by_role(before, processes.read_cpu_usage())
     finally:
         pilot.quit()
-    if nodes <= FEW_NODES:
+    if nodes <= SMALL_CLUSTER_NODES_MAX:
         progress("message timeline (screen 4)")
-        timeline_cpu, timeline_keys = measure_time_screen(nodes, size, for_us / SECOND, presses)
+        timeline_cpu, timeline_keys = measure_timeline(nodes, size, for_us / SECOND, presses)
         cpu = {**cpu, **timeline_cpu}
         keys = {**keys, **timeline_keys}
-    return _report(nodes, voters, size, startups, cpu, keys)
+    return _build_report(nodes, voters, size, startups, cpu, keys)
 
 
 def _start_dashboard(
-    progress: Progress, number: int, nodes: int, voters: int, size: tuple[int, int]
+    progress: Progress, start_number: int, node_count: int, voter_count: int, size: tuple[int, int]
 ) -> tuple[Pilot, StartupTimes]:
     """Start a dashboard in a pseudo-terminal. Return the `Pilot` that drives it, and its startup times."""
-    progress(f"startup trial {number}: {nodes} nodes, {voters} voters, {size[0]}x{size[1]}")
-    pilot = Pilot(nodes, voters, *size)
+    progress(f"startup trial {start_number}: {node_count} nodes, {voter_count} voters, {size[0]}x{size[1]}")
+    pilot = Pilot(node_count, voter_count, *size)
     return pilot, pilot.start()
 
 
@@ -114,59 +116,62 @@ def _start_dashboard(
 
 
 def _measure_cpu(
-    progress: Progress, pilot: Pilot, processes: DashboardProcesses, for_s: float
+    progress: Progress, pilot: Pilot, processes: DashboardProcesses, duration_s: float
 ) -> dict[str, dict[str, float]]:
     """Measure each screen's CPU use by role, in percent of a core, and its terminal output rate."""
     results: dict[str, dict[str, float]] = {}
-    for digit, name in (*list(SCREENS.items())[1:], ("1", "live")):
-        progress(f"measuring CPU usage on screen {digit} for {for_s:g} s")
-        if pilot.press(digit, _on_screen(digit)) is None:
+    for digit, name in (*list(SCREEN_NAMES_BY_KEY.items())[1:], ("1", "live")):
+        progress(f"measuring CPU usage on screen {digit} for {duration_s:g} s")
+        if pilot.time_key_press(digit, _shows_screen(digit)) is None:
             raise EnvironmentFailed(f"screen {digit} did not appear within {EFFECT_TIMEOUT_S:g} s")
         pilot.terminal.read_for(SETTLE_S)
-        before = processes.usage()
+        before = processes.read_cpu_usage()
         bytes_before = pilot.terminal.received_bytes
-        pilot.terminal.read_for(for_s)
-        after = processes.usage()
+        pilot.terminal.read_for(duration_s)
+        after = processes.read_cpu_usage()
         written = (pilot.terminal.received_bytes - bytes_before) / 1_000 / (after.at_s - before.at_s)
         results[f"{digit} {name}"] = {**cpu_percent_by_role(before, after), "kB_per_s": round(written, 1)}
     return {name: results[name] for name in sorted(results)}
 
 
-def _on_screen(digit: str) -> ScreenCondition:
-    heading = HEADINGS[digit]
-    return lambda screen: f"[{digit} {SCREENS[digit]}]" in screen.row(0) and any(heading in row for row in screen.rows)
+def _shows_screen(screen_key: str) -> ScreenCondition:
+    heading = SCREEN_HEADINGS_BY_KEY[screen_key]
+    return lambda screen: (
+        f"[{screen_key} {SCREEN_NAMES_BY_KEY[screen_key]}]" in screen.row(0)
+        and any(heading in row for row in screen.rows)
+    )
 
 
 # ---- keys ---------------------------------------------------------------------------------------------------------
 
 
-def _measure_keys(progress: Progress, pilot: Pilot, nodes: int, presses: int) -> Latencies:
+def _measure_keys(progress: Progress, pilot: Pilot, node_count: int, presses: int) -> Latencies:
     """Measure the latency of each key `presses` times. The live screen must be showing."""
     results: Latencies = {}
     rng = random.Random(presses)
     for number in range(presses):
         if number % 10 == 0:
             progress(f"input latency: round {number + 1} of {presses}")
-        for name, keys, expected in _key_presses(selected_node(pilot.terminal.current_screen()), nodes, number):
-            results.setdefault(name, []).append(pilot.press(keys, expected))
-            pilot.terminal.read_for(rng.uniform(*THINK_S))
+        for name, keys, expected in _key_presses(selected_node(pilot.terminal.current_screen()), node_count, number):
+            results.setdefault(name, []).append(pilot.time_key_press(keys, expected))
+            pilot.terminal.read_for(rng.uniform(*KEY_PAUSE_RANGE_S))
     return results
 
 
-def _key_presses(selected: str, nodes: int, number: int) -> Iterator[tuple[str, str, ScreenCondition]]:
-    """Yield (label, keys, expected effect) for one round on node `selected`. The next press undoes each fault."""
-    down = number // max(1, nodes - 1) % 2 == 0  # move down the table, then back up
-    if nodes > 1:
+def _key_presses(selected: str, node_count: int, round_number: int) -> Iterator[tuple[str, str, ScreenCondition]]:
+    """Yield (label, keys, expected effect) for one round on the selected node. The next press undoes each fault."""
+    down = round_number // max(1, node_count - 1) % 2 == 0  # move down the table, then back up
+    if node_count > 1:
         yield "screen: cursor", "j" if down else "J", lambda now: selected_node(now) not in ("", selected)
-    yield "screen: raft", "2", _on_screen("2")
-    yield "screen: live", "1", _on_screen("1")
+    yield "screen: raft", "2", _shows_screen("2")
+    yield "screen: live", "1", _shows_screen("1")
     yield "screen: prompt", "g", lambda now: "for how long?" in _last_rows(now)
     yield "cluster: pause", "9", lambda now: "‖" in node_glyphs(now)
     yield "cluster: undo pause", "u", lambda now: "‖" not in node_glyphs(now)
-    if nodes > 1:
+    if node_count > 1:
         yield "cluster: isolate", "i", lambda now: "╳╳" in now.row(1)
         yield "cluster: undo isolate", "u", lambda now: "╳╳" not in now.row(1)
-    rumour = f"round{number}."
+    rumour = f"round{round_number}."
     yield "cluster: rumour", f":rumor {rumour}\r", lambda now: any("RUMOR" in row and rumour in row for row in now.rows)
 
 
@@ -178,84 +183,88 @@ def _last_rows(screen: Screen) -> str:
 # ---- report -------------------------------------------------------------------------------------------------------
 
 
-def _report(
-    nodes: int,
-    voters: int,
+def _build_report(
+    node_count: int,
+    voter_count: int,
     size: tuple[int, int],
     startups: list[StartupTimes],
     cpu: dict[str, dict[str, float]],
-    keys: Latencies,
+    key_latencies: Latencies,
 ) -> Report:
     start = {name: summarise([getattr(each, name) for each in startups]) for name in StartupTimes.__struct_fields__}
-    latencies = {name: _summary(values) for name, values in keys.items()}
+    latencies = {name: _summarize_latencies(values) for name, values in key_latencies.items()}
     for group in ("screen", "cluster", "time"):
-        together = [value for name, values in keys.items() if name.startswith(group) for value in values]
+        together = [value for name, values in key_latencies.items() if name.startswith(group) for value in values]
         if together:
-            latencies[f"all {group} keys"] = _summary(together)
+            latencies[f"all {group} keys"] = _summarize_latencies(together)
     document: dict[str, Any] = {
-        "nodes": nodes,
-        "voters": voters,
+        "nodes": node_count,
+        "voters": voter_count,
         "size": "x".join(map(str, size)),
         "start_ms": msgspec.to_builtins(start),
         "cpu_percent_of_a_core": cpu,
         "key_ms": msgspec.to_builtins(latencies),
     }
-    return Report(document, tuple(_lines(start, cpu, latencies)), tuple(_targets(nodes, start, cpu, latencies)))
+    return Report(
+        document, tuple(_format_tables(start, cpu, latencies)), tuple(_build_targets(node_count, start, cpu, latencies))
+    )
 
 
-def _summary(values: list[float | None]) -> Summary:
+def _summarize_latencies(values: list[float | None]) -> Summary:
     """Summarize latencies in ms. None is a timeout, which counts as the full timeout duration."""
     timeouts = sum(value is None for value in values)
     return summarise([1_000 * EFFECT_TIMEOUT_S if value is None else value for value in values], timeouts)
 
 
-def _lines(start: dict[str, Summary], cpu: dict[str, dict[str, float]], latencies: dict[str, Summary]) -> Iterator[str]:
+def _format_tables(
+    startup: dict[str, Summary], cpu: dict[str, dict[str, float]], latencies: dict[str, Summary]
+) -> Iterator[str]:
     heading = ("", "n", "p50", "p90", "p99", "max", "timeouts")
     yield "Startup time, ms"
-    yield from table(heading, [_cells(name.removesuffix("_ms"), each) for name, each in start.items()])
+    yield from table(heading, [_format_row(name.removesuffix("_ms"), each) for name, each in startup.items()])
     yield "CPU, % of a core"
     columns = (*ROLES, "bench", "others", "kB_per_s")
     yield from table(
         ("screen", *(_COLUMN_LABELS.get(column, column) for column in columns)),
-        [(name, *(_shown(by_role.get(column)) for column in columns)) for name, by_role in cpu.items()],
+        [(name, *(_format_optional(by_role.get(column)) for column in columns)) for name, by_role in cpu.items()],
     )
     if latencies:
         yield "Input latency (key press to visible effect), ms"
-        yield from table(heading, [_cells(name, each) for name, each in latencies.items()])
+        yield from table(heading, [_format_row(name, each) for name, each in latencies.items()])
 
 
-def _shown(value: float | None) -> str:
+def _format_optional(value: float | None) -> str:
     return "" if value is None else f"{value:.1f}"
 
 
-def _cells(name: str, each: Summary) -> tuple[str, ...]:
+def _format_row(name: str, summary: Summary) -> tuple[str, ...]:
     return (
         name,
-        str(each.count),
-        f"{each.p50:.1f}",
-        f"{each.p90:.1f}",
-        f"{each.p99:.1f}",
-        f"{each.max:.1f}",
-        str(each.timed_out),
+        str(summary.count),
+        f"{summary.p50:.1f}",
+        f"{summary.p90:.1f}",
+        f"{summary.p99:.1f}",
+        f"{summary.max:.1f}",
+        str(summary.timed_out),
     )
 
 
-def _targets(
-    nodes: int, start: dict[str, Summary], cpu: dict[str, dict[str, float]], latencies: dict[str, Summary]
+def _build_targets(
+    node_count: int, startup: dict[str, Summary], cpu: dict[str, dict[str, float]], latencies: dict[str, Summary]
 ) -> Iterator[Target]:
-    few = nodes <= FEW_NODES
+    few = node_count <= SMALL_CLUSTER_NODES_MAX
     if few:
-        yield Target("median time until a leader is shown", LEADER_MS, start["leader_ms"].p50, "ms")
-    yield Target("median time until all nodes and a leader are shown", READY_MS, start["ready_ms"].p50, "ms")
-    limit = UI_CPU_PERCENT_FEW if few else UI_CPU_PERCENT_MANY
+        yield Target("median time until a leader is shown", TARGET_LEADER_MS, startup["leader_ms"].p50, "ms")
+    yield Target("median time until all nodes and a leader are shown", TARGET_READY_MS, startup["ready_ms"].p50, "ms")
+    limit = TARGET_CPU_PERCENT_SMALL if few else TARGET_CPU_PERCENT_LARGE
     for screen, by_role in cpu.items():
         if screen != "keys":
             yield Target(
                 f"dashboard CPU usage on screen {screen}",
-                UI_CPU_PERCENT_KEY_HELD if screen == KEY_HELD else limit,
+                TARGET_CPU_PERCENT_KEY_HELD if screen == KEY_HELD_LABEL else limit,
                 by_role["front"],
                 "%",
             )
     for name in (name for name in latencies if name.startswith("all ")):
-        yield Target(f"median input latency, {name}", KEY_P50_MS, latencies[name].p50, "ms")
-        yield Target(f"p99 input latency, {name}", KEY_P99_MS, latencies[name].p99, "ms")
+        yield Target(f"median input latency, {name}", TARGET_KEY_P50_MS, latencies[name].p50, "ms")
+        yield Target(f"p99 input latency, {name}", TARGET_KEY_P99_MS, latencies[name].p99, "ms")

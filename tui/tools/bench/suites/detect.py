@@ -31,7 +31,7 @@ CONDITIONS: Final = ("crash", "pause", "loss", "jitter")
 # The fixed timeouts to evaluate, in gossip intervals.
 TIMEOUT_ROUNDS: Final = (2, 3, 5, 7, 10, 15, 20)
 # By default, each condition lasts this many rounds divided by the number of nodes.
-_NODE_ROUNDS_DEFAULT: Final = 15_000
+_DEFAULT_ROUNDS_TIMES_NODES: Final = 15_000
 # Every heartbeat arrival is kept in memory, so this limits a condition to about 500 MB.
 ARRIVALS_MAX: Final = 4_000_000
 _THRESHOLD: Final = TUNABLE_FIELDS["threshold"]
@@ -100,7 +100,7 @@ def measure(
     """Simulate each condition once, and evaluate all settings on it."""
     policy = with_tuning(policy_of(LabSpec(nodes=nodes, profile=profile)), tuning)
     round_us = policy.gossip.interval_us
-    duration_us = duration_us or _NODE_ROUNDS_DEFAULT // nodes * round_us
+    duration_us = duration_us or _DEFAULT_ROUNDS_TIMES_NODES // nodes * round_us
     jitter = jitter or 3 * round_us
     pause = pause or 8 * round_us
     _check_durations(nodes, round_us, duration_us, longest_fault_us=max(jitter, pause))
@@ -116,7 +116,7 @@ def measure(
     lines += textwrap.wrap(f"Current settings: {settings.describe()}", 79, break_on_hyphens=False)
     documents = []
     for condition in (known[name] for name in conditions):
-        report_progress(f"simulating {_describe(condition)}")
+        report_progress(f"simulating {_describe_condition(condition)}")
         trial = Trial(nodes, policy, condition, seed).run(duration_us)
         results = sweep_settings(trial, duration_us, policy.detect, thresholds, timeouts_us)
         best = fastest_without_false_positives(results)
@@ -140,15 +140,15 @@ def measure(
     return Report(document, tuple(lines))
 
 
-def _check_durations(nodes: int, round_us: Micros, duration_us: Micros, longest_fault_us: Micros) -> None:
-    longest_us = ARRIVALS_MAX // (nodes * (nodes - 1)) * round_us
+def _check_durations(node_count: int, round_us: Micros, duration_us: Micros, longest_fault_us: Micros) -> None:
+    longest_us = ARRIVALS_MAX // (node_count * (node_count - 1)) * round_us
     if duration_us > longest_us:
-        raise UsageError(f"--for is too long: with {nodes} nodes, the maximum is {write_duration(longest_us)}")
+        raise UsageError(f"--for is too long: with {node_count} nodes, the maximum is {write_duration(longest_us)}")
     if longest_fault_us >= duration_us:
         raise UsageError(f"--for must be longer than --pause and --jitter ({write_duration(longest_fault_us)})")
 
 
-def _describe(condition: Condition) -> str:
+def _describe_condition(condition: Condition) -> str:
     if condition.pause_us:
         return f"process pauses of up to {write_duration(condition.pause_us)}"
     if condition.jitter_us:
@@ -165,7 +165,7 @@ def _tune_command(result: SettingResult) -> str:
 def _format_condition(
     condition: Condition, results: Sequence[SettingResult], best: SettingResult | None
 ) -> Iterator[str]:
-    yield f"Condition: {_describe(condition)}"
+    yield f"Condition: {_describe_condition(condition)}"
     yield from table(
         ("detector", "setting", "detection p50", "p99", "false positives", "per hour"),
         [

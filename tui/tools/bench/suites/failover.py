@@ -21,11 +21,11 @@ from cluster.node.process import loop_factory
 from cluster.supervisor.profiles import PROFILES
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import Event, FaultBegan, RoleReported
-from cluster.telemetry.roster import leader_of
+from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.view import ClusterView
 from tui.tools.bench.lab import BenchLab
 from tui.tools.bench.report import Progress, Report, Summary, Target, summarise, table
-from tui.tools.bench.simulated_failover import TIMEOUT_RANGES_MS, failover_us
+from tui.tools.bench.simulated_failover import TIMEOUT_RANGES_MS, simulate_failover_us
 
 PARAMETERS: list[click.Parameter] = [
     click.Option(["-n", "--nodes"], type=click.IntRange(2, 9), default=5, show_default=True, help="Number of voters."),
@@ -49,14 +49,14 @@ PARAMETERS: list[click.Parameter] = [
     click.Option(["--seed"], type=int, default=1, show_default=True, help="Random seed for fault timing."),
 ]
 
-FAULTS: Final = {"crash": "crash leader", "pause": "pause leader 60s"}
+FAULT_COMMANDS: Final = {"crash": "crash leader", "pause": "pause leader 60s"}
 TIMEOUT_S: Final = 30.0
 # A follower counts as caught up if it lacks at most this many entries, which allows for those in flight.
 LAG_ENTRIES_MAX: Final = 4
 # The target for the median failover time after a crash, as a multiple of the minimum election timeout.
 FAILOVER_RATIO_MAX: Final = 1.25
 QUANTILES: Final = (0.0, 0.1, 0.25, 0.5, 0.75, 0.9, 0.99, 1.0)
-CHART_CELLS: Final = 40
+CHART_WIDTH: Final = 40
 
 
 def measure(report_progress: Progress, *, nodes: int, trials: int, profile: str, seed: int, where: str) -> Report:
@@ -65,10 +65,12 @@ def measure(report_progress: Progress, *, nodes: int, trials: int, profile: str,
     if where != "simulated":
         with asyncio.Runner(loop_factory=loop_factory()) as runner:
             parts.append(
-                _report(nodes, profile, runner.run(_run_live_trials(report_progress, nodes, trials, profile, seed)))
+                _build_live_report(
+                    nodes, profile, runner.run(_run_live_trials(report_progress, nodes, trials, profile, seed))
+                )
             )
     if where != "live":
-        parts.append(_simulated_report(_run_simulated_trials(report_progress, nodes, trials, seed)))
+        parts.append(_build_simulated_report(_run_simulated_trials(report_progress, nodes, trials, seed)))
     document = {name: value for part in parts for name, value in part.document.items()}
     return Report(
         document,
@@ -77,34 +79,36 @@ def measure(report_progress: Progress, *, nodes: int, trials: int, profile: str,
     )
 
 
-def _run_simulated_trials(report_progress: Progress, nodes: int, trials: int, seed: int) -> dict[str, list[Micros]]:
+def _run_simulated_trials(
+    report_progress: Progress, node_count: int, trials: int, seed: int
+) -> dict[str, list[Micros]]:
     """Return the simulated failover times, by labels such as `150-300 crash`."""
     times_us: dict[str, list[Micros]] = {}
     for timeout_range in TIMEOUT_RANGES_MS:
         report_progress(f"simulated: election timeouts of {timeout_range[0]} to {timeout_range[1]} ms")
-        for fault_index, fault_type in enumerate(FAULTS):
+        for fault_index, fault_type in enumerate(FAULT_COMMANDS):
             first = 10_000 * (2 * seed + fault_index)
             times_us[f"{timeout_range[0]}-{timeout_range[1]} {fault_type}"] = [
-                failover_us(fault_type, timeout_range, first + trial, nodes) for trial in range(trials)
+                simulate_failover_us(fault_type, timeout_range, first + trial, node_count) for trial in range(trials)
             ]
     return times_us
 
 
 async def _run_live_trials(
-    report_progress: Progress, nodes: int, trials: int, profile: str, seed: int
+    report_progress: Progress, node_count: int, trials: int, profile: str, seed: int
 ) -> dict[str, list[Micros]]:
     rng = random.Random(seed)
     heartbeat_us = PROFILES[profile].raft.heartbeat_us
-    spec = LabSpec(nodes=nodes, voters=nodes, profile=profile, seed=seed, workload_rate=20.0)
-    times_us: dict[str, list[Micros]] = {fault_type: [] for fault_type in FAULTS}
+    spec = LabSpec(nodes=node_count, voters=node_count, profile=profile, seed=seed, workload_rate=20.0)
+    times_us: dict[str, list[Micros]] = {fault_type: [] for fault_type in FAULT_COMMANDS}
     async with asyncio.TaskGroup() as tasks:
         lab = await BenchLab.open(spec, tasks)
         try:
-            for fault_type, command in FAULTS.items():
+            for fault_type, command in FAULT_COMMANDS.items():
                 for number in range(1, trials + 1):
                     if number % 10 == 1:
                         report_progress(f"{fault_type} {number} of {trials}")
-                    await lab.until(_is_settled, "a stable cluster", TIMEOUT_S)
+                    await lab.require(_is_settled, "a stable cluster", TIMEOUT_S)
                     await asyncio.sleep(heartbeat_us * (1 + rng.random()) / SECOND)
                     times_us[fault_type].append(await _time_failover(lab, command))
                     await lab.submit("heal")
@@ -115,7 +119,7 @@ async def _run_live_trials(
 
 def _is_settled(view: ClusterView) -> bool:
     """Return whether no fault is active, all nodes are up, and all followers have caught up with a leader."""
-    leader = leader_of(view)
+    leader = find_running_leader(view)
     states = [node.state for node in view.nodes.values()]
     if leader is None or view.faults or any(node.process != "up" for node in view.nodes.values()):
         return False
@@ -133,7 +137,7 @@ async def _time_failover(lab: BenchLab, command: str) -> Micros:
     stopwatch = _Stopwatch(max((reign.term for reign in lab.view.leader_terms), default=0))
     lab.listen(stopwatch.on_event)
     await lab.submit(command)
-    await lab.until(lambda view: stopwatch.took_us is not None, "the next leader", TIMEOUT_S)
+    await lab.require(lambda view: stopwatch.took_us is not None, "the next leader", TIMEOUT_S)
     assert stopwatch.took_us is not None, "the wait above ensures it"
     return stopwatch.took_us
 
@@ -158,12 +162,12 @@ class _Stopwatch:
 # ---- report -------------------------------------------------------------------------------------------------------
 
 
-def _report(nodes: int, profile: str, times_us: dict[str, list[Micros]]) -> Report:
+def _build_live_report(node_count: int, profile: str, times_us: dict[str, list[Micros]]) -> Report:
     smallest_ms = PROFILES[profile].raft.election_min_us / MS
     trials = {fault_type: sorted(took_us / MS for took_us in took) for fault_type, took in times_us.items()}
     summaries = {fault_type: summarise(took) for fault_type, took in trials.items()}
     document: dict[str, Any] = {
-        "nodes": nodes,
+        "nodes": node_count,
         "profile": profile,
         "smallest_election_timeout_ms": smallest_ms,
         "failover_ms": msgspec.to_builtins(summaries),
@@ -175,10 +179,10 @@ def _report(nodes: int, profile: str, times_us: dict[str, list[Micros]]) -> Repo
         summaries["crash"].p50 / smallest_ms,
         "×",
     )
-    return Report(document, tuple(_lines(trials, summaries, smallest_ms)), (target,))
+    return Report(document, tuple(_format_results(trials, summaries, smallest_ms)), (target,))
 
 
-def _simulated_report(times_us: dict[str, list[Micros]]) -> Report:
+def _build_simulated_report(times_us: dict[str, list[Micros]]) -> Report:
     trials = {name: sorted(took_us / MS for took_us in took) for name, took in times_us.items()}
     lines = ["Simulated failover time by election timeout range, ms"]
     lines += table(
@@ -198,8 +202,10 @@ def _simulated_report(times_us: dict[str, list[Micros]]) -> Report:
     )
 
 
-def _lines(trials: dict[str, list[float]], summaries: dict[str, Summary], smallest_ms: float) -> Iterator[str]:
-    yield f"Failover time, ms (minimum election timeout {smallest_ms:g} ms)"
+def _format_results(
+    times_ms: dict[str, list[float]], summaries: dict[str, Summary], election_timeout_min_ms: float
+) -> Iterator[str]:
+    yield f"Failover time, ms (minimum election timeout {election_timeout_min_ms:g} ms)"
     heading = ("fault", "n", *(f"{point:.0%}" for point in QUANTILES), "median / min timeout")
     yield from table(
         heading,
@@ -208,26 +214,26 @@ def _lines(trials: dict[str, list[float]], summaries: dict[str, Summary], smalle
                 fault_type,
                 str(summaries[fault_type].count),
                 *(f"{quantile(took, point):.0f}" for point in QUANTILES),
-                f"{summaries[fault_type].p50 / smallest_ms:.2f}×",
+                f"{summaries[fault_type].p50 / election_timeout_min_ms:.2f}×",
             )
-            for fault_type, took in trials.items()
+            for fault_type, took in times_ms.items()
         ],
     )
-    for fault_type, took in trials.items():
+    for fault_type, took in times_ms.items():
         yield f"Cumulative distribution of failover time after a {fault_type}"
-        yield from _chart(took)
+        yield from _draw_distribution(took)
 
 
-def quantile(ordered: Sequence[float], share: float) -> float:
-    """Return the nearest-rank quantile of sorted values. A `share` of 0 gives the minimum."""
-    return ordered[max(0, -(-round(share * 1_000) * len(ordered) // 1_000) - 1)]
+def quantile(ordered: Sequence[float], fraction: float) -> float:
+    """Return the nearest-rank quantile of sorted values. A `fraction` of 0 gives the minimum."""
+    return ordered[max(0, -(-round(fraction * 1_000) * len(ordered) // 1_000) - 1)]
 
 
-def _chart(ordered: Sequence[float]) -> Iterator[str]:
+def _draw_distribution(ordered: Sequence[float]) -> Iterator[str]:
     """Draw the cumulative distribution as horizontal bars."""
     first = ordered[0]
     last = ordered[-1]
     for step in range(9):
         by_ms = first + (last - first) * step / 8
         share = sum(1 for took in ordered if took <= by_ms) / len(ordered)
-        yield f"  {by_ms:7.0f} ms  {'█' * round(share * CHART_CELLS):<{CHART_CELLS}} {share:4.0%}"
+        yield f"  {by_ms:7.0f} ms  {'█' * round(share * CHART_WIDTH):<{CHART_WIDTH}} {share:4.0%}"

@@ -26,10 +26,10 @@ from tui.tools.bench.report import Progress, Report, Target, table
 
 SIMULATED_NODES_MAX: Final = 1_000
 FANOUT_MAX: Final = 10
-# Performance targets.
-RATIO_MAX: Final = 1.5  # measured rounds divided by the rounds that the model predicts
-TRIAL_S_MAX: Final = 60  # wall-clock time to simulate one rumor
-MEMORY_MB_MAX: Final = 2_000  # peak memory of the simulation
+# Performance targets, all upper limits.
+TARGET_ROUNDS_RATIO: Final = 1.5  # measured rounds divided by the rounds that the model predicts
+TARGET_TRIAL_S: Final = 60  # wall-clock time to simulate one rumor
+TARGET_MEMORY_MB: Final = 2_000  # peak memory of the simulation
 # The default number of trials (rumors) is this budget divided by the cluster size. Large clusters vary less.
 _TRIAL_BUDGETS: Final = {"live": 200, "simulated": 1_000}
 
@@ -116,11 +116,13 @@ def build_report(results: Sequence[CaseResult], memory_mb: int) -> Report:
             lines.append(f"  Timed-out trials (counted at the time limit): {timed_out}")
         lines.append("")
         worst_ratio = max(result.ratio for result in selected)
-        targets.append(Target(f"{where}: worst ratio of measured to predicted rounds", RATIO_MAX, worst_ratio, "×"))
+        targets.append(
+            Target(f"{where}: worst ratio of measured to predicted rounds", TARGET_ROUNDS_RATIO, worst_ratio, "×")
+        )
         if where == "simulated":
             slowest_s = max(result.wall_s_max for result in selected)
-            targets.append(Target("simulated: maximum wall-clock time per rumor", TRIAL_S_MAX, slowest_s, "s"))
-            targets.append(Target("simulated: peak memory", MEMORY_MB_MAX, memory_mb, "MB"))
+            targets.append(Target("simulated: maximum wall-clock time per rumor", TARGET_TRIAL_S, slowest_s, "s"))
+            targets.append(Target("simulated: peak memory", TARGET_MEMORY_MB, memory_mb, "MB"))
     return Report({"cases": msgspec.to_builtins(results), "memory_mb": memory_mb}, tuple(lines), tuple(targets))
 
 

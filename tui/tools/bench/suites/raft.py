@@ -21,12 +21,12 @@ from tui.option_types import Duration
 from tui.tools.bench.baselines.etcd import Etcd
 from tui.tools.bench.baselines.faultline import Faultline
 from tui.tools.bench.baselines.interface import BenchedSystem, LoadResult
-from tui.tools.bench.baselines.pysyncobj import SETTINGS, PySyncObj
-from tui.tools.bench.parameters import Numbers
+from tui.tools.bench.baselines.pysyncobj import CONFIGURATIONS, PySyncObj
+from tui.tools.bench.parameters import PositiveIntegers
 from tui.tools.bench.report import Progress, Report, Target, table
 
 # The configurations of each system that `--against` accepts. Such a system is called a *baseline*.
-BASELINES = {"etcd": ("etcd",), "pysyncobj": tuple(SETTINGS)}
+BASELINES = {"etcd": ("etcd",), "pysyncobj": tuple(CONFIGURATIONS)}
 FAULTLINE = Faultline.name
 
 PARAMETERS: list[click.Parameter] = [
@@ -40,7 +40,7 @@ PARAMETERS: list[click.Parameter] = [
     click.Option(["--against"], default="", help="Comma-separated list of systems to compare with (etcd, pysyncobj)."),
     click.Option(
         ["--inflight"],
-        type=Numbers(),
+        type=PositiveIntegers(),
         default="1,16,64,256",
         show_default=True,
         help="Concurrency levels (puts in flight).",
@@ -60,7 +60,7 @@ TARGETS = (
     ("pysyncobj", 256, 2.0, 0.0),
 )
 
-# (store, in flight) -> one `LoadResult` per round
+# (system name, puts in flight) -> one `LoadResult` per round
 Results = dict[tuple[str, int], list[LoadResult]]
 
 
@@ -74,25 +74,27 @@ def measure(
         raise UsageError(f"--against: unknown system {unknown[0]!r} (choose from {', '.join(BASELINES)})")
     with asyncio.Runner(loop_factory=loop_factory()) as runner:
         results = runner.run(_run_rounds(report_progress, nodes, baselines, inflight, for_us / SECOND, rounds))
-    return _report(nodes, baselines, inflight, results)
+    return _build_report(nodes, baselines, inflight, results)
 
 
 async def _run_rounds(
     report_progress: Progress,
-    nodes: int,
+    node_count: int,
     baselines: tuple[str, ...],
-    inflight: tuple[int, ...],
-    for_s: float,
+    concurrency_levels: tuple[int, ...],
+    duration_s: float,
     rounds: int,
 ) -> Results:
     results: Results = {}
     for number in range(1, rounds + 1):
         for system in _create_systems(baselines):
-            report_progress(f"round {number} of {rounds}: {system.name}, {nodes} nodes")
+            report_progress(f"round {number} of {rounds}: {system.name}, {node_count} nodes")
             try:
-                await system.start(nodes)
-                for concurrency in inflight:
-                    results.setdefault((system.name, concurrency), []).append(await system.load(concurrency, for_s))
+                await system.start(node_count)
+                for concurrency in concurrency_levels:
+                    results.setdefault((system.name, concurrency), []).append(
+                        await system.run_load(concurrency, duration_s)
+                    )
             finally:
                 await system.stop()
     return results
@@ -103,32 +105,32 @@ def _create_systems(baselines: tuple[str, ...]) -> list[BenchedSystem]:
     if "etcd" in baselines:
         systems.append(Etcd())
     if "pysyncobj" in baselines:
-        systems += [PySyncObj(name) for name in SETTINGS]
+        systems += [PySyncObj(name) for name in CONFIGURATIONS]
     return systems
 
 
 # ---- report -------------------------------------------------------------------------------------------------------
 
 
-def _row(measured: list[LoadResult]) -> dict[str, float]:
-    """Return the medians over the rounds, for one store at one concurrency level."""
-    rows = [_metrics(each) for each in measured]
+def _median_metrics(round_results: list[LoadResult]) -> dict[str, float]:
+    """Return the medians over the rounds, for one system at one concurrency level."""
+    rows = [_compute_metrics(each) for each in round_results]
     return {name: round(statistics.median(row[name] for row in rows), 3) for name in rows[0]}
 
 
-def _metrics(measured: LoadResult) -> dict[str, float]:
-    ordered = sorted(measured.latencies_us) or [0]
+def _compute_metrics(result: LoadResult) -> dict[str, float]:
+    ordered = sorted(result.latencies_us) or [0]
     return {
-        "per_s": measured.done / measured.took_s,
+        "per_s": result.succeeded / result.elapsed_s,
         "p50_ms": ordered[len(ordered) // 2] / 1_000,
         "p99_ms": ordered[min(len(ordered) - 1, len(ordered) * 99 // 100)] / 1_000,
-        "cpu_s_per_1000": 1_000 * measured.server_cpu_s / max(1, measured.done),
-        "load_cores": measured.load_cpu_s / measured.took_s if measured.load_cpu_s >= 0 else -1.0,
-        "failed": float(measured.failed),
+        "cpu_s_per_1000": 1_000 * result.server_cpu_s / max(1, result.succeeded),
+        "load_cores": result.load_cpu_s / result.elapsed_s if result.load_cpu_s >= 0 else -1.0,
+        "failed": float(result.failed),
     }
 
 
-def _ratios(results: Results, baseline: str, concurrency: int) -> tuple[float, float]:
+def _ratios_to_baseline(results: Results, baseline: str, concurrency: int) -> tuple[float, float]:
     """Return faultline's throughput and CPU time per operation, each as a ratio to the baseline system's.
 
     Each round is compared with the baseline's fastest configuration in that round. The results are the median ratios.
@@ -138,37 +140,41 @@ def _ratios(results: Results, baseline: str, concurrency: int) -> tuple[float, f
     for number, ours in enumerate(results[FAULTLINE, concurrency]):
         best = max(
             (results[name, concurrency][number] for name in BASELINES[baseline]),
-            key=lambda each: each.done / each.took_s,
+            key=lambda each: each.succeeded / each.elapsed_s,
         )
-        mine = _metrics(ours)
-        theirs = _metrics(best)
+        mine = _compute_metrics(ours)
+        theirs = _compute_metrics(best)
         per_s.append(mine["per_s"] / max(1e-9, theirs["per_s"]))
         cpu.append(mine["cpu_s_per_1000"] / max(1e-9, theirs["cpu_s_per_1000"]))
     return statistics.median(per_s), statistics.median(cpu)
 
 
-def _report(nodes: int, baselines: tuple[str, ...], inflight: tuple[int, ...], results: Results) -> Report:
+def _build_report(
+    node_count: int, baselines: tuple[str, ...], concurrency_levels: tuple[int, ...], results: Results
+) -> Report:
     rows = {
-        f"{name} {concurrency}": {"store": name, "inflight": concurrency, **_row(measured)}
+        f"{name} {concurrency}": {"store": name, "inflight": concurrency, **_median_metrics(measured)}
         for (name, concurrency), measured in results.items()
     }
     ratios = {
-        (baseline, concurrency): _ratios(results, baseline, concurrency)
+        (baseline, concurrency): _ratios_to_baseline(results, baseline, concurrency)
         for baseline in baselines
-        for concurrency in inflight
+        for concurrency in concurrency_levels
     }
     document: dict[str, Any] = {
-        "nodes": nodes,
+        "nodes": node_count,
         "figures": list(rows.values()),
         "ratios": [
             {"peer": baseline, "inflight": concurrency, "per_s": round(per_s, 2), "cpu_per_op": round(cpu, 3)}
             for (baseline, concurrency), (per_s, cpu) in ratios.items()
         ],
     }
-    return Report(document, tuple(_lines(rows, ratios)), tuple(_targets(ratios)))
+    return Report(document, tuple(_format_tables(rows, ratios)), tuple(_build_targets(ratios)))
 
 
-def _lines(rows: dict[str, dict[str, Any]], ratios: dict[tuple[str, int], tuple[float, float]]) -> Iterator[str]:
+def _format_tables(
+    rows: dict[str, dict[str, Any]], ratios: dict[tuple[str, int], tuple[float, float]]
+) -> Iterator[str]:
     yield "Throughput and latency of 100-byte puts (median of all rounds)"
     heading = ("store", "in flight", "puts/s", "p50 ms", "p99 ms", "CPU s per 1000", "client cores", "failed")
     cells = [
@@ -196,7 +202,7 @@ def _lines(rows: dict[str, dict[str, Any]], ratios: dict[tuple[str, int], tuple[
         )
 
 
-def _targets(ratios: dict[tuple[str, int], tuple[float, float]]) -> Iterator[Target]:
+def _build_targets(ratios: dict[tuple[str, int], tuple[float, float]]) -> Iterator[Target]:
     for baseline, concurrency, throughput_ratio_min, cpu_ratio_max in TARGETS:
         if (baseline, concurrency) in ratios:
             per_s, cpu = ratios[baseline, concurrency]

@@ -24,7 +24,7 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import NODES_MAX, SECOND, Micros
 from cluster.runtime.extras import install_command
 from tui.option_types import Duration
-from tui.tools.bench.parameters import Size
+from tui.tools.bench.parameters import TerminalSize
 from tui.tools.bench.pilot import START_TIMEOUT_S, Pilot
 from tui.tools.bench.report import Progress, Report, Target, table
 from tui.tools.bench.screen import Screen
@@ -42,7 +42,9 @@ PARAMETERS: list[click.Parameter] = [
     click.Option(
         ["-n", "--nodes"], type=click.IntRange(1, NODES_MAX), default=5, show_default=True, help="Number of nodes."
     ),
-    click.Option(["--size"], type=Size(), default="200x50", show_default=True, help="Terminal size, as COLUMNSxROWS."),
+    click.Option(
+        ["--size"], type=TerminalSize(), default="200x50", show_default=True, help="Terminal size, as COLUMNSxROWS."
+    ),
     click.Option(
         ["--for", "for_us"], type=Duration(), default="20s", show_default=True, help="Length of each measurement."
     ),

@@ -41,33 +41,33 @@ PARAMETERS: list[click.Parameter] = [
 ]
 
 MILLION = 1_000_000
-LOADS = {"as drawn": Setup(seed=0), "busy": Setup(seed=0, clients=32, think_us=10 * MS)}
-_LOAD_LABELS = {"as drawn": "default"}  # the JSON report keeps the keys of `LOADS`
+WORKLOADS = {"as drawn": Setup(seed=0), "busy": Setup(seed=0, clients=32, think_us=10 * MS)}
+_WORKLOAD_LABELS = {"as drawn": "default"}  # the JSON report keeps the keys of `WORKLOADS`
 
 
-class LoadRun(msgspec.Struct, frozen=True):
-    """One round of one workload."""
+class WorkloadRound(msgspec.Struct, frozen=True):
+    """One round of one workload: the CPU time, and the outcome of each seed. `field` names a counter of `Outcome`."""
 
     cpu_s: float
     outcomes: tuple[Outcome, ...]
 
     def per_s(self, field: str) -> float:
-        return self.count(field) / self.cpu_s
+        return self.total(field) / self.cpu_s
 
-    def count(self, field: str) -> int:
+    def total(self, field: str) -> int:
         return sum(getattr(outcome, field) for outcome in self.outcomes)
 
 
 def measure(report_progress: Progress, *, seeds: int, rounds: int, millions: int) -> Report:
     """Run the workloads alternately for `rounds` rounds, then the memory test if `millions` is set."""
-    runs: dict[str, list[LoadRun]] = {label: [] for label in LOADS}
+    runs: dict[str, list[WorkloadRound]] = {label: [] for label in WORKLOADS}
     for number in range(1, rounds + 1):
         report_progress(f"round {number} of {rounds}")
-        for label, setup in LOADS.items():
+        for label, setup in WORKLOADS.items():
             runs[label].append(_run_workload(setup, seeds))
-    rows = {label: _row(label, found) for label, found in runs.items()}
+    rows = {label: _summarize_rounds(label, found) for label, found in runs.items()}
     heading = ["workload", "messages/s", "client share", "heartbeats/s", "gossip/s", "µs/step", "simulated s/s"]
-    lines = table(heading, [_cells(*row) for row in rows.items()])
+    lines = table(heading, [_format_row(*row) for row in rows.items()])
     targets = [
         Target("messages per second, busy workload", 60_000, rows["busy"]["messages_per_s"], "", at_least=True),
         Target("messages per second, default workload", 60_000, rows["as drawn"]["messages_per_s"], "", at_least=True),
@@ -79,7 +79,7 @@ def measure(report_progress: Progress, *, seeds: int, rounds: int, millions: int
             at_least=True,
         ),
     ]
-    memory_mb = _memory_mb(report_progress, millions)
+    memory_mb = _measure_memory_mb(report_progress, millions)
     if memory_mb:
         lines += ["", "memory (MB) after each million steps: " + " ".join(f"{mb:.1f}" for mb in memory_mb)]
     return Report(
@@ -87,13 +87,13 @@ def measure(report_progress: Progress, *, seeds: int, rounds: int, millions: int
     )
 
 
-def _run_workload(setup: Setup, seeds: int) -> LoadRun:
+def _run_workload(setup: Setup, seed_count: int) -> WorkloadRound:
     began = time.process_time()
-    outcomes = [run(msgspec.structs.replace(setup, seed=seed)) for seed in range(seeds)]
+    outcomes = [run(msgspec.structs.replace(setup, seed=seed)) for seed in range(seed_count)]
     cpu_s = time.process_time() - began
     for outcome in outcomes:
         _require_passed(outcome)
-    return LoadRun(cpu_s, tuple(outcomes))
+    return WorkloadRound(cpu_s, tuple(outcomes))
 
 
 def _require_passed(outcome: Outcome) -> None:
@@ -104,41 +104,41 @@ def _require_passed(outcome: Outcome) -> None:
         )
 
 
-def _row(label: str, rounds: list[LoadRun]) -> dict[str, float]:
+def _summarize_rounds(label: str, rounds: list[WorkloadRound]) -> dict[str, float]:
     if any(other.outcomes != rounds[0].outcomes for other in rounds):
         raise EnvironmentFailed(f"workload {label!r} gave different results in different rounds")
-    one = LoadRun(statistics.median(each.cpu_s for each in rounds), rounds[0].outcomes)
+    one = WorkloadRound(statistics.median(each.cpu_s for each in rounds), rounds[0].outcomes)
     return {
         "messages_per_s": round(one.per_s("messages")),
         "messages_per_s_min": round(min(each.per_s("messages") for each in rounds)),
         "messages_per_s_max": round(max(each.per_s("messages") for each in rounds)),
-        "of_clients": round(one.count("client_messages") / one.count("messages"), 3),
+        "of_clients": round(one.total("client_messages") / one.total("messages"), 3),
         "heartbeats_per_s": round(one.per_s("heartbeats")),
         "gossip_per_s": round(one.per_s("gossip")),
         "us_per_step": round(1e6 / one.per_s("steps"), 2),
         "virtual_s_per_s": round(one.per_s("virtual_us") / SECOND, 1),
-        "steps": one.count("steps"),
+        "steps": one.total("steps"),
     }
 
 
-def _cells(label: str, row: dict[str, float]) -> list[str]:
+def _format_row(label: str, summary: dict[str, float]) -> list[str]:
     columns = ("heartbeats_per_s", "gossip_per_s", "us_per_step", "virtual_s_per_s")
     return [
-        _LOAD_LABELS.get(label, label),
-        f"{row['messages_per_s']:,}",
-        f"{row['of_clients']:.0%}",
-        *(f"{row[column]:,}" for column in columns),
+        _WORKLOAD_LABELS.get(label, label),
+        f"{summary['messages_per_s']:,}",
+        f"{summary['of_clients']:.0%}",
+        *(f"{summary[column]:,}" for column in columns),
     ]
 
 
-def _memory_mb(report_progress: Progress, millions: int) -> list[float]:
+def _measure_memory_mb(report_progress: Progress, million_steps: int) -> list[float]:
     """Run the default workload once, and return this process's RSS in MB after each million steps."""
-    if not millions:
+    if not million_steps:
         return []
-    world = World(Setup(seed=0, steps=millions * MILLION))
+    world = World(Setup(seed=0, steps=million_steps * MILLION))
     world.begin()
     found: list[float] = []
-    for _ in range(millions):
+    for _ in range(million_steps):
         world.run(MILLION)
         found.append(round(psutil.Process().memory_info().rss / 1e6, 1))
         report_progress(f"{world.steps:,} steps, {found[-1]} MB")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster.telemetry.view import LANDMARKS, LogLine
+from cluster.telemetry.view import KEY_EVENT_KINDS, LogLine
 from tui.modes.lab.panes.log_groups import GROUP_GAP_MAX_US, LineGroup, group_lines
 
 MS = 1_000
@@ -56,7 +56,7 @@ def test_other_numbers_keep_lines_apart() -> None:
 
 
 def test_no_fold_spans_a_landmark() -> None:
-    for kind in sorted(LANDMARKS):
+    for kind in sorted(KEY_EVENT_KINDS):
         log = [line(0, "n1", "VOTE", GRANT), line(10, "n2", kind, "something"), line(20, "n1", "VOTE", GRANT)]
         assert [fold.kind for fold in group_lines(log)] == ["VOTE", kind, "VOTE"]
 

@@ -301,7 +301,10 @@ def _render_settings(ui: UiState, tuning: Tuning, width: int) -> Row:
     for prefix, names in ((key, fields), (key, fields[1:]), ([], fields[1:]), ([], fields[1:-1]), ([], fields[1:-2])):
         spans = [*prefix]
         for field in names:
-            spans += [(f"{'  ' if len(spans) > len(prefix) else ' '}{field} ", "dim"), (tuning.text(field), "text")]
+            spans += [
+                (f"{'  ' if len(spans) > len(prefix) else ' '}{field} ", "dim"),
+                (tuning.format_value(field), "text"),
+            ]
         if width_of(spans) <= width:
             break
     return tuple(spans)

@@ -92,7 +92,9 @@ def describe_chart(view: ClusterView, pair: NodePair) -> list[str]:
     if sample.silence_us == NO_HEARTBEAT:
         lines.append(f"{verdict}, and has not received a heartbeat from it yet.")
     else:
-        lines.append(f"{verdict}: φ is {sample.phi_tenths / 10:.1f} and the threshold is {tuning.text('threshold')}.")
+        lines.append(
+            f"{verdict}: φ is {sample.phi_tenths / 10:.1f} and the threshold is {tuning.format_value('threshold')}."
+        )
         lines.append(
             f"The last heartbeat arrived {duration(sample.silence_us)} ago. The mean interval is "
             f"{duration(sample.mean_us)}, with a standard deviation of {duration(sample.std_us)}."

@@ -24,7 +24,7 @@ from cluster.core.detect.phi import DETECTORS
 from cluster.core.types import MS, Micros
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.heartbeat_reports import ARRIVALS_MAX, NO_HEARTBEAT, PeerSample, peer_samples
-from cluster.telemetry.outages import Outage, outages, process_outages
+from cluster.telemetry.outages import Outage, peer_outages, process_outages
 from cluster.telemetry.view import VERDICTS_MAX, ClusterView
 from tui.modes.lab.panes.detector.pair import NodePair
 
@@ -95,7 +95,7 @@ def build_history(view: ClusterView, pair: NodePair, since_us: Micros | None = N
         Silence(segments, _find_convictions(segments)) for segments in _split_into_silences(samples, observer_outages)
     ]
     silences = _drop_unconfirmed_convictions(view, pair, silences)
-    return PairHistory(samples, silences, _to_lab_time(view, outages(view, *pair)), observer_outages)
+    return PairHistory(samples, silences, _to_lab_time(view, peer_outages(view, *pair)), observer_outages)
 
 
 def find_overlapping_outage(outages: Sequence[Outage], start_us: Micros, end_us: Micros) -> Outage | None:

@@ -19,7 +19,7 @@ from typing import NamedTuple
 from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState
 from cluster.telemetry.memoize import memoize_last_per_node
-from cluster.telemetry.roster import STALE_OBSERVER_US
+from cluster.telemetry.roster import STATE_AGE_MAX_US
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned, side_letter, sorted_by_side
 from tui.modes.lab.panes.gossip.columns import (
@@ -113,7 +113,7 @@ def _lag_by_observer(view: ClusterView) -> LagTable:
     table: LagTable = {}
     for name, node in view.nodes.items():
         state = node.state
-        if state is None or node.process != "up" or view.now_us - state.at_us > STALE_OBSERVER_US:
+        if state is None or node.process != "up" or view.now_us - state.at_us > STATE_AGE_MAX_US:
             continue
         row: dict[NodeId, int] = {}
         for belief in state.beliefs:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from cluster.core.types import NodeId, node_number
-from cluster.telemetry.roster import observers
+from cluster.telemetry.roster import current_observers
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned, side_letter
 from tui.modes.lab.state import LabState
@@ -37,7 +37,7 @@ def collect_opinions(view: ClusterView) -> list[PeerOpinions]:
     alive: dict[NodeId, list[NodeId]] = {name: [] for name in view.nodes}
     suspect: dict[NodeId, list[NodeId]] = {name: [] for name in view.nodes}
     unknown: dict[NodeId, list[NodeId]] = {name: [] for name in view.nodes}
-    for name in observers(view):
+    for name in current_observers(view):
         state = view.nodes[name].state
         assert state is not None, "an observer has reported"
         for belief in state.beliefs:
@@ -55,13 +55,13 @@ def collect_opinions(view: ClusterView) -> list[PeerOpinions]:
 
 def count_live_sets(view: ClusterView) -> int:
     """Return the number of distinct live sets (sets of nodes considered alive) that the observers report."""
-    states = [view.nodes[name].state for name in observers(view)]
+    states = [view.nodes[name].state for name in current_observers(view)]
     return len({state.membership_digest for state in states if state is not None})
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return one sentence per group of nodes with the same status, and one for all unsuspected nodes."""
-    if not observers(view):
+    if not current_observers(view):
         return fit([[("No node is reporting failure detector state.", "dim")]], width, height, ascii=ui.ascii)
     all_views = collect_opinions(view)
     groups = _group_by_status(view, [each for each in all_views if each.suspected_by or each.unknown_to])
@@ -119,7 +119,7 @@ def _describe_group(view: ClusterView, ui: UiState, group: list[PeerOpinions], w
 def _render_heading(view: ClusterView, opinions: list[PeerOpinions], width: int) -> list[Row]:
     live_sets = count_live_sets(view)
     disputed = sum(each.is_disputed for each in opinions)
-    nodes = count(len(observers(view)), "running node")
+    nodes = count(len(current_observers(view)), "running node")
     if live_sets <= 1 and any(each.unknown_to for each in opinions):
         return wrap_to_rows(
             f"No node is suspected, but peer discovery is incomplete ({nodes})", width, "dim", lines_max=2

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from cluster.core.types import NodeId, sorted_by_number
-from cluster.telemetry.roster import observers
+from cluster.telemetry.roster import current_observers
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import sorted_by_side
 from tui.modes.lab.panes.gossip.columns import (
@@ -39,7 +39,7 @@ class Band(NamedTuple):
 def group_by_live_set(view: ClusterView) -> list[Band]:
     """Return the bands, largest first. Ties go to the band with the lowest node number."""
     members: dict[int, list[NodeId]] = {}
-    for name in sorted_by_number(observers(view)):
+    for name in sorted_by_number(current_observers(view)):
         state = view.nodes[name].state
         assert state is not None, "an observer has reported"
         members.setdefault(state.membership_digest, []).append(name)

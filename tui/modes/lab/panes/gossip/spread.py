@@ -5,7 +5,7 @@ A rumor is a value given to one node to show how gossip spreads it. A round is o
 
 from __future__ import annotations
 
-from cluster.telemetry.roster import observers
+from cluster.telemetry.roster import current_observers
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.gossip.lag import WARN_HEARTBEATS, find_largest_lag
 from tui.modes.lab.panes.gossip.liveness import count_live_sets
@@ -21,7 +21,7 @@ ROUND_TEXT_WIDTH = 36  # everything in a round's row except the bar
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the status rows, then one bar for each round in which the newest rumor reached a node."""
-    if view.lab is None or not observers(view):
+    if view.lab is None or not current_observers(view):
         return fit([[(" no reports yet", "dim")]], width, height, ascii=ui.ascii)
     lines = [_render_membership_row(view), _render_lag_row(view)]
     if view.rumours:
@@ -40,7 +40,7 @@ def _render_labelled_row(label: str, *spans: Span) -> Row:
 
 def _render_membership_row(view: ClusterView) -> Row:
     views = count_live_sets(view)
-    nodes = count(len(observers(view)), "node")
+    nodes = count(len(current_observers(view)), "node")
     if views == 1:
         return _render_labelled_row("membership", (f"converged on {nodes}", "good"))
     return _render_labelled_row("membership", (f"{views} views across {nodes}", "warn"))

@@ -195,7 +195,7 @@ def _render_side_heading(view: ClusterView, ui: UiState, states: dict[NodeId, st
     quorum = quorum_statuses(view)[side]
     line = "─" if not ui.ascii else "-"
     letter = side_letter(side)
-    count = f" {quorum.count}/{len(voters_of(view))} "
+    count = f" {quorum.voter_count}/{len(voters_of(view))} "
     head = [
         (f" {line} ", "line"),
         (letter, f"{side_style(side)}+bold"),

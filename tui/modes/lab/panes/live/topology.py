@@ -150,7 +150,7 @@ def _render_side_captions(view: ClusterView, sides: Sequence[tuple[NodeId, ...]]
         left = _left_edge(number, sides, width) + 1
         right = _left_edge(number + 1, sides, width)
         letter = f"{side_letter(number)} " if is_partitioned(view) else ""
-        head = f"{letter}{quorum.count}/{len(voters_of(view))} "
+        head = f"{letter}{quorum.voter_count}/{len(voters_of(view))} "
         reason = f"needs {quorum_size(view)}" if status == NO_QUORUM else quorum.reason
         if (
             len(shown) > 2 and len(head) + len(status) > right - left

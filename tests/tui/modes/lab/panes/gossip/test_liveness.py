@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.telemetry.fold import fold, fold_all
-from cluster.telemetry.roster import observers
+from cluster.telemetry.roster import current_observers
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
 from tests.tui.row_text import joined_text, lines, style_of
@@ -68,5 +68,5 @@ def test_node_without_evidence_is_unknown() -> None:
 
 
 def test_reports_of_stopped_nodes_are_ignored() -> None:
-    assert observers(sample.no_leader()) == ["n1", "n2"]
+    assert current_observers(sample.no_leader()) == ["n1", "n2"]
     assert joined_text(liveness.rows(sample.fresh(), UiState(), 80, 5)).startswith("No node is reporting")
