@@ -7,7 +7,7 @@ A batch is one run of the service's workload. It is clean if it had no violation
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from msgspec import UNSET
 from msgspec.structs import replace
@@ -17,8 +17,8 @@ from cluster.core.errors import UsageError
 from scenarios.drill.actions import DrillAction, LineId, Verb, command_name
 from scenarios.drill.driver import Driver
 from scenarios.drill.journal import Journal
-from scenarios.drill.log import ActionOutcome, ActionRecord, current_pins, is_resolve_accepted, last_action
-from scenarios.drill.observations import ObservedLine
+from scenarios.drill.log import ActionOutcome, ActionRecord, BatchResult, current_pins, is_resolve_accepted, last_action
+from scenarios.drill.observations import BatchObservation, ObservedLine
 
 COMPARISON_NOTICE = "one more request batch will run without your mitigations, for comparison"
 _VERBS_AFTER_PAGE = (Verb.ACKNOWLEDGE, Verb.HINT, Verb.RESOLVE, Verb.SEVERITY, Verb.UPDATE)
@@ -30,6 +30,7 @@ class Console:
     Attributes:
         resolve_requested: Whether the last `resolve` was accepted, which requires that the latest batch was clean.
         resolved_while_idle: Set when `resolve` succeeds between two batches, so that the session stops waiting.
+        read_batch: Returns a completed batch with its log lines. If it is None, the driver reads the batch's files.
     """
 
     def __init__(self, journal: Journal, driver: Driver, hints: Sequence[str]) -> None:
@@ -38,6 +39,7 @@ class Console:
         self._hints = hints
         self.resolve_requested = False
         self.resolved_while_idle = asyncio.Event()
+        self.read_batch: Callable[[BatchResult], BatchObservation] | None = None
 
     @property
     def resolved(self) -> bool:
@@ -125,11 +127,12 @@ class Console:
     def _lines_by_batch(self, only: int | None = None) -> Iterator[tuple[int, Sequence[ObservedLine]]]:
         """Yield the number and log lines of each batch, newest first, or `only` of the batch with that number."""
         journal = self._journal
+        read_batch = self.read_batch or self._driver.load_observation
         if journal.running and journal.current is not None and only in (None, journal.current.number):
             yield journal.current.number, self._driver.observe().lines
         for batch, observation in reversed([*zip(journal.batches, journal.observations, strict=False)]):
             if only in (None, batch.number):
-                yield batch.number, observation.lines or self._driver.load_observation(batch).lines
+                yield batch.number, observation.lines or read_batch(batch).lines
 
     def _find_pin(self, argument: str) -> str:
         """Return the latest pin that `unpin` names. Raise `UsageError` if there is none."""

@@ -85,6 +85,7 @@ def archive_logs(session: DrillSession) -> LogArchive:
             archive.add(session.batches[-1], session.observations[-1])
 
     session.listeners.append(add_last_batch)
+    session.read_pinned_lines_with(archive.read)
     return archive
 
 

@@ -342,6 +342,10 @@ class DrillSession:
         """Return what the trainee can see of a completed batch, with all its log lines. May block on file reads."""
         return self._driver.load_observation(batch)
 
+    def read_pinned_lines_with(self, read_batch: Callable[[BatchResult], BatchObservation]) -> None:
+        """Look up the lines of older batches for `pin` with `read_batch`, instead of reading their files."""
+        self._console.read_batch = read_batch
+
     @property
     def log_files(self) -> tuple[str, ...]:
         """The log files that can be pinned."""

@@ -132,6 +132,12 @@ async def test_lab_drill_is_shared_without_a_terminal(tmp_path: Path) -> None:
         await responder.wait_for_text("WELCOME")
         host.type("start")
         await responder.wait_until(lambda: "n5" in responder.text and "INFO" in responder.text)
+        for key in ("ctrl+z", "ctrl+c", "ctrl+q", "ctrl+p"):
+            await responder.send("key", key=key)
+        await responder.send("text", text="q:quit")
+        await responder.send("key", key="enter")
+        await responder.send("text", text="t")
+        await responder.wait_for_text("╭─ TEAM ─")  # the host has neither stopped nor exited
         (code, output), close_code = await asyncio.gather(host.quit(), responder.wait_for_close())
     assert (code, json.loads(output), close_code) == (UNKNOWN, {"drills": []}, CloseCode.ENDED)
     assert tmp_path.name not in "".join(responder.received)

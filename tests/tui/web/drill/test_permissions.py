@@ -89,7 +89,7 @@ def take_effects(drill: SteppedDrill) -> set[str]:
 
 async def page_and_pin(drill: SteppedDrill) -> None:
     await drill.run_to_page()
-    drill.shared.execute(ANN, "pin trace/w1 lock lost")
+    drill.shared.execute(ANN, "pin 3:trace/w1:30")
 
 
 def press_and_confirm(console: BrowserConsole, key: str) -> None:
@@ -164,7 +164,7 @@ async def test_only_commander_and_instructor_can_start(drill: SteppedDrill, memb
 @EACH_MEMBER
 async def test_no_typed_command_has_an_effect_outside_the_role(drill: SteppedDrill, member: Member) -> None:
     await page_and_pin(drill)
-    arguments = ("", "1", "w1", "fencing on", "trace/w1 lock lost", "a", "pause w1 1s")
+    arguments = ("", "1", "w1", "fencing on", "3:trace/w1:30", "a", "pause w1 1s")
     words = {
         *USAGES,
         *Verb,

@@ -8,13 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from cluster.core.errors import EnvironmentFailed
+from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.drill.history import load_all
 from scenarios.drill.team import Member
 from tests.tui.web.client import Client, connect, download
 from tests.tui.web.drill.stepped import ANN, BOB, INSTRUCTOR, MEMBERS, SPEC, SteppedDrill
 from tui.modes.drill.handle import DrillHandle
 from tui.web.drill.console import BrowserConsole
+from tui.web.drill.handle import MemberHandle
 from tui.web.drill.site import OBSERVERS_MAX, POST_MORTEM_FILE, TIMELINE_FILE
 from tui.web.drill.view import OBSERVER
 from tui.web.messages import CloseCode
@@ -236,3 +237,13 @@ async def test_open_search_is_extended_by_new_batches(drill: SteppedDrill) -> No
         await fresh.search(phrase)
         assert handle.view.search == fresh.view.search
         assert len(handle.view.search.counts) == len(drill.session.batches)
+
+
+async def test_pinning_reads_no_files_and_searches_no_batches(drill: SteppedDrill) -> None:
+    await drill.run_to_page()
+    drill.session.driver.load_observation = lambda batch: pytest.fail("read the batch's files")  # type: ignore[method-assign]
+    handle = MemberHandle(drill.shared, BOB)
+    handle.execute("pin 1:ledger/payd:1")
+    with pytest.raises(UsageError):
+        handle.execute("pin trace/w1 lock lost")
+    assert [*drill.shared.view.pins] == ["1:ledger/payd:1"]
