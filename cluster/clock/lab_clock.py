@@ -26,9 +26,9 @@ REAL_TIME_SPEED: Final = 1_000_000
 # The page consists of 8-byte words: the number of the newest entry, then a ring of entries. An entry is the machine
 # time at which it starts, the lab time at that moment, and the speed. The ring ensures that no reader sees an entry
 # while it is being written.
-_ENTRIES: Final = 64
+_ENTRY_COUNT: Final = 64
 _ENTRY_WORDS: Final = 3
-_BYTES: Final = 8 * (1 + _ENTRIES * _ENTRY_WORDS)
+_PAGE_BYTES: Final = 8 * (1 + _ENTRY_COUNT * _ENTRY_WORDS)
 _NO_ENTRY: Final = -1
 # The longest wait before the clock is read again.
 _POLL_INTERVAL_S: Final = 0.1
@@ -51,7 +51,7 @@ class LabClock:
         if self._words[0] == number and machine_us > since_us:
             return machine_us + offset_us
         number = self._words[0]
-        offset = _offset_of(number)
+        offset = _entry_offset(number)
         if self._words[offset + 2] == REAL_TIME_SPEED:
             self._real_time_entry = number, self._words[offset], self._words[offset + 1] - self._words[offset]
         return self._lab_time_at(offset, machine_us)
@@ -59,16 +59,16 @@ class LabClock:
     def past_lab_time(self, machine_us: Micros) -> Micros:
         """Convert a past machine time to lab time, as far back as the page's entries reach."""
         number = self._words[0]
-        oldest = max(0, number - _ENTRIES + 2)  # the entry before this one may be being overwritten
-        while number > oldest and self._words[_offset_of(number)] > machine_us:
+        oldest = max(0, number - _ENTRY_COUNT + 2)  # the entry before this one may be being overwritten
+        while number > oldest and self._words[_entry_offset(number)] > machine_us:
             number -= 1
-        return self._lab_time_at(_offset_of(number), machine_us)
+        return self._lab_time_at(_entry_offset(number), machine_us)
 
     def to_machine_duration_us(self, duration_us: Micros) -> Micros:
         """Convert a lab duration to machine time. A stopped clock counts as real time, so waiters must check again."""
         if self._words[0] == self._real_time_entry[0]:
             return duration_us
-        speed = self._words[_offset_of(self._words[0]) + 2]
+        speed = self._words[_entry_offset(self._words[0]) + 2]
         return duration_us if speed in (0, REAL_TIME_SPEED) else -(-duration_us * REAL_TIME_SPEED // speed)
 
     def _lab_time_at(self, offset: int, machine_us: Micros) -> Micros:
@@ -85,16 +85,16 @@ class LabClock:
         """Await `future` like `asyncio.wait_for`, with the timeout measured in lab time."""
         deadline_us = self.now(now_us()) + timeout_us
         while not future.done():
-            left_us = deadline_us - self.now(now_us())
-            if left_us <= 0:
+            remaining_us = deadline_us - self.now(now_us())
+            if remaining_us <= 0:
                 future.cancel()
                 raise TimeoutError
-            await asyncio.wait((future,), timeout=self._wait_s(left_us))
+            await asyncio.wait((future,), timeout=self._next_wait_s(remaining_us))
         return future.result()
 
-    def _wait_s(self, left_us: Micros) -> float:
+    def _next_wait_s(self, remaining_us: Micros) -> float:
         """Return the next wait, which is kept short because the speed may change or the lab may freeze."""
-        return min(self.to_machine_duration_us(left_us) / SECOND, _POLL_INTERVAL_S)
+        return min(self.to_machine_duration_us(remaining_us) / SECOND, _POLL_INTERVAL_S)
 
 
 class LabClockWriter(LabClock):
@@ -109,7 +109,7 @@ class LabClockWriter(LabClock):
         """Set the speed from `machine_us` on, in parts per million. 0 stops the clock."""
         number = self._words[0] + 1
         lab_us = self.now(machine_us)
-        offset = _offset_of(number)
+        offset = _entry_offset(number)
         self._words[offset] = machine_us
         self._words[offset + 1] = lab_us
         self._words[offset + 2] = speed
@@ -126,17 +126,17 @@ def create_clock_page(path: str) -> None:
 
 def _first_page() -> bytearray:
     """Build a page on which lab time equals machine time."""
-    page = bytearray(_BYTES)
+    page = bytearray(_PAGE_BYTES)
     words = memoryview(page).cast("q")
     words[3] = REAL_TIME_SPEED
     return page
 
 
-def _offset_of(number: int) -> int:
+def _entry_offset(number: int) -> int:
     """Return the index of an entry's first word."""
-    return 1 + number % _ENTRIES * _ENTRY_WORDS
+    return 1 + number % _ENTRY_COUNT * _ENTRY_WORDS
 
 
 def _map_page(path: str, access: int) -> mmap.mmap:
     with open(path, "r+b" if access == mmap.ACCESS_WRITE else "rb") as file:
-        return mmap.mmap(file.fileno(), _BYTES, access=access)
+        return mmap.mmap(file.fileno(), _PAGE_BYTES, access=access)

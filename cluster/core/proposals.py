@@ -10,8 +10,9 @@ from collections.abc import Iterable, Sequence
 
 from cluster.core.kv.ops import Read, Reply
 
-# Occurs only with the injected bug `apply_before_commit`: an entry was applied at that index and then truncated.
-SKIPPED = Reply("unknown", error="another entry was applied in its place")
+# The reply to a write whose log index was applied with a different entry. This occurs only with the injected bug
+# `apply_before_commit`, which applies entries that may later be truncated.
+OVERWRITTEN_REPLY = Reply("unknown", error="another entry was applied in its place")
 
 Token = int
 # A linearizable read that is waiting for ReadIndex confirmation.
@@ -33,24 +34,27 @@ class PendingProposals:
     def __len__(self) -> int:
         return self._count
 
-    def add(self, first: int, tokens: Sequence[Token]) -> None:
-        """Register one waiting client for each consecutive entry, starting at index `first`."""
-        self._runs.append((first, tokens))
+    def add(self, first_index: int, tokens: Sequence[Token]) -> None:
+        """Register one waiting client for each consecutive entry, starting at index `first_index`."""
+        self._runs.append((first_index, tokens))
         self._count += len(tokens)
 
-    def resolve(self, first: int, replies: Sequence[Reply]) -> Iterable[tuple[Token, Reply]]:
-        """Remove the clients whose entries were applied, and pair each with its reply. `replies` starts at `first`."""
+    def resolve(self, first_index: int, replies: Sequence[Reply]) -> Iterable[tuple[Token, Reply]]:
+        """Remove the clients whose entries were applied, and pair each with its reply.
+
+        `replies[0]` is the result of the entry at `first_index`.
+        """
         runs = self._runs
-        if runs and runs[0][0] == first and len(runs[0][1]) == len(replies):  # fast path: exactly one run
+        if runs and runs[0][0] == first_index and len(runs[0][1]) == len(replies):  # fast path: exactly one run
             tokens = runs.popleft()[1]
             self._count -= len(tokens)
             return zip(tokens, replies, strict=True)
-        return self._resolve_unaligned(first, replies)
+        return self._resolve_unaligned(first_index, replies)
 
-    def _resolve_unaligned(self, first: int, replies: Sequence[Reply]) -> list[tuple[Token, Reply]]:
+    def _resolve_unaligned(self, first_index: int, replies: Sequence[Reply]) -> list[tuple[Token, Reply]]:
         """Handle the general case, in which runs do not align with the applied range."""
         runs = self._runs
-        end = first + len(replies)
+        end = first_index + len(replies)
         resolved: list[tuple[Token, Reply]] = []
         while runs and runs[0][0] < end:
             start, tokens = runs.popleft()
@@ -58,7 +62,7 @@ class PendingProposals:
                 runs.appendleft((end, tokens[end - start :]))
                 tokens = tokens[: end - start]
             resolved += [
-                (token, replies[index - first] if index >= first else SKIPPED)
+                (token, replies[index - first_index] if index >= first_index else OVERWRITTEN_REPLY)
                 for index, token in enumerate(tokens, start)
             ]
         self._count -= len(resolved)

@@ -43,7 +43,7 @@ from cluster.core.kv.ops import (
     LEASE,
     READS,
     SERIALIZABLE,
-    UNTIMED,
+    UNTIMED_WRITES,
     WATCH_REQUESTS,
     Acknowledge,
     Put,
@@ -255,14 +255,14 @@ class Replica:
                 writes.append((request.token, encode_write(operation)))
             elif reason := validation_error(operation):
                 effects.append(SendReply(request.token, Reply("fail", error=reason)))
-            elif isinstance(operation, UNTIMED):
+            elif isinstance(operation, UNTIMED_WRITES):
                 writes.append((request.token, encode_write(operation)))
             elif isinstance(operation, READS):
                 reads.append((request.token, operation))
             elif isinstance(operation, WATCH_REQUESTS):
                 self._handle_watch_request(request.token, operation, effects)
             else:
-                writes.append((request.token, self._lease_clock.stamp(operation, now, self.store)))
+                writes.append((request.token, self._lease_clock.encode_with_timestamp(operation, now, self.store)))
         if writes:
             self._propose(writes, now, effects)
         for read in reads:
@@ -344,19 +344,19 @@ class Replica:
     def _track_proposals(self, ready: Ready, tokens: Sequence[int], effects: list[Effect]) -> None:
         if ready.accepted is not None:
             self._proposals.add(ready.accepted[0], tokens)
-        elif ready.refused:
-            effects.extend(SendReply(token, self._fail(ready.refused)) for token in tokens)
+        elif ready.rejection:
+            effects.extend(SendReply(token, self._fail(ready.rejection)) for token in tokens)
 
     def _apply(self, ready: Ready, effects: list[Effect]) -> None:
         """Apply committed entries in order, and reply to the clients that wait for them."""
-        marks: list[tuple[int, int, int]] = []
-        replies = self.store.apply_all(ready.committed_first, ready.committed, marks)
+        digests: list[tuple[int, int, int]] = []
+        replies = self.store.apply_all(ready.committed_first, ready.committed, digests)
         if self._proposals:
             effects += [
                 SendReply(token, reply) for token, reply in self._proposals.resolve(ready.committed_first, replies)
             ]
-        if marks:
-            effects += [Report(AppliedDigest(*mark)) for mark in marks]
+        if digests:
+            effects += [Report(AppliedDigest(*mark)) for mark in digests]
         self._compaction.record_applied(ready.committed, self.store.applied)
         if self._watches:
             _add_watch_replies(self._watches.advance(self.store), effects)

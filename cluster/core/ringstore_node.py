@@ -42,7 +42,7 @@ RingStoreNodeInput = (
     | Froze
 )
 RingStoreNodeEffect = (
-    store.Send | store.Persist | store.SendReply | store.Trace | store.GaveUp | SendGossip | VerdictChanged
+    store.Send | store.Persist | store.SendReply | store.Trace | store.SeedsUnreachable | SendGossip | VerdictChanged
 )
 _member_decoder = msgspec.json.Decoder(Member)
 
@@ -82,13 +82,13 @@ class RingStoreNode:
             return self._shadow.deadline()
         return min(self.store.deadline(), self.gossip.deadline(), self.detector.deadline())
 
-    def handle(self, input: RingStoreNodeInput, now: Micros, wall: Micros) -> list[RingStoreNodeEffect]:
+    def handle(self, input: RingStoreNodeInput, now: Micros, wall_us: Micros) -> list[RingStoreNodeEffect]:
         """Process one input and return its effects, which the caller must perform in order."""
         effects: list[RingStoreNodeEffect] = []
         if self._shadow is None:
-            _INPUTS[type(input)](self, input, now, wall, effects)
+            _INPUT_HANDLERS[type(input)](self, input, now, wall_us, effects)
         else:
-            self._handle_in_shadow_round(self._shadow, input, now, wall, effects)
+            self._handle_in_shadow_round(self._shadow, input, now, wall_us, effects)
         return effects
 
     def alive(self, node: NodeId) -> bool:
@@ -99,7 +99,7 @@ class RingStoreNode:
         shadow: ShadowRound,
         input: RingStoreNodeInput,
         now: Micros,
-        wall: Micros,
+        wall_us: Micros,
         effects: list[RingStoreNodeEffect],
     ) -> None:
         """Process an input during the shadow round, and start serving once the round succeeds."""
@@ -116,76 +116,76 @@ class RingStoreNode:
                 pass
         if shadow.may_serve:
             self._shadow = None
-            self._step_store(store.RingUpdate(tuple(shadow.peer_ring.items())), now, wall, effects)
-            self._tick(store.Tick(), now, wall, effects)
+            self._step_store(store.RingUpdate(tuple(shadow.peer_ring.items())), now, wall_us, effects)
+            self._tick(store.Tick(), now, wall_us, effects)
 
     # ---- inputs -------------------------------------------------------------------------------------------------
 
     def _step_store(
-        self, input: store.StoreInput, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]
+        self, input: store.StoreInput, now: Micros, wall_us: Micros, effects: list[RingStoreNodeEffect]
     ) -> None:
-        for effect in self.store.step(input, now, wall):
+        for effect in self.store.step(input, now, wall_us):
             if isinstance(effect, store.Publish):
                 text = msgspec.json.encode(effect.member).decode()
-                self._process_gossip_ready(self.gossip.step(SetKey(effect.key, text), now), now, wall, effects)
+                self._process_gossip_ready(self.gossip.step(SetKey(effect.key, text), now), now, wall_us, effects)
             else:
                 effects.append(effect)
 
-    def _tick(self, input: store.Tick, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]) -> None:
+    def _tick(self, input: store.Tick, now: Micros, wall_us: Micros, effects: list[RingStoreNodeEffect]) -> None:
         if now >= self.gossip.deadline():
             if (self.node, RING_KEY) not in self._ring_entries_seen:
                 self._ring_entries_seen[self.node, RING_KEY] = self._own_member_text
                 self._process_gossip_ready(
-                    self.gossip.step(SetKey(RING_KEY, self._own_member_text), now), now, wall, effects
+                    self.gossip.step(SetKey(RING_KEY, self._own_member_text), now), now, wall_us, effects
                 )
-            self._process_gossip_ready(self.gossip.step(GossipTick(), now), now, wall, effects)
-        self._check_detector(now, wall, effects)
+            self._process_gossip_ready(self.gossip.step(GossipTick(), now), now, wall_us, effects)
+        self._check_detector(now, wall_us, effects)
         if now >= self.store.deadline():
-            self._step_store(input, now, wall, effects)
+            self._step_store(input, now, wall_us, effects)
 
-    def _on_gossip(self, input: FromGossip, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]) -> None:
+    def _on_gossip(self, input: FromGossip, now: Micros, wall_us: Micros, effects: list[RingStoreNodeEffect]) -> None:
         self._process_gossip_ready(
-            self.gossip.step(GossipReceived(input.sender, input.message), now), now, wall, effects
+            self.gossip.step(GossipReceived(input.sender, input.message), now), now, wall_us, effects
         )
 
-    def _on_pause(self, input: Froze, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]) -> None:
+    def _on_pause(self, input: Froze, now: Micros, wall_us: Micros, effects: list[RingStoreNodeEffect]) -> None:
         self.detector.record_local_pause(input.gap_us, now)
 
     def _on_seeds_discovered(
-        self, input: store.SeedsDiscovered, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]
+        self, input: store.SeedsDiscovered, now: Micros, wall_us: Micros, effects: list[RingStoreNodeEffect]
     ) -> None:
         """Ignore new seeds, which matter only during the shadow round."""
 
     # ---- gossip and detection -----------------------------------------------------------------------------------
 
     def _process_gossip_ready(
-        self, ready: GossipReady, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]
+        self, ready: GossipReady, now: Micros, wall_us: Micros, effects: list[RingStoreNodeEffect]
     ) -> None:
         effects += [SendGossip(to, message) for to, message in ready.sends]
         for subject in ready.evidence:
             self.detector.record_heartbeat(subject, now)
-        self._sync_ring_from_gossip(now, wall, effects)
-        self._check_detector(now, wall, effects)
+        self._sync_ring_from_gossip(now, wall_us, effects)
+        self._check_detector(now, wall_us, effects)
 
-    def _check_detector(self, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]) -> None:
+    def _check_detector(self, now: Micros, wall_us: Micros, effects: list[RingStoreNodeEffect]) -> None:
         """Run the failure detector if it is due, and pass changed suspicions to gossip and the store."""
         if now < self.detector.deadline():
             return
         verdicts = [verdict for verdict in self.detector.check(now) if isinstance(verdict, VerdictChanged)]
         if verdicts:
             effects += verdicts
-            dead = frozenset(node for node in self._others if not self.detector.alive(node))
-            self.gossip.set_unreachable(dead)
-            self._step_store(store.SuspicionsChanged(dead), now, wall, effects)
+            suspected = frozenset(node for node in self._others if not self.detector.alive(node))
+            self.gossip.set_unreachable(suspected)
+            self._step_store(store.SuspicionsChanged(suspected), now, wall_us, effects)
 
-    def _sync_ring_from_gossip(self, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]) -> None:
+    def _sync_ring_from_gossip(self, now: Micros, wall_us: Micros, effects: list[RingStoreNodeEffect]) -> None:
         """Pass new ring entries from other nodes' gossip state to the store."""
         for author in self._others:
             for key, text in self.gossip.keys_of(author).items():
                 if self._ring_entries_seen.get((author, key)) != text and self._accepts_ring_entry(author, key):
                     self._ring_entries_seen[author, key] = text
                     for input in self._decode_ring_entry(author, key, text):
-                        self._step_store(input, now, wall, effects)
+                        self._step_store(input, now, wall_us, effects)
 
     def _accepts_ring_entry(self, author: NodeId, key: str) -> bool:
         """Return whether to accept the ring entry that `author` gossips under `key`.
@@ -198,7 +198,7 @@ class RingStoreNode:
         return (
             is_member
             or not key.startswith(REMOVAL_KEY)
-            or (key == f"{REMOVAL_KEY}/{self.node}" and not self.store.serves)
+            or (key == f"{REMOVAL_KEY}/{self.node}" and not self.store.is_serving)
         )
 
     def _decode_ring_entry(self, author: NodeId, key: str, text: str) -> Iterator[store.StoreInput]:
@@ -217,7 +217,7 @@ class RingStoreNode:
             yield store.RingUpdate(((node, member),))
 
 
-_INPUTS: dict[
+_INPUT_HANDLERS: dict[
     type[RingStoreNodeInput], Callable[[RingStoreNode, Any, Micros, Micros, list[RingStoreNodeEffect]], None]
 ] = {
     store.Tick: RingStoreNode._tick,

@@ -59,7 +59,7 @@ class FrameSplitter:
         self._limit_bytes = limit_bytes
 
     @property
-    def waiting_bytes(self) -> int:
+    def buffered_bytes(self) -> int:
         """The size of the buffered partial frame. If it is not zero at the end of a file, the file is truncated."""
         return len(self._buffer)
 

@@ -23,7 +23,7 @@ from cluster.causes.lab.breakpoints import should_stop_after, should_stop_before
 from cluster.causes.patterns import Pattern
 from cluster.core.effects import FromGossip, FromPeer, ReplicaInput
 from cluster.node.inbox import Inbox, NumberedOrder
-from cluster.node.recorder import StepRecorder
+from cluster.node.recorder import NodeTurnRecorder
 from cluster.telemetry.control import BreakpointReached
 
 
@@ -43,7 +43,7 @@ class BreakpointInbox:
         version: The version number of `patterns`, which each breakpoint report repeats.
     """
 
-    def __init__(self, inbox: Inbox, recorder: StepRecorder) -> None:
+    def __init__(self, inbox: Inbox, recorder: NodeTurnRecorder) -> None:
         self.inbox = inbox
         self._recorder = recorder
         self.patterns: tuple[Pattern, ...] = ()
@@ -62,7 +62,7 @@ class BreakpointInbox:
         """Yield the next step's inputs. At a breakpoint, requeue the rest and raise `BreakpointHit`."""
         inputs = self.inbox.take()
         for position, input in enumerate(inputs):
-            if self._recorder.recent_steps is not None and self._matches_recent_step():
+            if self._recorder.recent_turns is not None and self._matches_recent_turn():
                 raise self._stop(inputs[position:])
             if isinstance(input, FromPeer | FromGossip):
                 if input is self._stopped_before:
@@ -77,7 +77,7 @@ class BreakpointInbox:
                     self._stopped_before = input
                     raise self._stop(inputs[position:], input)
             yield input
-        if self._recorder.recent_steps is not None and self._matches_recent_step():
+        if self._recorder.recent_turns is not None and self._matches_recent_turn():
             raise self._stop(())
 
     def resume(self, *, drop_message: bool) -> None:
@@ -101,9 +101,9 @@ class BreakpointInbox:
         leader = self._recorder.replica.leader_hint
         return any(should_stop_before(pattern, node, input, leader) for pattern in self.patterns)
 
-    def _matches_recent_step(self) -> bool:
-        """Return whether a breakpoint matches a turn since the previous call. The recorder calls turns "steps"."""
-        steps = self._recorder.recent_steps or []
-        self._recorder.recent_steps = []
+    def _matches_recent_turn(self) -> bool:
+        """Return whether a breakpoint matches a turn since the previous call."""
+        turns = self._recorder.recent_turns or []
+        self._recorder.recent_turns = []
         leader = self._recorder.replica.leader_hint
-        return any(should_stop_after(pattern, step, leader) for step in steps for pattern in self.patterns)
+        return any(should_stop_after(pattern, turn, leader) for turn in turns for pattern in self.patterns)

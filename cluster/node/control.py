@@ -4,9 +4,10 @@ Invariants:
 - EOF ends the process immediately, so no node outlives its supervisor.
 - Only the newest periodic state is queued. Replaced states are counted.
 - Events are queued in order, up to a limit. Further events are dropped, and `TelemetryLost` reports their number.
-- *Evidence* events (commit and apply progress, which only checkers read) are batched, because one write per commit
-  would cost as much as the client's reply. They are sent with the next other event, or within `EVIDENCE_US`.
-- A killed node loses at most `EVIDENCE_US` of evidence. Client results are checked against the clients' own histories.
+- *Checker events* report commit and apply progress, which only checkers read. They are batched, because one write per
+  commit would cost as much as the client's reply. They go out with the next other event, or after a short delay.
+- A killed node loses at most the checker events of the last `CHECKER_EVENT_DELAY_US`. Client results do not depend on
+  them, because they are checked against the clients' own histories.
 """
 
 from __future__ import annotations
@@ -42,14 +43,14 @@ from cluster.telemetry.events import NodeEvent, NodeState, TelemetryLost
 
 MessageToNode = SetPlan | SetPolicy | SetTuning | SetTracing | SetBreakpoints | ResumeNodes | NodeOrder | MembersChanged
 QUEUED_EVENTS_MAX: Final = 4_096
-BATCH_MAX: Final = 256  # events per message to the supervisor
-# The longest time that checker evidence is buffered.
-EVIDENCE_US: Final[Micros] = 20 * MS
+EVENTS_PER_BATCH_MAX: Final = 256  # events per message to the supervisor
+# The longest time that a checker event is buffered.
+CHECKER_EVENT_DELAY_US: Final[Micros] = 20 * MS
 # Above this, the supervisor is not reading. Telemetry then stays in our queue, where it can be counted and replaced.
 BUFFER_BYTES_HIGH: Final = 128 * 1024
 
 # The size limit of one batch of the debugger's trace. It leaves room in the frame for the enclosing message.
-_STEP_REPORTS_BYTES_MAX: Final = FRAME_BYTES_MAX - 1_024
+_TURN_REPORTS_BYTES_MAX: Final = FRAME_BYTES_MAX - 1_024
 
 
 class ControlLink(asyncio.Protocol):
@@ -81,10 +82,10 @@ class ControlLink(asyncio.Protocol):
     def queue_event(self, event: NodeEvent) -> None:
         """Queue an event for the next `flush` or `flush_if_due`."""
         self._has_urgent_event = True
-        self.queue_evidence(event)
+        self.queue_checker_event(event)
 
-    def queue_evidence(self, event: NodeEvent) -> None:
-        """Queue an event that may be delayed by up to `EVIDENCE_US`."""
+    def queue_checker_event(self, event: NodeEvent) -> None:
+        """Queue an event that may be delayed by up to `CHECKER_EVENT_DELAY_US`."""
         if len(self._events) >= QUEUED_EVENTS_MAX:
             self._events_dropped += 1
             self.telemetry_lost += 1
@@ -98,9 +99,9 @@ class ControlLink(asyncio.Protocol):
         self._state = state
 
     def flush_if_due(self, now_us: Micros) -> None:
-        """Flush at the end of a step, unless the queue holds only evidence that can still wait."""
+        """Flush at the end of a step, unless the queue holds only checker events that can still wait."""
         if (
-            (self._events and (self._has_urgent_event or now_us - self._flushed_us >= EVIDENCE_US))
+            (self._events and (self._has_urgent_event or now_us - self._flushed_us >= CHECKER_EVENT_DELAY_US))
             or self._events_dropped
             or self._state is not None
         ):
@@ -113,9 +114,9 @@ class ControlLink(asyncio.Protocol):
         while not self._is_buffer_full and (self._events or self._state is not None or self._events_dropped):
             self._write(Batch(tuple(self._next_events())))
 
-    def send_step_reports(self, body: bytes) -> None:
+    def send_turn_reports(self, body: bytes) -> None:
         """Send a debugger trace batch now. Count it as missed if it is too large or the socket buffer is full."""
-        if self._is_buffer_full or len(body) > _STEP_REPORTS_BYTES_MAX:
+        if self._is_buffer_full or len(body) > _TURN_REPORTS_BYTES_MAX:
             self._step_reports_missed += 1
             return
         self._write(TraceBatch(self._node, body, self._step_reports_missed))
@@ -127,7 +128,7 @@ class ControlLink(asyncio.Protocol):
 
     def _next_events(self) -> list[NodeEvent]:
         events: list[NodeEvent] = []
-        while self._events and len(events) < BATCH_MAX:
+        while self._events and len(events) < EVENTS_PER_BATCH_MAX:
             events.append(self._events.popleft())
         if not self._events and self._events_dropped:
             # The marker goes at the gap: after all events that were queued before the limit was reached.
@@ -190,17 +191,17 @@ class ControlLink(asyncio.Protocol):
 
     def close(self) -> None:
         """Close the connection once buffered data is sent, without calling `on_close`."""
-        self._on_close = _ignore_end
+        self._on_close = _ignore_close
         if self._transport is not None:
             self._transport.close()
 
     def _finish(self, reason: str) -> None:
         on_close = self._on_close
-        self._on_close = _ignore_end
+        self._on_close = _ignore_close
         on_close(reason)
 
 
-def _ignore_end(reason: str) -> None:
+def _ignore_close(reason: str) -> None:
     """Replace the `on_close` callback once it must no longer be called."""
 
 

@@ -103,11 +103,11 @@ class OutboundConnection(asyncio.Protocol):
 
     def pause_writing(self) -> None:
         if self.accepted:
-            self._dialer.send_queue.full = True
+            self._dialer.send_queue.is_full = True
 
     def resume_writing(self) -> None:
         if self.accepted:
-            self._dialer.send_queue.full = False
+            self._dialer.send_queue.is_full = False
             self._dialer.send_queue.flush()
 
     def connection_lost(self, error: Exception | None) -> None:

@@ -53,8 +53,10 @@ class Recovery(msgspec.Struct, frozen=True, omit_defaults=True):
     last_seen: int = 0
 
 
-def recover(survivor: Path, target: Path, count: int, *, damaged: bool = False) -> Recovery:
-    """Create `count` node directories in `target` from `survivor`. With `damaged`, use the readable part of its log.
+def recover(survivor: Path, target: Path, node_count: int, *, damaged: bool = False) -> Recovery:
+    """Create the directories of `node_count` new nodes in `target`, from the data in the directory `survivor`.
+
+    With `damaged`, accept a damaged log and use its readable part.
 
     Raises `UsageError` if `survivor` has no entries or `target` is not empty, `CorruptLog` if the log is unusable, and
     `StorageFailed` if a directory cannot be used.
@@ -68,7 +70,7 @@ def recover(survivor: Path, target: Path, count: int, *, damaged: bool = False) 
     store, entries = _rebuild_store(recovered_log)
     if not store.applied:
         raise UsageError(f"{survivor} has no log entries to recover")
-    nodes = tuple(f"n{number}" for number in range(1, count + 1))
+    nodes = tuple(f"n{number}" for number in range(1, node_count + 1))
     term = _last_term(recovered_log)
     snapshot = Snapshot(store.applied, term, Membership(nodes), store.dump())
     is_new_target = not target.exists()

@@ -47,7 +47,7 @@ from cluster.node.control import ControlLink
 from cluster.node.fault_shim import FaultShim
 from cluster.node.heartbeat_log import HeartbeatLog
 from cluster.node.inbox import Inbox, NumberedOrder
-from cluster.node.recorder import ReportingTransport, ReportSink, StepRecorder
+from cluster.node.recorder import NodeTurnRecorder, ReportingTransport, ReportSink
 from cluster.node.round_trips import RttEstimator
 from cluster.node.storage import Storage
 from cluster.node.transport import Transport
@@ -110,7 +110,7 @@ class Driver:
         self._stopped = True
         self._timer: asyncio.TimerHandle | None = None
         self._timer_due_us: Micros = 0
-        self._recorder: StepRecorder | None = None
+        self._recorder: NodeTurnRecorder | None = None
         self._breakpoints: BreakpointInbox | None = None
         self._transport: Transport
         self._storage: Storage
@@ -167,11 +167,11 @@ class Driver:
         if self._heartbeat_log is not None:
             self._heartbeat_log.tuning = Tuning.from_policy(policy)
 
-    def record(self, sink: ReportSink | None, first_step_kind: str = RECORD) -> None:
-        """Start recording steps for the debugger and passing them to `sink`, or stop if it is None. Call between steps.
+    def record(self, sink: ReportSink | None, first_turn_kind: str = RECORD) -> None:
+        """Start sending the debugger's trace to `sink`, or stop if it is None. Call this between steps.
 
         Recording wraps the replica and the transport, and breakpoints wrap the inbox, so the step code is unaware of
-        both. `first_step_kind` is `START` if the process has not run a step yet.
+        both. `first_turn_kind` is `START` if the process has not run a step yet.
         """
         if self._recorder is not None:
             self.resume(drop_message=False)
@@ -182,16 +182,16 @@ class Driver:
             self._recorder = self._breakpoints = self._shim.on_drop = self._shim.on_duplicate = None
         if sink is not None:
             now = self._clock.now(self._lab_clock.now(true_us()))
-            self._recorder = recorder = StepRecorder(self._replica, self._transport, sink, now, first_step_kind)
+            self._recorder = recorder = NodeTurnRecorder(self._replica, self._transport, sink, now, first_turn_kind)
             self._replica = recorder  # type: ignore[assignment]
             self._transport = ReportingTransport(recorder)  # type: ignore[assignment]
             self._shim.on_drop = recorder.record_drop
             self._shim.on_duplicate = recorder.record_duplicate
 
     def set_breakpoints(self, patterns: tuple[Pattern, ...], version: int) -> None:
-        """Set the breakpoints, which apply only while steps are recorded. Breakpoint reports repeat `version`."""
+        """Set the breakpoints, which apply only while `record` is active. Breakpoint reports repeat `version`."""
         if self._breakpoints is None and patterns and self._recorder is not None:
-            self._recorder.keep_recent_steps()
+            self._recorder.keep_recent_turns()
             self._breakpoints = BreakpointInbox(self.inbox, self._recorder)
             self.inbox = self._breakpoints  # type: ignore[assignment]
         if self._breakpoints is not None:
@@ -212,14 +212,14 @@ class Driver:
         at_us = true_us()
         now_us = self._lab_clock.now(at_us)
         now = self._clock.now(now_us)
-        rtt = self._round_trips.smoothed
+        rtt = self._round_trips.smoothed_rtt_us
         metrics = ProcessMetrics(
             epoch=self._epoch,
-            disk_busy_us=self._storage.busy_us(now_us),
+            disk_busy_us=self._storage.oldest_write_age_us(now_us),
             fsync_us=self._storage.fsync_us(),
             sent=self._transport.sent,
             received=self.inbox.received,
-            dropped=self._shim.drops(self._replica.members),
+            dropped=self._shim.drop_counts(self._replica.members),
             rtt=tuple((peer, rtt[peer]) for peer in self._replica.members if peer in rtt),
             cpu_us=time.process_time_ns() // 1_000,
             telemetry_lost=self._control.telemetry_lost,
@@ -296,7 +296,7 @@ class Driver:
     def _handle(self, input: ReplicaInput | NumberedOrder, now: Micros, now_us: Micros) -> None:
         kind = type(input)
         if kind is FromPeer or kind is FromGossip:
-            self._round_trips.received(input.sender, input.message, now_us)  # type: ignore[union-attr]
+            self._round_trips.record_received(input.sender, input.message, now_us)  # type: ignore[union-attr]
         elif kind is Order:
             self._execute_order(input, 0, now, now_us)  # type: ignore[arg-type]
             return
@@ -327,23 +327,23 @@ class Driver:
             if kind is SendReply:  # by far the most frequent
                 self.clients.reply(effect.token, effect.reply, effect.more)  # type: ignore[union-attr]
             else:
-                _PERFORM[kind](self, effect, now_us)
+                _EFFECT_HANDLERS[kind](self, effect, now_us)
 
     def _send_peer(self, effect: SendPeer, now_us: Micros) -> None:
-        self._round_trips.sent(effect.to, effect.message, now_us)
+        self._round_trips.record_sent(effect.to, effect.message, now_us)
         self._transport.send_peer(effect.to, effect.message, now_us)
 
     def _persist(self, effect: Persist, now_us: Micros) -> None:
         self._storage.submit(effect, now_us)
 
     def _send_gossip(self, effect: SendGossip, now_us: Micros) -> None:
-        self._round_trips.sent(effect.to, effect.message, now_us)
+        self._round_trips.record_sent(effect.to, effect.message, now_us)
         self._transport.send_gossip(effect.to, effect.message, now_us)
 
     def _report(self, effect: Report, now_us: Micros) -> None:
         telemetry_event = to_telemetry_event(self._replica.node, self._machine_time_us, effect.event)
-        if type(telemetry_event) in _EVIDENCE:
-            self._control.queue_evidence(telemetry_event)  # type: ignore[arg-type]
+        if type(telemetry_event) in _CHECKER_EVENTS:
+            self._control.queue_checker_event(telemetry_event)  # type: ignore[arg-type]
         elif telemetry_event is not None:
             self._control.queue_event(telemetry_event)
             self._was_just_elected |= isinstance(telemetry_event, RoleReported) and telemetry_event.role == Role.LEADER
@@ -377,7 +377,7 @@ class Driver:
         self._timer = None
         at_us = true_us()
         now_us = self._lab_clock.now(at_us)
-        if self._nothing_due(now_us):
+        if self._is_nothing_due(now_us):
             self._machine_time_us = at_us
             self._pause_detector.tick(now_us)
             self._control.flush_if_due(at_us)
@@ -385,7 +385,7 @@ class Driver:
         else:
             self._loop.call_soon(self.wake)
 
-    def _nothing_due(self, now_us: Micros) -> bool:
+    def _is_nothing_due(self, now_us: Micros) -> bool:
         """Return whether the timer fired only for the pause check, which is too frequent to justify a full step."""
         shim_due_us = self._shim.due_us()
         return (
@@ -396,8 +396,8 @@ class Driver:
 
 
 # The events that only checkers read. The control connection may delay them, to send them in batches.
-_EVIDENCE = frozenset({DigestReported, LeaderCommit})
-_PERFORM: dict[type, Callable[[Driver, Any, Micros], None]] = {
+_CHECKER_EVENTS = frozenset({DigestReported, LeaderCommit})
+_EFFECT_HANDLERS: dict[type, Callable[[Driver, Any, Micros], None]] = {
     SendPeer: Driver._send_peer,
     Persist: Driver._persist,
     SendGossip: Driver._send_gossip,

@@ -119,7 +119,7 @@ class FaultShim:
             else:
                 deliver(to, data)
 
-    def drops(self, peers: Iterable[NodeId]) -> tuple[tuple[NodeId, int], ...]:
+    def drop_counts(self, peers: Iterable[NodeId]) -> tuple[tuple[NodeId, int], ...]:
         """Return (peer, drop count) for each of `peers` that has drops, in the given order."""
         return tuple((peer, self.dropped[peer]) for peer in peers if peer in self.dropped)
 

@@ -26,7 +26,7 @@ from cluster.core.types import NodeId
 
 # The capacities of the three queues: peer and gossip messages, client requests, and orders.
 MESSAGES_MAX: Final = 8_192
-CLIENTS_MAX: Final = 8_192
+CLIENT_REQUESTS_MAX: Final = 8_192
 ORDERS_MAX: Final = 64
 # Inputs per queue and step. Limits how long the event loop goes without reading its sockets.
 STEP_INPUTS_MAX: Final = 512
@@ -66,7 +66,7 @@ class Inbox:
     @property
     def free_request_slots(self) -> int:
         """The number of client requests that still fit."""
-        return CLIENTS_MAX - len(self._clients)
+        return CLIENT_REQUESTS_MAX - len(self._clients)
 
     def add_requests(self, requests: list[FromClient]) -> None:
         """Queue client requests. The caller must check the capacity first, and reject the excess."""
@@ -83,7 +83,7 @@ class Inbox:
 
         If the queue is full, an acknowledgement is dropped, and the watch is later cancelled as too slow.
         """
-        if isinstance(command, Unwatch) or len(self._clients) < CLIENTS_MAX:
+        if isinstance(command, Unwatch) or len(self._clients) < CLIENT_REQUESTS_MAX:
             self._clients.append(FromClient(token, command))
             self._wake()
         else:

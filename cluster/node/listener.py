@@ -179,7 +179,7 @@ class InboundConnection(asyncio.Protocol):
         if not isinstance(proof, wire.Proof):
             raise ProtocolError(f"expected an authentication proof, got {type(proof).__name__}")
         wire.check_proof(self._registry.identity.secret, self._nonce, proof)
-        if len(bodies) > 1 or self._splitter.waiting_bytes:
+        if len(bodies) > 1 or self._splitter.buffered_bytes:
             raise ProtocolError(f"{proof.kind} {proof.name!r} sent data before the handshake finished")
         opener = self._registry.openers.get(proof.kind)
         if opener is None:

@@ -131,7 +131,7 @@ class Node:
         await self._transport.listen()
         driver.start(self._transport, self._storage, self._plan)
         if self._is_recording:
-            driver.record(self._control.send_step_reports, START)
+            driver.record(self._control.send_turn_reports, START)
             driver.set_breakpoints(parse_breakpoints(self._breakpoints.patterns), self._breakpoints.version)
         self._report_ready(recovered, replica)
 
@@ -233,7 +233,7 @@ class Node:
     def _set_recording(self, *, on: bool) -> None:
         """Start or stop recording steps. Repeating the current setting has no effect."""
         if self._driver is not None and on != self._is_recording:
-            self._driver.record(self._control.send_step_reports if on else None)
+            self._driver.record(self._control.send_turn_reports if on else None)
         self._is_recording = on
 
     def _report_ready(self, recovered: RecoveredState, replica: Replica) -> None:

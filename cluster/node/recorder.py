@@ -1,13 +1,13 @@
 """Records the debugger's trace on a live node: the inputs that the node handles, and the messages that it drops.
 
-`StepRecorder` wraps the node's `Replica` (its protocol state machines), so recording costs nothing while it is off.
-In this module, a *step* is the handling of one input: one call of `Replica.handle`. The debugger calls that a turn.
+The recorder wraps the node's `Replica` (its protocol state machines), so recording costs nothing while it is off.
+A *turn* is the handling of one input: one call of `Replica.handle`.
 
-The recorder buffers one *report* per step or dropped message, and sends the reports to the supervisor in batches.
+The recorder buffers one *report* per turn or dropped message, and sends the reports to the supervisor in batches.
 `cluster.telemetry.turn_reports` defines their format. While breakpoints are set, the recorder also keeps the latest
-steps in `recent_steps`, where `BreakpointInbox` checks them.
+turns in `recent_turns`, where `BreakpointInbox` checks them.
 
-Invariant: a step is reported before its messages are sent, so the report survives a kill right after the send.
+Invariant: a turn is reported before its messages are sent, so the report survives a kill right after the send.
 """
 
 from __future__ import annotations
@@ -31,15 +31,15 @@ from cluster.telemetry.turns import START, TraceReport, Turn, input_kind
 ReportSink = Callable[[bytes], None]
 
 
-class StepRecorder:
-    """A proxy for a replica that records each step and passes batches of encoded reports to `sink`."""
+class NodeTurnRecorder:
+    """A proxy for a replica that records each turn and passes batches of encoded reports to `sink`."""
 
     def __init__(
-        self, replica: Replica, transport: Transport, sink: ReportSink, now: Micros, first_step_kind: str
+        self, replica: Replica, transport: Transport, sink: ReportSink, now: Micros, first_turn_kind: str
     ) -> None:
-        """Record the initial state. `first_step_kind` is `START` for a new process and `RECORD` for a running one.
+        """Record the initial state. `first_turn_kind` is `START` for a new process and `RECORD` for a running one.
 
-        `now` is the node's own time, which includes injected skew and drift. Each step records both that time and the
+        `now` is the node's own time, which includes injected skew and drift. Each turn records both that time and the
         machine's time.
         """
         self.replica = replica
@@ -49,16 +49,16 @@ class StepRecorder:
         self._pending_reports: list[RawTurn | LossReport] = []
         self._fields = read_fields(replica)
         self._field_tracker = FieldTracker()
-        self.recent_steps: list[Turn] | None = None  # steps since the last breakpoint check; None without breakpoints
-        self._gossip_tracer = GossipTracer(replica, is_new_process=first_step_kind == START)
+        self.recent_turns: list[Turn] | None = None  # turns since the last breakpoint check; None without breakpoints
+        self._gossip_tracer = GossipTracer(replica, is_new_process=first_turn_kind == START)
         reports = self._gossip_tracer.trace_turn(Tick(), (), now)
-        self._add(capture_turn(true_us(), now, first_step_kind, self._fields, events=reports))
+        self._add(capture_turn(true_us(), now, first_turn_kind, self._fields, events=reports))
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.replica, name)
 
     def handle(self, input: ReplicaInput, now: Micros) -> list[Effect]:
-        """Call `Replica.handle` and record the step, unless it was a timer tick that changed nothing."""
+        """Call `Replica.handle` and record the turn, unless it was a timer tick that changed nothing."""
         at_us = true_us()
         effects = self.replica.handle(input, now)
         fields = read_fields(self.replica)
@@ -78,17 +78,17 @@ class StepRecorder:
         ]
         events += self._gossip_tracer.trace_turn(input, effects, now)
         self._add(capture_turn(at_us, now, input, fields, sent, writes, events))
-        if self.recent_steps is not None:
-            self.recent_steps.append(self._build_step(input, tuple(events)))
+        if self.recent_turns is not None:
+            self.recent_turns.append(self._build_turn(input, tuple(events)))
         return effects
 
-    def keep_recent_steps(self) -> None:
-        """Start keeping recent steps in memory for breakpoint checks."""
+    def keep_recent_turns(self) -> None:
+        """Start keeping recent turns in memory for breakpoint checks."""
         self._field_tracker.update(self._fields, 0)
-        self.recent_steps = []
+        self.recent_turns = []
 
-    def _build_step(self, input: ReplicaInput, events: tuple[TraceReport, ...]) -> Turn:
-        """Build the parts of a step that breakpoints match on. Its sequence numbers are all 0."""
+    def _build_turn(self, input: ReplicaInput, events: tuple[TraceReport, ...]) -> Turn:
+        """Build the parts of a turn that breakpoints match on. Its sequence numbers are all 0."""
         kind = "" if isinstance(input, FromPeer | FromGossip) else input_kind(input)
         return Turn(
             0, 0, self.replica.node, kind, 0, input, self._field_tracker.update(self._fields, 0), (), (), events
@@ -101,7 +101,7 @@ class StepRecorder:
         self._add(LossReport(true_us(), sender, receiver, where, reason, fault_id, decoded))
 
     def record_duplicate(self, receiver: NodeId, data: bytes) -> None:
-        """Add a second copy of a message, which a fault duplicated, to the buffered step that sent it."""
+        """Add a second copy of a message, which a fault duplicated, to the buffered turn that sent it."""
         copy = (receiver, wire.decode_sent_message(data))
         for report in reversed(self._pending_reports):
             if isinstance(report, tuple) and copy in (sent := report[SENT_MESSAGES_INDEX]):
@@ -124,7 +124,7 @@ class StepRecorder:
 class ReportingTransport:
     """A proxy for the transport that flushes the recorder before it sends messages."""
 
-    def __init__(self, recorder: StepRecorder) -> None:
+    def __init__(self, recorder: NodeTurnRecorder) -> None:
         self.transport = recorder.transport
         self._recorder = recorder
 

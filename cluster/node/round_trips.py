@@ -14,26 +14,26 @@ from cluster.core.types import SECOND, Micros, NodeId
 
 # After this long the response counts as lost, and a new sample may start.
 SAMPLE_TIMEOUT_US: Final[Micros] = 5 * SECOND
-_SYN: Final = -1  # the sequence number of every gossip sample; a Raft heartbeat carries its own
+_GOSSIP_SEQ: Final = -1  # the sequence number of every gossip sample; a Raft heartbeat carries its own
 
 
 class RttEstimator:
-    """Estimates round-trip times. `smoothed` maps each peer to its estimate in microseconds."""
+    """Estimates round-trip times. `smoothed_rtt_us` maps each peer to its estimate."""
 
     def __init__(self) -> None:
-        self.smoothed: dict[NodeId, Micros] = {}
+        self.smoothed_rtt_us: dict[NodeId, Micros] = {}
         # (peer, is gossip) -> (sequence number, send time)
         self._pending_samples: dict[tuple[NodeId, bool], tuple[int, Micros]] = {}
 
-    def sent(self, to: NodeId, message: RaftMessage | GossipMessage, now_us: Micros) -> None:
+    def record_sent(self, to: NodeId, message: RaftMessage | GossipMessage, now_us: Micros) -> None:
         """Start a sample for a heartbeat or SYN. Appends with entries are skipped: they include a disk write."""
         kind = type(message)
         if kind is AppendEntries and not message.entries:  # type: ignore[union-attr]
             self._begin_sample((to, False), message.seq, now_us)  # type: ignore[union-attr]
         elif kind is Syn:
-            self._begin_sample((to, True), _SYN, now_us)
+            self._begin_sample((to, True), _GOSSIP_SEQ, now_us)
 
-    def received(self, sender: NodeId, message: RaftMessage | GossipMessage, now_us: Micros) -> None:
+    def record_received(self, sender: NodeId, message: RaftMessage | GossipMessage, now_us: Micros) -> None:
         """Finish the pending sample that this response belongs to, if any."""
         if not self._pending_samples:
             return
@@ -41,7 +41,7 @@ class RttEstimator:
         if kind is AppendEntriesResponse:
             self._finish_sample((sender, False), message.seq, now_us)  # type: ignore[union-attr]
         elif kind is Ack:
-            self._finish_sample((sender, True), _SYN, now_us)
+            self._finish_sample((sender, True), _GOSSIP_SEQ, now_us)
 
     def _begin_sample(self, key: tuple[NodeId, bool], seq: int, now_us: Micros) -> None:
         if key not in self._pending_samples or now_us - self._pending_samples[key][1] > SAMPLE_TIMEOUT_US:
@@ -56,5 +56,5 @@ class RttEstimator:
             return  # a response to a later heartbeat, so the sampled one was lost
         peer = key[0]
         rtt_us = now_us - sample[1]
-        previous_us = self.smoothed.get(peer)
-        self.smoothed[peer] = rtt_us if previous_us is None else previous_us + (rtt_us - previous_us) // 8
+        previous_us = self.smoothed_rtt_us.get(peer)
+        self.smoothed_rtt_us[peer] = rtt_us if previous_us is None else previous_us + (rtt_us - previous_us) // 8

@@ -18,13 +18,13 @@ from pathlib import Path
 from typing import Final
 
 from cluster.runtime.platform import DIRECT_WRITE_FLAGS
-from cluster.storage.segment_files import data_sync, write_at
+from cluster.storage.segment_files import sync_data, write_at
 
 # A multiple of every device's sector and of the memory page.
-BLOCK: Final = 4_096
+BLOCK_BYTES: Final = 4_096
 _BUFFER_BYTES: Final = 64 * 1024
 # Errors with which a file system rejects direct I/O.
-_NOT_DIRECT: Final = (errno.EINVAL, errno.ENOTSUP, errno.EOPNOTSUPP)
+_DIRECT_IO_ERRORS: Final = (errno.EINVAL, errno.ENOTSUP, errno.EOPNOTSUPP)
 
 
 class SegmentTail:
@@ -41,11 +41,11 @@ class SegmentTail:
         self._buffer = mmap.mmap(-1, _BUFFER_BYTES)
         self.fd = os.open(path, os.O_RDWR | os.O_CLOEXEC)
         # The previous process may have crashed before its sync, leaving recovered data only in the page cache.
-        data_sync(self.fd)
+        sync_data(self.fd)
         self._direct = False
-        block_start = offset - offset % BLOCK
+        block_start = offset - offset % BLOCK_BYTES
         self._buffer[: offset - block_start] = os.pread(self.fd, offset - block_start, block_start)
-        if size % BLOCK == 0 and block_start < size:
+        if size % BLOCK_BYTES == 0 and block_start < size:
             self._try_direct_io(path, block_start)
 
     def append(self, data: bytes) -> None:
@@ -54,16 +54,16 @@ class SegmentTail:
             self._append_blocks(data)
         else:
             write_at(self.fd, data, self.offset)
-            data_sync(self.fd)
+            sync_data(self.fd)
         self.offset += len(data)
 
     def close(self) -> None:
         os.close(self.fd)
 
     def _append_blocks(self, data: bytes) -> None:
-        begin = self.offset % BLOCK
+        begin = self.offset % BLOCK_BYTES
         end = begin + len(data)
-        padded_end = -(-end // BLOCK) * BLOCK
+        padded_end = -(-end // BLOCK_BYTES) * BLOCK_BYTES
         buffer = self._buffer
         if padded_end > _BUFFER_BYTES:
             buffer = mmap.mmap(-1, padded_end)
@@ -71,7 +71,7 @@ class SegmentTail:
         buffer[begin:end] = data
         buffer[end:padded_end] = bytes(padded_end - end)
         _write_blocks(self.fd, buffer, padded_end, self.offset - begin)
-        partial_bytes = end % BLOCK
+        partial_bytes = end % BLOCK_BYTES
         self._buffer[:partial_bytes] = buffer[end - partial_bytes : end]
 
     def _try_direct_io(self, path: Path, block_start: int) -> None:
@@ -81,11 +81,11 @@ class SegmentTail:
         fd = -1
         try:
             fd = os.open(path, os.O_RDWR | os.O_CLOEXEC | DIRECT_WRITE_FLAGS)
-            _write_blocks(fd, self._buffer, BLOCK, block_start)
+            _write_blocks(fd, self._buffer, BLOCK_BYTES, block_start)
         except OSError as error:
             if fd >= 0:
                 os.close(fd)
-            if error.errno not in _NOT_DIRECT:
+            if error.errno not in _DIRECT_IO_ERRORS:
                 os.close(self.fd)
                 raise
             return

@@ -34,7 +34,7 @@ from cluster.storage.wal_writer import WalWriter
 # Upper bounds on encoding overhead: per `Persist` (headers, hard state, truncation) and per entry (term, kind, length).
 _RECORD_OVERHEAD_BYTES: Final = 256
 _ENTRY_OVERHEAD_BYTES: Final = 24
-_data = attrgetter("data")
+_get_data = attrgetter("data")
 # Both commands that open a user's log, `live --data` and `recover`, have this option.
 _DAMAGED_OPTION_HINT: Final = "use --damaged to continue with the readable part of the log"
 
@@ -133,7 +133,7 @@ class SegmentedLog:
             self._last_index_before_segment.pop(self._oldest_segment, None)
             self._oldest_segment += 1
 
-    def fits(self, persists: Sequence[Persist]) -> bool:
+    def fits_current_segment(self, persists: Sequence[Persist]) -> bool:
         """Return whether `persists` can be written without a new segment or a snapshot, both of which are slow."""
         free_bytes = self._tail.size - self._tail.offset
         for persist in persists:
@@ -141,7 +141,7 @@ class SegmentedLog:
                 return False
             entries = persist.entries
             free_bytes -= (
-                _RECORD_OVERHEAD_BYTES + sum(map(len, map(_data, entries))) + _ENTRY_OVERHEAD_BYTES * len(entries)
+                _RECORD_OVERHEAD_BYTES + sum(map(len, map(_get_data, entries))) + _ENTRY_OVERHEAD_BYTES * len(entries)
             )
         return free_bytes >= 0
 
@@ -149,7 +149,7 @@ class SegmentedLog:
         """Write the commit index at shutdown, if it has advanced since startup and fits. Raises `OSError`."""
         origin = self._writer.origin
         commit_only = [Persist(0, origin.hard, None, origin.last_index + 1, (), commit=commit)]
-        if self.recovered.committed[0] < commit <= origin.last_index and self.fits(commit_only):
+        if self.recovered.committed[0] < commit <= origin.last_index and self.fits_current_segment(commit_only):
             self._write(commit_only)
 
     def close(self) -> None:

@@ -15,16 +15,16 @@ from cluster.core.types import FRAME_BYTES_MAX
 
 # Per peer: room for a few frames of the maximum size.
 QUEUE_BYTES_MAX: Final = 4 * FRAME_BYTES_MAX
-FIRST_MESSAGES_MAX: Final = 4
+PRECONNECT_MESSAGES_MAX: Final = 4
 
 
 class SendQueue:
-    """Buffers frames until `flush`. `full` is set while the connection applies backpressure."""
+    """Buffers frames until `flush`. `is_full` is set while the connection applies backpressure."""
 
     def __init__(self) -> None:
         self.overflowed = 0  # messages dropped because the peer reads too slowly
         self.unconnected = 0  # messages dropped because there was no connection
-        self.full = False
+        self.is_full = False
         self._was_open = False
         self._connection: asyncio.Transport | None = None
         self._queue: list[bytes] = []
@@ -36,7 +36,7 @@ class SendQueue:
 
     def send(self, frame: bytes) -> bool:
         """Queue a frame for `flush`. Return False if it was dropped."""
-        if self._connection is None and (self._was_open or len(self._queue) == FIRST_MESSAGES_MAX):
+        if self._connection is None and (self._was_open or len(self._queue) == PRECONNECT_MESSAGES_MAX):
             self.unconnected += 1
             return False
         if self._queued_bytes + len(frame) > QUEUE_BYTES_MAX:
@@ -48,7 +48,7 @@ class SendQueue:
 
     def flush(self) -> None:
         """Send all queued frames in one write, unless the connection is missing or full."""
-        if self._queue and self._connection is not None and not self.full:
+        if self._queue and self._connection is not None and not self.is_full:
             queue = self._queue
             self._connection.write(queue[0] if len(queue) == 1 else b"".join(queue))
             queue.clear()
@@ -57,7 +57,7 @@ class SendQueue:
     def attach(self, connection: asyncio.Transport) -> None:
         """Start sending on a connection that the peer has accepted."""
         self._connection = connection
-        self.full = False
+        self.is_full = False
         self._was_open = True
         self.flush()
 

@@ -37,7 +37,7 @@ from cluster.core.types import Micros
 from cluster.node.segments import SegmentedLog
 
 # Requests per write. The protocol limits the size of each, so this also limits the size of the write.
-GROUP_MAX: Final = 256
+GROUP_COMMIT_WRITES_MAX: Final = 256
 # Requests that are not yet durable. Raft's flow control stays far below this, so reaching it counts as a disk failure.
 PENDING_WRITES_MAX: Final = 8_192
 _FSYNC_SAMPLES_MAX = 32
@@ -111,7 +111,7 @@ class Storage:
             or self._writes_in_thread
             or self._fault.mode != "ok"
             or started_us < self._use_thread_until_us
-            or not self._segments.fits(group)
+            or not self._segments.fits_current_segment(group)
         ):
             self._writes_in_thread += len(group)
             for persist in group:
@@ -135,7 +135,7 @@ class Storage:
             with suppress(OSError):  # best effort
                 self._segments.record_commit(commit)
 
-    def busy_us(self, now_us: Micros) -> Micros:
+    def oldest_write_age_us(self, now_us: Micros) -> Micros:
         """Return the age of the oldest write that is not yet durable, or 0 if idle. `now_us` is lab time."""
         return now_us - self._pending[0][1] if self._pending else 0
 
@@ -192,7 +192,7 @@ class Storage:
 
     def _take_write_group(self, first: Persist) -> list[Persist]:
         group = [first]
-        while len(group) < GROUP_MAX:
+        while len(group) < GROUP_COMMIT_WRITES_MAX:
             try:
                 more = self._queue.get_nowait()
             except queue.Empty:

@@ -15,7 +15,7 @@ from cluster.check.violation import Violation
 from cluster.core.kv.ops import Get, Operation, Reply, Scan
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import MS
-from cluster.sim.clients import SLOTS, Client
+from cluster.sim.clients import SLOTS_PER_CLIENT, Client
 from cluster.sim.world import World
 from cluster.telemetry.control import SLOT_PREFIX
 from cluster.telemetry.events import AckedCounted
@@ -36,7 +36,7 @@ class Auditor(Client):
         super().__init__(world, 0, 10 * MS)
         self._remaining_reads: list[Operation] = [
             *(Get(key) for key in world.checker.recent_keys),
-            Scan(SLOT_PREFIX, SLOTS * max(_SCAN_CLIENTS_MIN, len(world.clients))),
+            Scan(SLOT_PREFIX, SLOTS_PER_CLIENT * max(_SCAN_CLIENTS_MIN, len(world.clients))),
         ]
         self._acked_before_read: dict[str, int] = {}
         self.violation: Violation | None = None
@@ -51,7 +51,7 @@ class Auditor(Client):
         """The read that is still unanswered, as text for a failure report, or "" if all have succeeded."""
         return f"no node had responded to {self._remaining_reads[0]}" if self._remaining_reads else ""
 
-    def _choose(self) -> Operation:
+    def _choose_operation(self) -> Operation:
         """Return the next read, and note the writes that it must see. It may miss one that is acknowledged later."""
         self._acked_before_read = {
             slot: number for client in self._world.clients for slot, number in client.acked_slots.items()

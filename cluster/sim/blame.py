@@ -34,8 +34,8 @@ def can_blame(setup: Setup) -> bool:
     return bool(setup.mistakes) and set(setup.mistakes).isdisjoint(ClientPolicy.__struct_fields__)
 
 
-def find_culprit_step(setup: Setup, invariant: str, found_at: int) -> Blame:
-    """Find the step that causes the violation of invariant `invariant`, which was detected at step `found_at`.
+def find_culprit_step(setup: Setup, invariant: str, detected_at_step: int) -> Blame:
+    """Find the step that causes the violation of invariant `invariant`, which was detected at step `detected_at_step`.
 
     Raise `UsageError` if the run has no injected bug that can be fixed mid-run, or if the bug is not the cause.
     """
@@ -47,13 +47,13 @@ def find_culprit_step(setup: Setup, invariant: str, found_at: int) -> Blame:
         raise UsageError(
             f"{', '.join(setup.mistakes)}: 'blame' does not support client-side bugs, which cannot be fixed mid-run"
         )
-    setup = msgspec.structs.replace(setup, steps=min(setup.steps, found_at))
+    setup = msgspec.structs.replace(setup, steps=min(setup.steps, detected_at_step))
     if _is_still_violated(setup, invariant, 0):
         raise UsageError(
             f"the injected bug is not the cause: the violation ({display_check(invariant)}) also occurs without it"
         )
     last_safe = 0
-    first_violating = found_at
+    first_violating = detected_at_step
     runs = 1
     while first_violating - last_safe > 1:
         middle = (last_safe + first_violating) // 2
@@ -65,11 +65,11 @@ def find_culprit_step(setup: Setup, invariant: str, found_at: int) -> Blame:
     return Blame(first_violating, invariant, runs)
 
 
-def _is_still_violated(setup: Setup, invariant: str, after: int) -> bool:
-    """Check whether the invariant is still violated if the injected bugs are fixed at the end of step `after`."""
+def _is_still_violated(setup: Setup, invariant: str, fixed_after_step: int) -> bool:
+    """Check whether the invariant is still violated if the injected bugs are fixed at the end of the given step."""
     simulation = SteppedRun(setup)
-    simulation.advance(after)
+    simulation.advance(fixed_after_step)
     simulation.world.tuner.fix_bugs()
-    while not simulation.over:
+    while not simulation.is_finished:
         simulation.advance(STEPS_MAX)
     return simulation.violation is not None and simulation.violation.check_name == invariant

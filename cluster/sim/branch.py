@@ -68,7 +68,7 @@ class Branch:
     @property
     def over(self) -> bool:
         """Whether the run has ended."""
-        return self._stepped_run.over
+        return self._stepped_run.is_finished
 
     @property
     def violation(self) -> Violation | None:
@@ -122,13 +122,17 @@ class Branch:
 
     def find_message(self, message_id: int) -> TracedMessage | None:
         """Simulate until a message is received or lost, and return it. Return None if no message has this id."""
-        while not self.over and not self._has_outcome(message_id):
+        while not self.over and not self._is_received_or_lost(message_id):
             self._stepped_run.advance(_STEPS_PER_SEARCH_CHECK)
         return self.trace.find_message(message_id)
 
-    def _has_outcome(self, number: int) -> bool:
+    def _is_received_or_lost(self, number: int) -> bool:
         message = self.trace.find_message(number)
-        return self._stepped_run.world.order >= number if message is None else bool(message.received or message.lost)
+        return (
+            self._stepped_run.world.last_event_id >= number
+            if message is None
+            else bool(message.received or message.lost)
+        )
 
     def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
         """Yield the matches after step `after`, simulating further steps on demand."""

@@ -23,7 +23,7 @@ from cluster.core.kv.retries import NumberedWrite, RetrySession
 from cluster.core.policy import ClientPolicy
 from cluster.core.raft.wire_text import NOT_LEADER
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.sim.hot_keys import HOT_KEYS
+from cluster.sim.hot_keys import HOT_KEY_COUNT
 from cluster.sim.rng import SeededRng
 from cluster.telemetry.control import SLOT_PREFIX, HistoryLine
 from cluster.telemetry.histories import completion_fields, invocation_value
@@ -32,13 +32,12 @@ from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US
 if TYPE_CHECKING:
     from cluster.sim.world import World
 
-SLOTS = 16  # single-writer keys per client
+SLOTS_PER_CLIENT = 16  # single-writer keys per client
 TIMEOUTS_US: tuple[Micros, ...] = (150 * MS, 400 * MS, 800 * MS)  # each client picks one as its request timeout
 # The chance of switching to a random node before an operation. A client that stays with a stale leader learns nothing.
 NODE_SWITCH_CHANCE = 0.05
-STEADY_INTERVAL_US: Micros = (
-    50 * MS
-)  # the pause between operations of `SteadyWriter`, and between retries of a script operation
+# The pause between operations of `SteadyWriter`, and between retries of a script operation.
+STEADY_INTERVAL_US: Micros = 50 * MS
 _FIRST_USER_CLIENT_NUMBER = 1_000_000  # above the numbers of all workload clients
 ATTEMPTS_MAX = 4  # per operation, for a client that retries
 RETRYING_CLIENTS_SHARE = 0.5
@@ -112,12 +111,12 @@ class Client:
         self._interval_us = interval_us
         self._pace_epoch = (self._pace_epoch or 0) + 1
         if on and self._operation is None:
-            self._world.later(self.number * MS, self.begin, self._pace_epoch)
+            self._world.call_later(self.number * MS, self.begin, self._pace_epoch)
 
     def _schedule_next(self, pause_us: Micros) -> None:
         if self._interval_us:
             pause_us = max(0, self._operation_began_us + self._interval_us - self._world.now)
-        self._world.later(pause_us, self.begin, self._pace_epoch)
+        self._world.call_later(pause_us, self.begin, self._pace_epoch)
 
     def begin(self, pace_epoch: int | None = None) -> None:
         """Choose an operation and send it.
@@ -130,7 +129,9 @@ class Client:
         self._operation_began_us = self._world.now
         if self._lease_read_share < _ONLY_LEASE_READS and self._rng.chance(NODE_SWITCH_CHANCE):
             self.target = self._rng.choice(self._voters)
-        self.send_operation(self._retries.open_session_request() if self._retries.needs_session else self._choose())
+        self.send_operation(
+            self._retries.open_session_request() if self._retries.needs_session else self._choose_operation()
+        )
 
     def send_operation(self, operation: Operation) -> None:
         """Send an operation to `target`. `on_finished` is called exactly once, whatever the outcome."""
@@ -151,7 +152,7 @@ class Client:
             self._token,
             operation if self._session_request is None else self._retries.build_request(self._session_request),
         )
-        world.later(
+        world.call_later(
             _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US),
             self._deliver_request,
             (self.target, request),
@@ -159,30 +160,32 @@ class Client:
         self._timeout_at_us = world.now + self._timeout_us
         if not self._is_timeout_armed:
             self._is_timeout_armed = True
-            world.later(self._timeout_us, self._check_timeout, None)
+            world.call_later(self._timeout_us, self._check_timeout, None)
 
     def _deliver_request(self, sent: tuple[NodeId, FromClient]) -> None:
         target, request = sent
         if self._world.hosts[target].accept_request(self, request):
-            self._world.messages += 1
-            self._world.client_messages += 1
+            self._world.message_count += 1
+            self._world.client_message_count += 1
         else:
             self._fail_after_latency(request.token, Reply("fail", error="connection refused"), target)
 
-    def _choose(self) -> Operation:
+    def _choose_operation(self) -> Operation:
         """Sample the next operation: a read, put or compare-and-swap on a hot key, or a write to a slot."""
         if self._lease_read_share == _ONLY_LEASE_READS:
-            return Get(self._world.keys.next(self._rng), LEASE)
+            return Get(self._world.hot_keys.next(self._rng), LEASE)
         if self._random() * 100 < self._read_percent:
             return Get(
-                self._world.keys.next(self._rng),
+                self._world.hot_keys.next(self._rng),
                 LEASE if self._lease_read_share and self._rng.chance(self._lease_read_share) else LINEARIZABLE,
             )
         roll = self._rng.randrange(100)
         self._values_written += 1
         if roll >= _PUT_PERCENT + _CAS_PERCENT:
-            return Put(f"{SLOT_PREFIX}c{self.number}/{self._values_written % SLOTS}", str(self._values_written))
-        key = self._world.keys.next(self._rng)
+            return Put(
+                f"{SLOT_PREFIX}c{self.number}/{self._values_written % SLOTS_PER_CLIENT}", str(self._values_written)
+            )
+        key = self._world.hot_keys.next(self._rng)
         value = f"c{self.number}.{self._values_written}"
         if roll >= _PUT_PERCENT and key in self._last_read_values:
             return Cas(key, self._last_read_values[key], value)
@@ -192,7 +195,7 @@ class Client:
 
     def on_response(self, token: int, reply: Reply, node: NodeId) -> None:
         """Schedule the delivery of a node's response after the network latency."""
-        self._world.later(
+        self._world.call_later(
             _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US), self._receive_reply, (token, reply, node)
         )
 
@@ -201,7 +204,7 @@ class Client:
         self._fail_after_latency(token, Reply("unknown", error="connection lost"), self.target)
 
     def _fail_after_latency(self, token: int, reply: Reply, node: NodeId) -> None:
-        self._world.later(
+        self._world.call_later(
             _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US), self._handle_reply, (token, reply, node)
         )
 
@@ -211,20 +214,20 @@ class Client:
         left_us = self._timeout_at_us - self._world.now
         if left_us > 0 and self._token:
             self._is_timeout_armed = True
-            self._world.later(left_us, self._check_timeout, None)
+            self._world.call_later(left_us, self._check_timeout, None)
         elif self._token:
             self._finish_operation(Reply("unknown", error="timed out"), self.target)
 
     def _receive_reply(self, response: tuple[int, Reply, NodeId]) -> None:
-        self._world.messages += 1
-        self._world.client_messages += 1
+        self._world.message_count += 1
+        self._world.client_message_count += 1
         self._handle_reply(response)
 
     def _handle_reply(self, response: tuple[int, Reply, NodeId]) -> None:
         """Handle a node's response or a connection error. Ignore it if it belongs to an earlier attempt."""
         token, reply, node = response
         if token == self._token:
-            self._world.trace.add((self._world.now, token, reply))
+            self._world.trace_hasher.add((self._world.now, token, reply))
             self._finish_operation(reply, node)
 
     def _finish_operation(self, reply: Reply, node: NodeId) -> None:
@@ -276,7 +279,7 @@ class Client:
 
     def _remember_reply(self, operation: Operation, reply: Reply) -> None:
         if isinstance(operation, Get):
-            if len(self._last_read_values) >= 4 * HOT_KEYS:
+            if len(self._last_read_values) >= 4 * HOT_KEY_COUNT:
                 del self._last_read_values[next(iter(self._last_read_values))]
             self._last_read_values[operation.key] = reply.value
         elif isinstance(operation, OpenSession):
@@ -303,7 +306,7 @@ class Client:
             return  # the history contains only register operations
         assert isinstance(operation, (Get, Put, Cas))
         line = HistoryLine(self.process, kind, f, operation.key, value, self._world.now, node or self.target, error)
-        self._world.checker.history(line)
+        self._world.checker.check_history_line(line)
 
 
 class SteadyWriter(Client):
@@ -320,9 +323,9 @@ class SteadyWriter(Client):
     def _retry_policy(self) -> ClientPolicy:
         return self._world.policy.client
 
-    def _choose(self) -> Operation:
+    def _choose_operation(self) -> Operation:
         self._values_written += 1
-        return Put(f"{SLOT_PREFIX}c{self.number}/{self._values_written % SLOTS}", str(self._values_written))
+        return Put(f"{SLOT_PREFIX}c{self.number}/{self._values_written % SLOTS_PER_CLIENT}", str(self._values_written))
 
     def on_finished(self, operation: Operation, reply: Reply) -> None:
         self._schedule_next(STEADY_INTERVAL_US)
@@ -353,7 +356,7 @@ class SingleOperationClient(Client):
     def _retry_policy(self) -> ClientPolicy:
         return self._world.policy.client
 
-    def _choose(self) -> Operation:
+    def _choose_operation(self) -> Operation:
         return self._requested_operation
 
     def _remember_reply(self, operation: Operation, reply: Reply) -> None:
@@ -367,6 +370,6 @@ class SingleOperationClient(Client):
             if self._on_success is not None:
                 self._on_success(reply, self.target)
         elif self._world.now < self._until_us:
-            self._world.later(STEADY_INTERVAL_US, self.begin, None)
+            self._world.call_later(STEADY_INTERVAL_US, self.begin, None)
         else:
             self._on_failure(f"no response within {COMMAND_TIMEOUT_US // SECOND} s")

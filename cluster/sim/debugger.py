@@ -22,7 +22,7 @@ from cluster.core.types import NodeId
 from cluster.sim.blame import can_blame, find_culprit_step
 from cluster.sim.branch import Branch
 from cluster.sim.comparison import compare_branches
-from cluster.sim.node_contents import PARTS, describe_node_part
+from cluster.sim.node_contents import PART_DESCRIBERS, describe_node_part
 from cluster.sim.overrides import Override, StepAction
 from cluster.sim.overrides import format_override as override_written
 from cluster.sim.repro import build_repro
@@ -49,7 +49,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
 
     def _show_part(self, nodes: Sequence[NodeId], part: str) -> Answer:
         """List a part of each node's state. Raft's parts are read from a replay, which has more than the trace."""
-        if part not in PARTS:
+        if part not in PART_DESCRIBERS:
             return super()._show_part(nodes, part)
         hosts = self.run.world_at(self.step).hosts
         return self._answer_with(

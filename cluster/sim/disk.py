@@ -31,25 +31,26 @@ SECTOR_BYTES = 512
 class Disk:
     """The disk of one node.
 
-    `later(delay_us, callback, argument)` schedules a call. `on_durable(token)` is called when a group commit completes.
+    `call_later(delay_us, callback, argument)` schedules a call.
+    `on_durable(token)` is called when a group commit completes.
     """
 
     def __init__(
         self,
         node: NodeId,
-        typical_us: Micros,
+        typical_write_us: Micros,
         rng: SeededRng,
-        later: Callable[[Micros, Callable[[int], None], int], None],
+        call_later: Callable[[Micros, Callable[[int], None], int], None],
         on_durable: Callable[[int], None],
     ) -> None:
         self._node = node
-        self._typical_us = typical_us
+        self._typical_us = typical_write_us
         self._rng = rng
-        self._later = later
+        self._call_later = call_later
         self._on_durable = on_durable
         self._files = DiskFiles(node, rng.randrange(1 << 32))
         self._waiting: list[Persist] = []
-        self._stages: deque[Stage] = deque()
+        self._plan_stages: deque[Stage] = deque()
         self._writing = b""
         self._token = 0
         self._valid_completion = 0  # incremented by every stage and crash, so that stale completions are ignored
@@ -61,13 +62,13 @@ class Disk:
     @property
     def idle(self) -> bool:
         """Whether all submitted writes are durable."""
-        return not self._stages and not self._waiting
+        return not self._plan_stages and not self._waiting
 
     def submit(self, persist: Persist) -> None:
         """Queue a write. Writes become durable in the order of submission."""
         self._waiting.append(persist)
-        if not self._stages and not self._is_held_by_fault:
-            self._begin()
+        if not self._plan_stages and not self._is_held_by_fault:
+            self._start_group_commit()
 
     def set_fault(self, mode: str, delay_us: Micros) -> None:
         """Set the fault mode: "ok", "slow", "hang" or "fail". Blocked writes continue when a hang or failure ends."""
@@ -75,9 +76,9 @@ class Disk:
         self._delay_us = delay_us
         if self._is_held_by_fault and mode in ("ok", "slow"):
             self._is_held_by_fault = False
-            self._begin()
+            self._start_group_commit()
 
-    def _begin(self) -> None:
+    def _start_group_commit(self) -> None:
         """Start a group commit of all queued writes, unless a fault blocks the disk."""
         if self._mode in ("hang", "fail"):
             self._is_held_by_fault = True
@@ -85,51 +86,51 @@ class Disk:
         group = self._waiting
         self._waiting = []
         self._token = group[-1].token
-        self._stages.extend(_stages(group))
+        self._plan_stages.extend(_plan_stages(group))
         self._begin_stage(self._delay_us)
 
     def _begin_stage(self, delay_us: Micros) -> None:
-        stage = self._stages[0]
+        stage = self._plan_stages[0]
         if isinstance(stage, list):
             self._writing = self._files.encode(stage)
         self._valid_completion += 1
-        self._later(
+        self._call_later(
             self._rng.long_tailed_us(self._typical_us) + delay_us, self._stage_completed, self._valid_completion
         )
 
     def _stage_completed(self, completion: int) -> None:
         if completion != self._valid_completion:
             return
-        self._finish(self._stages.popleft())
-        if self._stages:
+        self._apply_stage(self._plan_stages.popleft())
+        if self._plan_stages:
             self._begin_stage(0)
             return
         token = self._token
         if self._waiting:
-            self._begin()
+            self._start_group_commit()
         self._on_durable(token)
 
-    def _finish(self, stage: Stage) -> None:
+    def _apply_stage(self, stage: Stage) -> None:
         if isinstance(stage, list):
             self._files.append(self._writing)
             self._writing = b""
         elif isinstance(stage, Snapshot):
             self._files.snapshot = stage
         elif self._files.remove_oldest_segment(stage.keep_from):
-            self._stages.append(stage)
+            self._plan_stages.append(stage)
 
     # ---- crash and recovery -------------------------------------------------------------------------------------
 
     def crash(self) -> None:
         """Simulate a power loss: drop the queued writes, and keep a random part of the write in progress."""
-        if self._stages:
+        if self._plan_stages:
             self.crashes_during_write += 1
-            stage = self._stages[0]
+            stage = self._plan_stages[0]
             if isinstance(stage, list):
                 self._files.append_torn(self._tear_write(self._writing))
             elif isinstance(stage, Snapshot) and self._rng.chance(0.5):
                 self._files.snapshot = stage
-        self._stages.clear()
+        self._plan_stages.clear()
         self._writing = b""
         self._waiting = []
         self._is_held_by_fault = False
@@ -159,7 +160,7 @@ class Disk:
         return self._files.recover()
 
 
-def _stages(group: list[Persist]) -> list[Stage]:
+def _plan_stages(group: list[Persist]) -> list[Stage]:
     """Order a group commit as a node does: the term, the snapshot, the records that depend on it, segment removal."""
     if all(persist.snapshot is None for persist in group):
         return [group]
@@ -189,9 +190,9 @@ class DiskFiles:
         self._segments: dict[int, bytearray] = {}
         self._newest_segment = 0
         self._origins: dict[int, int] = {}  # segment -> the last index before it
-        self._create(1, 1)
+        self._create_segment(1, 1)
 
-    def _create(self, number: int, first_sequence: int) -> None:
+    def _create_segment(self, number: int, first_sequence: int) -> None:
         """Start a new segment. Its header is durable before any record is written to it."""
         self._newest_segment = number
         self._segments[number] = bytearray(wal.SegmentHeader(number, first_sequence, self._salt).encode())
@@ -218,7 +219,7 @@ class DiskFiles:
             data = writer.encode_origin() + encode()
         if full:
             number += 1
-            self._create(number, sequence + 1)
+            self._create_segment(number, sequence + 1)
         self._origins.setdefault(number, origin.last_index)
         return data
 

@@ -56,7 +56,7 @@ def record_run(setup: Setup, items_max: int = ITEMS_MAX, bytes_max: int = RECORD
     """Run a simulation and return the frames of its recording, compressed."""
     recorder = _FlightRecorder(items_max)
     simulation = SteppedRun(setup, recorder.add_event, TurnRecorder(recorder.add_record))
-    while not simulation.over:
+    while not simulation.is_finished:
         simulation.advance(STEPS_MAX)
     return zlib.compress(recorder.encode(bytes_max))
 

@@ -47,7 +47,7 @@ class GossipChecker:
         if self._world.is_in_step:
             _raise_violation(violations[0])
         else:
-            self._world.later(0, _raise_violation, violations[0])
+            self._world.call_later(0, _raise_violation, violations[0])
 
     def check_host(self, host: Host) -> None:
         """Check the state of a running node."""

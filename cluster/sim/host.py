@@ -88,10 +88,14 @@ class Host:
     def __init__(self, world: World, node: NodeId, environment: SimEnvironment) -> None:
         self._world = world
         self.node = node
-        self._batch_us = environment.batch_us
+        self._batch_us = environment.batch_window_us
         self.number = int(node[1:])
         self.disk = Disk(
-            node, environment.disk_us, SeededRng(world.setup.seed, "disk", node), world.later, self._durable
+            node,
+            environment.disk_write_us,
+            SeededRng(world.setup.seed, "disk", node),
+            world.call_later,
+            self._on_durable,
         )
         self.links: dict[NodeId, Link] = {}
         self.replica: Replica | None = None
@@ -127,7 +131,7 @@ class Host:
             self.node, setup.members, setup.voters, world.policy, rng, self.epoch, hard, entries, snapshot, base
         )
         last_index = base[0] + len(entries)
-        world.trace.add((world.now, self.number, "starts", hard, last_index))
+        world.trace_hasher.add((world.now, self.number, "starts", hard, last_index))
         self._report_process("up", "started")
         raft = self.replica.raft
         last_term = entries[-1].term if entries else base[1]
@@ -152,7 +156,7 @@ class Host:
         self._request_batch = []
         self.disk.crash()
         self._report_process("down", "SIGKILL")
-        self._world.trace.add((self._world.now, self.number, "crashes"))
+        self._world.trace_hasher.add((self._world.now, self.number, "crashes"))
         for token, client in self._open_requests.items():
             client.on_connection_lost(token)
         self._open_requests = {}
@@ -167,7 +171,7 @@ class Host:
         self.paused = False
         self._report_process("up", "SIGCONT")
         world = self._world
-        world.trace.add((world.now, self.number, "wakes"))
+        world.trace_hasher.add((world.now, self.number, "wakes"))
         gap_us = world.now - self._paused_at_us
         backlog = self._backlog
         self._backlog = []
@@ -230,7 +234,7 @@ class Host:
         else:
             self._request_batch.append(request)
             if len(self._request_batch) == 1:
-                self._world.later(self._batch_us, self._post_request_batch, self.epoch)
+                self._world.call_later(self._batch_us, self._post_request_batch, self.epoch)
         return True
 
     def _post_request_batch(self, epoch: int) -> None:
@@ -239,7 +243,7 @@ class Host:
             self._request_batch = []
             self.deliver(FromClients(tuple(batch)))
 
-    def _durable(self, token: int) -> None:
+    def _on_durable(self, token: int) -> None:
         self.deliver(Persisted(token))
 
     # ---- effects and timers -------------------------------------------------------------------------------------
@@ -251,7 +255,7 @@ class Host:
         assert replica is not None
         clock = self._clock
         now = (world.now if clock is None else clock.now(world.now)) + self._offset_us
-        world.trace.add((world.now, self.number, input))
+        world.trace_hasher.add((world.now, self.number, input))
         turn_recorder = world.turn_recorder
         if turn_recorder is not None:
             turn_recorder.begin_turn(self, input)
@@ -267,7 +271,7 @@ class Host:
             if type(effect) is SendPeer:
                 self.links[effect.to].send(effect.message)
             else:
-                _PERFORM[type(effect)](self, effect)
+                _EFFECT_HANDLERS[type(effect)](self, effect)
         if world.checker.changed:
             world.checker.check_state(self)
         if replica.due_us < self._timer_due_us:
@@ -279,7 +283,7 @@ class Host:
     def _persist(self, persist: Persist) -> None:
         self.disk.submit(persist)
 
-    def _gossip(self, effect: SendGossip) -> None:
+    def _send_gossip(self, effect: SendGossip) -> None:
         self.links[effect.to].send_gossip(effect.message)
 
     def _send_reply(self, effect: SendReply) -> None:
@@ -314,8 +318,8 @@ class Host:
             due_us = world.now + clock.until(due_us, world.now)
         # Wait at least 1 µs, so that a timer that is always due cannot stop simulation time.
         self._timer_us = due_us = max(due_us, world.now + 1)
-        world.order += 1
-        heappush(world.heap, (due_us, world.order, self._timer_fired, due_us))
+        world.last_event_id += 1
+        heappush(world.event_queue, (due_us, world.last_event_id, self._timer_fired, due_us))
 
     def _timer_fired(self, due_us: Micros) -> None:
         if due_us != self._timer_us:
@@ -332,11 +336,11 @@ class Host:
 
 
 _TICK = Tick()
-_PERFORM: dict[type, Callable[[Host, Any], None]] = {
+_EFFECT_HANDLERS: dict[type, Callable[[Host, Any], None]] = {
     Persist: Host._persist,
     Report: Host._report,
     SendReply: Host._send_reply,
-    SendGossip: Host._gossip,
+    SendGossip: Host._send_gossip,
 }
 
 

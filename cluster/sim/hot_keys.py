@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from cluster.sim.rng import SeededRng
 
-HOT_KEYS = 3
+HOT_KEY_COUNT = 3
 OPERATIONS_PER_KEY = 200
 
 
@@ -25,10 +25,10 @@ class HotKeyChooser:
     def next(self, rng: SeededRng) -> str:
         """Choose the key for the next operation."""
         self._keys_chosen += 1
-        if self._keys_chosen > HOT_KEYS * OPERATIONS_PER_KEY:
+        if self._keys_chosen > HOT_KEY_COUNT * OPERATIONS_PER_KEY:
             self.key_generation = self.key_generation + 1
             self._keys_chosen = 0
-        return f"{generation_prefix(self.key_generation)}/k{rng.randrange(HOT_KEYS)}"
+        return f"{generation_prefix(self.key_generation)}/k{rng.randrange(HOT_KEY_COUNT)}"
 
 
 def generation_prefix(key_generation: int) -> str:

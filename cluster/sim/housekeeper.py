@@ -45,13 +45,13 @@ class Housekeeper(Client):
         """Use the default policy: these operations are idempotent, so no session is needed."""
         return self._world.policy.client
 
-    def _choose(self) -> Operation:
-        if self._removable > self._removed_before:
-            return DeleteRange(generation_prefix(0), generation_prefix(self._removable))
+    def _choose_operation(self) -> Operation:
+        if self._first_kept_generation > self._removed_before:
+            return DeleteRange(generation_prefix(0), generation_prefix(self._first_kept_generation))
         return Compact(self._revision) if self._revision else Scan(_BEFORE_ALL_KEYS, 1)
 
     @property
-    def _removable(self) -> int:
+    def _first_kept_generation(self) -> int:
         """The generation before which all keys may be deleted."""
         return self._previous_generation - GENERATIONS_KEPT
 
@@ -60,11 +60,11 @@ class Housekeeper(Client):
         if isinstance(operation, Compact):
             self._revision = 0
             self.rounds += reply.outcome == "ok"
-            self._previous_generation, self._generation = self._generation, self._world.keys.key_generation
-            self._world.later(HOUSEKEEPING_INTERVAL_US, self.begin, None)
+            self._previous_generation, self._generation = self._generation, self._world.hot_keys.key_generation
+            self._world.call_later(HOUSEKEEPING_INTERVAL_US, self.begin, None)
             return
         if isinstance(operation, DeleteRange):
-            self._removed_before = self._removable
+            self._removed_before = self._first_kept_generation
         else:
             self._revision = reply.revision if reply.outcome == "ok" else 0
         super().on_finished(operation, reply)

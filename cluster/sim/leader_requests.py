@@ -28,13 +28,13 @@ class _OpenRequest:
         self,
         command: LeaderCommand,
         deadline_us: Micros,
-        finished: Callable[[CommandResult], None],
+        on_result: Callable[[CommandResult], None],
         *,
         is_awaited: bool,
     ) -> None:
         self.request = LeaderRequest(command)
         self.deadline_us = deadline_us
-        self.finished = finished
+        self.on_result = on_result
         self.is_awaited = is_awaited
         self.is_attempt_due = True  # an attempt is running or scheduled
 
@@ -52,9 +52,9 @@ class LeaderRequests:
         """Whether the run must continue because a request is still open."""
         return any(entry.is_awaited and self._world.now < entry.deadline_us for entry in self._open)
 
-    def submit(self, command: LeaderCommand, finished: Callable[[CommandResult], None], *, is_awaited: bool) -> None:
-        """Send a command, and call `finished` with its result. With `is_awaited`, the run waits for the result."""
-        entry = _OpenRequest(command, self._world.now + COMMAND_TIMEOUT_US, finished, is_awaited=is_awaited)
+    def submit(self, command: LeaderCommand, on_result: Callable[[CommandResult], None], *, is_awaited: bool) -> None:
+        """Send a command, and call `on_result` with its result. With `is_awaited`, the run waits for the result."""
+        entry = _OpenRequest(command, self._world.now + COMMAND_TIMEOUT_US, on_result, is_awaited=is_awaited)
         self._open.append(entry)
         self._attempt(entry)
 
@@ -67,10 +67,10 @@ class LeaderRequests:
             timed_out = self._world.now >= entry.deadline_us
             if result := entry.request.conclude(view) if timed_out else entry.request.evaluate(view):
                 self._open.remove(entry)
-                entry.finished(result)
+                entry.on_result(result)
             elif not entry.is_attempt_due and entry.request.recipient(view) is not None:
                 entry.is_attempt_due = True
-                self._world.later(RETRY_INTERVAL_US, self._attempt, entry)
+                self._world.call_later(RETRY_INTERVAL_US, self._attempt, entry)
 
     def stop(self) -> None:
         """Report the results that are already known, and abandon the other requests."""

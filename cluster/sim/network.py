@@ -35,12 +35,12 @@ class Link:
     __slots__ = (
         "_free_at_us",
         "_in_order",
+        "_jitter_us",
         "_last_us",
         "_latency_us",
         "_random",
         "_rng",
-        "_spread_us",
-        "_tail",
+        "_slow_message_share",
         "_world",
         "cut",
         "fault",
@@ -55,8 +55,8 @@ class Link:
         self._rng = world.network_rng
         self._random = self._rng.random
         self._latency_us = environment.latency_us
-        self._spread_us = environment.spread_us
-        self._tail = environment.tail
+        self._jitter_us = environment.jitter_us
+        self._slow_message_share = environment.slow_message_share
         self._in_order = environment.in_order
         self._last_us: Micros = 0  # the arrival time of the newest ordered message
         self._free_at_us: Micros = 0  # when a throttled link finishes sending its queue
@@ -77,17 +77,17 @@ class Link:
             else:
                 self._send_faulty(message, deliver, self._in_order)
             return
-        at_us = world.now + self._latency_us + int(self._random() * self._spread_us)
-        if self._tail and self._random() < self._tail:
+        at_us = world.now + self._latency_us + int(self._random() * self._jitter_us)
+        if self._slow_message_share and self._random() < self._slow_message_share:
             at_us += self._rng.long_tailed_us(20 * self._latency_us)
         if self._in_order:
             if at_us < self._last_us:
                 at_us = self._last_us
             self._last_us = at_us
-        world.order += 1
-        heappush(world.heap, (at_us, world.order, deliver, message))
+        world.last_event_id += 1
+        heappush(world.event_queue, (at_us, world.last_event_id, deliver, message))
         if world.turn_recorder is not None:
-            world.turn_recorder.message_sent(self, message, world.order)
+            world.turn_recorder.message_sent(self, message, world.last_event_id)
 
     def send_gossip(self, message: GossipMessage) -> None:
         """Send a gossip message as a datagram, without ordering."""
@@ -95,9 +95,9 @@ class Link:
             self._send_faulty(message, self._deliver_gossip, False)
             return
         world = self._world
-        world.later(self._latency_us + int(self._random() * self._spread_us), self._deliver_gossip, message)
+        world.call_later(self._latency_us + int(self._random() * self._jitter_us), self._deliver_gossip, message)
         if world.turn_recorder is not None:
-            world.turn_recorder.message_sent(self, message, world.order)
+            world.turn_recorder.message_sent(self, message, world.last_event_id)
 
     def _send_faulty(self, message: Any, deliver: Callable[[Any], None], in_order: bool) -> None:
         fault = self.fault
@@ -112,23 +112,23 @@ class Link:
             if wait_us is None:
                 self._lose_before_sending(message, "throttle")
                 continue
-            at_us = world.now + self._latency_us + int(self._random() * self._spread_us) + delay_us + wait_us
+            at_us = world.now + self._latency_us + int(self._random() * self._jitter_us) + delay_us + wait_us
             if in_order and not fault.reorder:
                 at_us = self._last_us = max(at_us, self._last_us)
-            world.order += 1
-            heappush(world.heap, (at_us, world.order, deliver, message))
+            world.last_event_id += 1
+            heappush(world.event_queue, (at_us, world.last_event_id, deliver, message))
             if world.turn_recorder is not None:
-                world.turn_recorder.message_sent(self, message, world.order)
+                world.turn_recorder.message_sent(self, message, world.last_event_id)
 
     def _lose_before_sending(self, message: Any, reason: str) -> None:
         """Drop a message at the sender. `reason` is a value of `LostMessage.cause`."""
         world = self._world
         world.checker.dropped += 1
-        world.order += 1
+        world.last_event_id += 1
         if world.turn_recorder is not None:
-            world.turn_recorder.message_sent(self, message, world.order)
+            world.turn_recorder.message_sent(self, message, world.last_event_id)
             world.turn_recorder.message_lost(
-                world.order, "sender", reason, self.fault.lease if self.fault is not None else 0
+                world.last_event_id, "sender", reason, self.fault.lease if self.fault is not None else 0
             )
 
     def _throttle_wait_us(self, fault: LinkFault, size_bytes: int) -> Micros | None:
@@ -146,7 +146,7 @@ class Link:
 
     def _deliver(self, message: RaftMessage) -> None:
         if not self.cut and self.target.deliver(FromPeer(self.source.node, message)):
-            self._world.messages += 1
+            self._world.message_count += 1
         else:
             self._lose_on_arrival()
 
@@ -155,14 +155,14 @@ class Link:
         world = self._world
         target.handling_heartbeat = type(message) is AppendEntries
         if not self.cut and target.deliver(FromPeer(self.source.node, message)):
-            world.heartbeats += 1
+            world.heartbeat_count += 1
         else:
             self._lose_on_arrival()
         target.handling_heartbeat = False
 
     def _deliver_gossip(self, message: GossipMessage) -> None:
         if not self.cut and self.target.deliver(FromGossip(self.source.node, message)):
-            self._world.gossip += 1
+            self._world.gossip_count += 1
         else:
             self._lose_on_arrival()
 

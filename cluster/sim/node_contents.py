@@ -47,7 +47,7 @@ def describe_store(host: Host, raft: Raft, now: Micros) -> list[str]:
     return [*(f"{found.key} = {found.value}" for found in values), *more] or ["no keys"]
 
 
-PARTS: Final[dict[str, Callable[[Host, Raft, Micros], list[str]]]] = {
+PART_DESCRIBERS: Final[dict[str, Callable[[Host, Raft, Micros], list[str]]]] = {
     "log": describe_log,
     "progress": describe_progress,
     "store": describe_store,
@@ -55,9 +55,9 @@ PARTS: Final[dict[str, Callable[[Host, Raft, Micros], list[str]]]] = {
 
 
 def describe_node_part(host: Host, part: str) -> list[str]:
-    """Describe one part of a node's state. `part` is a key of `PARTS`."""
+    """Describe one part of a node's state. `part` is a key of `PART_DESCRIBERS`."""
     if host.replica is None:
         return [f"{host.node} is down"]
     if host.replica.raft is None:
         return [f"{host.node} is not a Raft member and has no log"]
-    return PARTS[part](host, host.replica.raft, host.protocol_now())
+    return PART_DESCRIBERS[part](host, host.replica.raft, host.protocol_now())

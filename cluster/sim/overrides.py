@@ -79,7 +79,7 @@ def apply_step_action(world: World, action: StepAction) -> None:
     if isinstance(action, LabCommand):
         _execute_command(world, action.command)
         return
-    heap = world.heap
+    heap = world.event_queue
     at = next((at for at, (_, number, _, _) in enumerate(heap) if number == action.message), None)
     link = None if at is None else getattr(heap[at][2], "__self__", None)
     if at is None or not isinstance(link, Link):

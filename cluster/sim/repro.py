@@ -19,7 +19,7 @@ from cluster.sim.overrides import parse_override
 from cluster.sim.run import Outcome, run
 from cluster.sim.run_checker import RunListener
 from cluster.sim.schedule import iter_schedule
-from cluster.sim.script_run import checked_script_lines
+from cluster.sim.script_run import compile_script
 from cluster.sim.setup import Setup, check_setup, sample_environment
 from cluster.text.documents import DocumentError, decode_json
 from cluster.text.plaintext import TextDecodeError, decode_text
@@ -140,7 +140,7 @@ def _validate(setup: Setup) -> None:
     if setup.schedule is not None:
         list(iter_schedule(setup, sample_environment(setup)))
     if setup.script:
-        checked_script_lines("\n".join(setup.script), "script", setup.members)
+        compile_script("\n".join(setup.script), "script", setup.members)
     for line in setup.overrides:
         parse_override(line)
 

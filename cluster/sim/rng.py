@@ -37,9 +37,9 @@ class SeededRng:
     def choice(self, options: Sequence[T]) -> T:
         return options[int(self.random() * len(options))]
 
-    def chance(self, share: float) -> bool:
-        """Return True with probability `share`."""
-        return self.random() < share
+    def chance(self, probability: float) -> bool:
+        """Return True with probability `probability`."""
+        return self.random() < probability
 
     def sample(self, population: list[NodeId], k: int) -> list[NodeId]:
         """Return `k` distinct items in random order (a partial Fisher-Yates shuffle)."""

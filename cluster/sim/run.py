@@ -48,7 +48,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     violation: Violation | None = None
     at_step: int = 0
     unchecked_reason: str = ""
-    refused: tuple[str, ...] = ()  # executions of script lines that were rejected or failed, with the reasons
+    rejected_lines: tuple[str, ...] = ()  # executions of script lines that were rejected or failed, with the reasons
     lines: tuple[LineResult, ...] = ()  # the result of every script line
     later_violation: Violation | None = None  # a safety violation that ended the script after a missed expectation
     gossip_cases: dict[str, int] = {}
@@ -57,7 +57,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
 def run(setup: Setup, run_listener: RunListener | None = None) -> Outcome:
     """Run one seed. `run_listener` receives the events that a live lab would emit, as they occur."""
     simulation = SteppedRun(setup, run_listener)
-    while not simulation.over:
+    while not simulation.is_finished:
         simulation.advance(STEPS_MAX)
     return build_outcome(simulation)
 
@@ -65,10 +65,11 @@ def run(setup: Setup, run_listener: RunListener | None = None) -> Outcome:
 def run_whole_script(setup: Setup) -> Outcome:
     """Run one seed like `run`, but continue after a missed expectation so that every script line has a result.
 
-    Only `lines` and `refused` cover the extra steps. The violation, the counts and the trace hash are those of `run`.
+    Only `lines` and `rejected_lines` cover the extra steps. The violation, the counts and the trace hash are those
+    that `run` would return.
     """
     simulation = SteppedRun(setup)
-    while not simulation.over:
+    while not simulation.is_finished:
         simulation.advance(STEPS_MAX)
     outcome = build_outcome(simulation)
     script = simulation.world.script_run
@@ -77,13 +78,16 @@ def run_whole_script(setup: Setup) -> Outcome:
     outcome = msgspec.structs.replace(outcome, exercised=copy(outcome.exercised))
     later_violation = None
     try:
-        while not script.over:
+        while not script.is_finished:
             simulation.world.run(_STEPS_BETWEEN_CHECKS)
         script.stop()
     except ViolationFound as found:
         later_violation = found.violation
     return msgspec.structs.replace(
-        outcome, refused=script.refused, lines=tuple(script.results.snapshot()), later_violation=later_violation
+        outcome,
+        rejected_lines=script.rejected_lines,
+        lines=tuple(script.results.snapshot()),
+        later_violation=later_violation,
     )
 
 
@@ -96,18 +100,18 @@ def build_outcome(simulation: SteppedRun) -> Outcome:
     return Outcome(
         setup=world.setup,
         steps=world.steps,
-        messages=world.messages,
-        client_messages=world.client_messages,
-        heartbeats=world.heartbeats,
-        gossip=world.gossip,
+        messages=world.message_count,
+        client_messages=world.client_message_count,
+        heartbeats=world.heartbeat_count,
+        gossip=world.gossip_count,
         virtual_us=world.now,
         exercised=counters,
-        trace_hash=world.trace.digest(),
+        trace_hash=world.trace_hasher.digest(),
         schedule=world.applied_schedule() if violation is not None else (),
         violation=violation,
         at_step=world.steps if violation is not None else 0,
         unchecked_reason=world.checker.unchecked_reason,
-        refused=world.script_run.refused if world.script_run is not None else (),
+        rejected_lines=world.script_run.rejected_lines if world.script_run is not None else (),
         lines=tuple(world.script_run.results.snapshot()) if world.script_run is not None else (),
         gossip_cases=world.gossip_checker.exercised(),
     )

@@ -225,7 +225,7 @@ class RunChecker:
 
     # ---- client history -----------------------------------------------------------------------------------------
 
-    def history(self, line: HistoryLine) -> None:
+    def check_history_line(self, line: HistoryLine) -> None:
         """Count and check one line of client history. Lines must arrive in the order of simulation time."""
         kind = line.kind
         if kind == "ok":

@@ -40,13 +40,15 @@ def format_timed_command(timed: TimedCommand) -> str:
 
 def _generate_faults(setup: Setup, environment: SimEnvironment) -> Iterator[TimedCommand]:
     rng = SeededRng(setup.seed, "faults")
-    sequences = {**FAULT_SEQUENCES, "crash": _crash_or_outage} if runs_gossip_checks(setup) else FAULT_SEQUENCES
+    sequences = (
+        {**FAULT_SEQUENCES, "crash": _generate_crash_or_outage} if runs_gossip_checks(setup) else FAULT_SEQUENCES
+    )
     now: Micros = _FIRST_FAULT_US
     while True:
-        now += rng.long_tailed_us(environment.gap_us)
+        now += rng.long_tailed_us(environment.fault_gap_us)
         kind = rng.choice(environment.faults)
         at_us = now
-        for wait_us, text in sequences[kind](_FaultGenerator(rng, setup.nodes, environment.fault_us)):
+        for wait_us, text in sequences[kind](_FaultGenerator(rng, setup.nodes, environment.fault_duration_us)):
             at_us += wait_us
             yield at_us, parse(text)
         now = at_us
@@ -55,63 +57,71 @@ def _generate_faults(setup: Setup, environment: SimEnvironment) -> Iterator[Time
 class _FaultGenerator:
     """Generates random parts of fault commands: durations, nodes and links."""
 
-    def __init__(self, rng: SeededRng, nodes: int, typical_us: Micros) -> None:
+    def __init__(self, rng: SeededRng, nodes: int, typical_duration_us: Micros) -> None:
         self.rng = rng
         self.nodes = nodes
-        self.typical_us = typical_us
+        self.typical_duration_us = typical_duration_us
 
-    def duration_clause(self) -> str:
+    def pick_duration_clause(self) -> str:
         """Return a `for DURATION` clause with a random duration."""
-        return f"for {write_duration(max(MS, self.rng.long_tailed_us(self.typical_us)) // MS * MS)}"
+        return f"for {write_duration(max(MS, self.rng.long_tailed_us(self.typical_duration_us)) // MS * MS)}"
 
-    def node(self) -> str:
+    def pick_node(self) -> str:
         return f"n{1 + self.rng.randrange(self.nodes)}"
 
-    def one_target(self) -> str:
+    def pick_one_target(self) -> str:
         """Pick one node, with a bias towards the leader, which is involved in most bugs."""
-        return self.rng.choice(("leader", "leader", "followers.1", "any", self.node()))
+        return self.rng.choice(("leader", "leader", "followers.1", "any", self.pick_node()))
 
-    def several_targets(self) -> str:
+    def pick_several_targets(self) -> str:
         """Pick the target expression for a fault that may affect several nodes."""
-        return self.rng.choice(("minority", "majority", "all", "followers", f"{self.node()},{self.node()}"))
+        return self.rng.choice(("minority", "majority", "all", "followers", f"{self.pick_node()},{self.pick_node()}"))
 
-    def links(self) -> str:
+    def pick_links(self) -> str:
         """Pick the link expression for a network fault."""
-        return self.rng.choice(("all", "all", self.one_target(), f"{self.node()} > rest", f"leader > {self.node()}"))
+        return self.rng.choice(
+            ("all", "all", self.pick_one_target(), f"{self.pick_node()} > rest", f"leader > {self.pick_node()}")
+        )
 
 
-def _crash(generator: _FaultGenerator) -> FaultSequence:
+def _generate_crash(generator: _FaultGenerator) -> FaultSequence:
     targets = generator.rng.choice(
-        (generator.one_target(), generator.one_target(), generator.one_target(), generator.several_targets(), "all")
+        (
+            generator.pick_one_target(),
+            generator.pick_one_target(),
+            generator.pick_one_target(),
+            generator.pick_several_targets(),
+            "all",
+        )
     )
-    return [(0, f"crash {targets} {generator.duration_clause()}")]
+    return [(0, f"crash {targets} {generator.pick_duration_clause()}")]
 
 
-def _crash_or_outage(generator: _FaultGenerator) -> FaultSequence:
+def _generate_crash_or_outage(generator: _FaultGenerator) -> FaultSequence:
     """Sometimes keep a node down for longer than any detector with the default settings may take to suspect it."""
     if generator.rng.chance(0.2):
-        return [(0, f"crash {generator.node()} for {generator.rng.between(5, 8)}s")]
-    return _crash(generator)
+        return [(0, f"crash {generator.pick_node()} for {generator.rng.between(5, 8)}s")]
+    return _generate_crash(generator)
 
 
-def _partition(generator: _FaultGenerator) -> FaultSequence:
+def _generate_partition(generator: _FaultGenerator) -> FaultSequence:
     rng = generator.rng
     if rng.chance(0.4):
-        return _short_lived_leaders(generator)
+        return _generate_short_lived_leaders(generator)
     shapes = [
-        f"isolate {generator.one_target()}",
-        f"cut {generator.node()},{generator.node()} | rest",
+        f"isolate {generator.pick_one_target()}",
+        f"cut {generator.pick_node()},{generator.pick_node()} | rest",
         "cut leader,followers.1 | rest",
         "cut minority | rest",
-        f"cut {generator.one_target()} > rest",
-        f"cut rest > {generator.one_target()}",
+        f"cut {generator.pick_one_target()} > rest",
+        f"cut rest > {generator.pick_one_target()}",
         "cut bridge" if generator.nodes >= 3 else "isolate n1",
         "cut ring" if generator.nodes >= 4 else "isolate n1",
     ]
-    return [(0, f"{rng.choice(shapes)} {generator.duration_clause()}")]
+    return [(0, f"{rng.choice(shapes)} {generator.pick_duration_clause()}")]
 
 
-def _short_lived_leaders(generator: _FaultGenerator) -> FaultSequence:
+def _generate_short_lived_leaders(generator: _FaultGenerator) -> FaultSequence:
     """Repeatedly partition the leader with few or no followers, then crash it. This leads to Raft's Figure 8."""
     rng = generator.rng
     sequence: FaultSequence = []
@@ -127,19 +137,21 @@ def _short_lived_leaders(generator: _FaultGenerator) -> FaultSequence:
     return sequence
 
 
-def _pause(generator: _FaultGenerator) -> FaultSequence:
-    targets = generator.one_target() if generator.rng.chance(0.7) else generator.several_targets()
-    return [(0, f"pause {targets} {generator.duration_clause()}")]
+def _generate_pause(generator: _FaultGenerator) -> FaultSequence:
+    targets = generator.pick_one_target() if generator.rng.chance(0.7) else generator.pick_several_targets()
+    return [(0, f"pause {targets} {generator.pick_duration_clause()}")]
 
 
-def _slow(generator: _FaultGenerator) -> FaultSequence:
+def _generate_latency(generator: _FaultGenerator) -> FaultSequence:
     if generator.rng.chance(0.25):
-        return _delay_then_isolate_leader(generator)
+        return _generate_lingering_leader(generator)
     delay_ms = generator.rng.choice((5, 20, 60, 150))
-    return [(0, f"slow {generator.links()} {delay_ms}ms ±{delay_ms * 4 // 5}ms {generator.duration_clause()}")]
+    return [
+        (0, f"slow {generator.pick_links()} {delay_ms}ms ±{delay_ms * 4 // 5}ms {generator.pick_duration_clause()}")
+    ]
 
 
-def _delay_then_isolate_leader(generator: _FaultGenerator) -> FaultSequence:
+def _generate_lingering_leader(generator: _FaultGenerator) -> FaultSequence:
     """Delay messages to the leader, then block its outgoing ones, so that it remains leader during an election.
 
     The delayed responses must arrive within its election timeout. A lease measured from when a broadcast was *sent*
@@ -157,19 +169,26 @@ def _delay_then_isolate_leader(generator: _FaultGenerator) -> FaultSequence:
     ]
 
 
-def _link_fault(verb: str) -> Callable[[_FaultGenerator], FaultSequence]:
-    return lambda generator: [
-        (0, f"{verb} {generator.links()} {generator.rng.choice((2, 10, 30, 60))}% {generator.duration_clause()}")
-    ]
+def _build_link_fault_generator(verb: str) -> Callable[[_FaultGenerator], FaultSequence]:
+    """Return a function that generates the command `verb` for a random percentage of the messages on some links."""
+
+    def generate(generator: _FaultGenerator) -> FaultSequence:
+        links = generator.pick_links()
+        percent = generator.rng.choice((2, 10, 30, 60))
+        return [(0, f"{verb} {links} {percent}% {generator.pick_duration_clause()}")]
+
+    return generate
 
 
-def _throttle(generator: _FaultGenerator) -> FaultSequence:
-    return [(0, f"throttle {generator.links()} {generator.rng.choice((2, 8, 30))}kB/s {generator.duration_clause()}")]
+def _generate_throttle(generator: _FaultGenerator) -> FaultSequence:
+    links = generator.pick_links()
+    rate_kb = generator.rng.choice((2, 8, 30))
+    return [(0, f"throttle {links} {rate_kb}kB/s {generator.pick_duration_clause()}")]
 
 
-def _disk(generator: _FaultGenerator) -> FaultSequence:
+def _generate_disk_fault(generator: _FaultGenerator) -> FaultSequence:
     rng = generator.rng
-    targets = generator.one_target() if rng.chance(0.6) else generator.several_targets()
+    targets = generator.pick_one_target() if rng.chance(0.6) else generator.pick_several_targets()
     mode = rng.choice(("hang", "fail", "slow 20ms", "slow 100ms", "slow 300ms"))
     if rng.chance(0.2):
         # A power loss while the disks are busy loses any write that was acknowledged before it was synced.
@@ -179,33 +198,33 @@ def _disk(generator: _FaultGenerator) -> FaultSequence:
             (0, f"disk {rng.choice(('all', 'majority', 'followers'))} {mode} for 500ms"),
             (rng.between(20, 450) * MS, down),
         ]
-    return [(0, f"disk {targets} {mode} {generator.duration_clause()}")]
+    return [(0, f"disk {targets} {mode} {generator.pick_duration_clause()}")]
 
 
-def _skew(generator: _FaultGenerator) -> FaultSequence:
+def _generate_skew(generator: _FaultGenerator) -> FaultSequence:
     sign = generator.rng.choice(("+", "-"))
-    target = generator.one_target()
+    target = generator.pick_one_target()
     skew_ms = generator.rng.choice((30, 200, 900, 5_000))
-    return [(0, f"skew {target} {sign}{skew_ms}ms {generator.duration_clause()}")]
+    return [(0, f"skew {target} {sign}{skew_ms}ms {generator.pick_duration_clause()}")]
 
 
-def _drift(generator: _FaultGenerator) -> FaultSequence:
-    target = generator.one_target()
+def _generate_drift(generator: _FaultGenerator) -> FaultSequence:
+    target = generator.pick_one_target()
     rate = generator.rng.choice(("0.5", "0.9", "1.1", "1.5", "2"))
-    return [(0, f"drift {target} {rate} {generator.duration_clause()}")]
+    return [(0, f"drift {target} {rate} {generator.pick_duration_clause()}")]
 
 
-def _transfer(generator: _FaultGenerator) -> FaultSequence:
-    return [(0, f"transfer {generator.rng.choice(('followers.1', 'followers.2', generator.node()))}")]
+def _generate_transfer(generator: _FaultGenerator) -> FaultSequence:
+    return [(0, f"transfer {generator.rng.choice(('followers.1', 'followers.2', generator.pick_node()))}")]
 
 
-def _membership_changes(generator: _FaultGenerator) -> FaultSequence:
+def _generate_membership_changes(generator: _FaultGenerator) -> FaultSequence:
     """Make a few membership changes, then add the initial voters back so that the cluster does not stay small."""
     rng = generator.rng
     sequence = list[tuple[Micros, str]]()
     for _ in range(rng.between(1, 3)):
-        node = generator.node()
-        other = generator.node()
+        node = generator.pick_node()
+        other = generator.pick_node()
         texts = (
             f"remove {node}",
             f"remove {node},{other}",
@@ -221,18 +240,18 @@ def _membership_changes(generator: _FaultGenerator) -> FaultSequence:
 
 FAULT_SEQUENCES: Mapping[str, Callable[[_FaultGenerator], FaultSequence]] = MappingProxyType(
     {
-        "crash": _crash,
-        "cut": _partition,
-        "pause": _pause,
-        "slow": _slow,
-        "loss": _link_fault("loss"),
-        "dup": _link_fault("dup"),
-        "reorder": _link_fault("reorder"),
-        "throttle": _throttle,
-        "disk": _disk,
-        "skew": _skew,
-        "drift": _drift,
-        "transfer": _transfer,
-        "group": _membership_changes,
+        "crash": _generate_crash,
+        "cut": _generate_partition,
+        "pause": _generate_pause,
+        "slow": _generate_latency,
+        "loss": _build_link_fault_generator("loss"),
+        "dup": _build_link_fault_generator("dup"),
+        "reorder": _build_link_fault_generator("reorder"),
+        "throttle": _generate_throttle,
+        "disk": _generate_disk_fault,
+        "skew": _generate_skew,
+        "drift": _generate_drift,
+        "transfer": _generate_transfer,
+        "group": _generate_membership_changes,
     }
 )

@@ -57,7 +57,7 @@ class Revision1ScriptRun(ScriptRun):
         )
 
     @property
-    def over(self) -> bool:
+    def is_finished(self) -> bool:
         return self._is_time_up
 
     def _execute(self, execution: Execution) -> None:

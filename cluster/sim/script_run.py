@@ -49,7 +49,7 @@ if TYPE_CHECKING:
 
 _LEADER_POLL_US: Micros = 10 * MS
 # If no leader can be elected, the script starts anyway.
-_LEADER_WITHIN_US: Micros = 20 * SECOND
+_LEADER_TIMEOUT_US: Micros = 20 * SECOND
 _FOREVER_US: Micros = 1 << 62
 _SUPPORTED = (
     model.Fault
@@ -92,7 +92,7 @@ def encode_script(lines: Sequence[ScriptLine]) -> tuple[str, ...]:
     return tuple(format_timed_command((line.at_us, line.command)) for line in lines)
 
 
-def checked_script_lines(text: str, name: str, nodes: Sequence[NodeId]) -> tuple[str, ...]:
+def compile_script(text: str, name: str, nodes: Sequence[NodeId]) -> tuple[str, ...]:
     """Parse a script into the form that `Setup.script` stores. Raise `UsageError` if a line cannot be simulated."""
     return encode_script(parse_simulated_script(text, name, nodes))
 
@@ -128,12 +128,15 @@ class Execution(msgspec.Struct, frozen=True):
 
 
 class ScriptRun:
-    """A running script. Call `begin`, then `on_event` for each event if `needs_events`, and `stop` once `over`."""
+    """A running script.
+
+    Call `begin` first. If `needs_events` is true, pass every event to `on_event`. Call `stop` once `is_finished`.
+    """
 
     def __init__(self, world: World, script: Sequence[str]) -> None:
         self._world = world
         self._lines = parse_script_lines("\n".join(script))
-        self._executions = _unroll(self._lines)
+        self._executions = _iter_executions(self._lines)
         self._length_us = default_run_length_us(self._lines)
         self._began_us: Micros | None = None
         self._view = EMPTY
@@ -156,7 +159,7 @@ class ScriptRun:
         )
 
     @property
-    def over(self) -> bool:
+    def is_finished(self) -> bool:
         """Whether the script's run time has elapsed and every line that does not repeat has a result."""
         return self._is_time_up and not self._open_operations and not self._leader_requests.is_awaited
 
@@ -165,17 +168,17 @@ class ScriptRun:
         return self._began_us is not None and self._world.now >= self._began_us + self._length_us
 
     @property
-    def refused(self) -> tuple[str, ...]:
+    def rejected_lines(self) -> tuple[str, ...]:
         """The executions that were rejected or failed, each with its reason."""
         return tuple(f"{line}: {why}" for line, why in self._refused.items())
 
     def begin(self) -> None:
-        self._world.later(_LEADER_POLL_US, self._wait_for_leader, None)
+        self._world.call_later(_LEADER_POLL_US, self._wait_for_leader, None)
 
     def stop(self) -> None:
         """Stop executing lines and recording results."""
         self._executions = iter(())
-        self._cancel_repeated_expectations((), everything=True)
+        self._cancel_repeated_expectations((), heals_everything=True)
         self._expectations.clear()
         self._leader_requests.stop()
         self._is_stopped = True
@@ -184,8 +187,8 @@ class ScriptRun:
 
     def _wait_for_leader(self, _: None) -> None:
         now = self._world.now
-        if self._world.leader() is None and now < _LEADER_WITHIN_US:
-            self._world.later(_LEADER_POLL_US, self._wait_for_leader, None)
+        if self._world.leader() is None and now < _LEADER_TIMEOUT_US:
+            self._world.call_later(_LEADER_POLL_US, self._wait_for_leader, None)
             return
         self._began_us = now
         self._schedule_next_line()
@@ -194,7 +197,9 @@ class ScriptRun:
         execution = next(self._executions, None)
         if execution is not None:
             assert self._began_us is not None, "lines are scheduled only after the script has started"
-            self._world.later(max(0, self._began_us + execution.at_us - self._world.now), self._run_line, execution)
+            self._world.call_later(
+                max(0, self._began_us + execution.at_us - self._world.now), self._run_line, execution
+            )
 
     def _run_line(self, execution: Execution) -> None:
         if self._is_time_up and self._world.steps >= self._world.setup.steps:
@@ -223,7 +228,7 @@ class ScriptRun:
         if client_name is None:
             return
         for check in [check for check in self._expectations if check.ends_before(self._world.now)]:
-            self._close_expectation(check, check.conclude(self._view), at_once=False)
+            self._close_expectation(check, check.conclude(self._view), raise_now=False)
         command = execution.command
         if isinstance(command, model.Expect):
             self._open_expectation(ExpectationCheck(command, roster, self._world.now), execution)
@@ -315,28 +320,30 @@ class ScriptRun:
     def _evaluate_expectations(self) -> None:
         for check in list(self._expectations):
             if result := check.evaluate(self._view, self._world.now):
-                self._close_expectation(check, result, at_once=False)
+                self._close_expectation(check, result, raise_now=False)
 
     def _open_expectation(self, check: ExpectationCheck, execution: Execution) -> None:
         self._expectations[check] = execution
         if result := check.evaluate(self._view, self._world.now):
-            self._close_expectation(check, result, at_once=True)
+            self._close_expectation(check, result, raise_now=True)
         else:
-            self._world.later(check.expect.window_us, self._expectation_timed_out, check)
+            self._world.call_later(check.expect.window_us, self._expectation_timed_out, check)
 
     def _expectation_timed_out(self, check: ExpectationCheck) -> None:
         if check in self._expectations:
-            self._close_expectation(check, check.conclude(self._view), at_once=True)
+            self._close_expectation(check, check.conclude(self._view), raise_now=True)
 
-    def _cancel_repeated_expectations(self, faults: Sequence[int], everything: bool) -> None:
+    def _cancel_repeated_expectations(self, faults: Sequence[int], heals_everything: bool) -> None:
         for check, execution in list(self._expectations.items()):
-            if self._is_repeated(execution) and (everything or self._repetition_faults[execution.index] in faults):
-                self._close_expectation(check, CANCELLED, at_once=False)
+            if self._is_repeated(execution) and (
+                heals_everything or self._repetition_faults[execution.index] in faults
+            ):
+                self._close_expectation(check, CANCELLED, raise_now=False)
 
-    def _close_expectation(self, check: ExpectationCheck, result: CommandResult, *, at_once: bool) -> None:
+    def _close_expectation(self, check: ExpectationCheck, result: CommandResult, *, raise_now: bool) -> None:
         """Record an expectation's result, and raise a violation if the expectation was missed.
 
-        Unless `at_once`, the violation is raised in a separate step, so that it cannot interrupt a node's input.
+        Unless `raise_now`, the violation is raised in a separate step, so that it cannot interrupt a node's input.
         """
         self._record(self._expectations.pop(check), result)
         if result.outcome is not CommandOutcome.MISSED:
@@ -344,10 +351,10 @@ class ScriptRun:
         violation = Violation(
             CHECK_NAME, self._world.now, f"{check.expect.canonical()}: {result.detail}", detail=check.violation_detail
         )
-        if at_once:
+        if raise_now:
             self._raise_missed(violation)
         else:
-            self._world.later(0, self._raise_missed, violation)
+            self._world.call_later(0, self._raise_missed, violation)
 
     def _raise_missed(self, violation: Violation) -> None:
         if not self.has_raised_miss:
@@ -355,7 +362,7 @@ class ScriptRun:
             raise ViolationFound(violation)
 
 
-def _unroll(lines: Sequence[ScriptLine]) -> Iterator[Execution]:
+def _iter_executions(lines: Sequence[ScriptLine]) -> Iterator[Execution]:
     """Return all executions of the script's lines in time order, with each `every` line expanded lazily."""
     steps = [(line.at_us, line.command) for line in lines]
     times = repetition_times(steps, _FOREVER_US)

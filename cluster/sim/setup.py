@@ -72,6 +72,8 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     """Everything that determines one run.
 
     Attributes:
+        nodes: The number of nodes.
+        steps: The length of the phase with random faults, in simulator events.
         faults: The fault kinds that the seed may generate.
         mistakes: The names of the injected bugs.
         schedule: Explicit faults ("at 1.2 crash leader for 300ms"), or None to generate them from the seed.
@@ -116,19 +118,19 @@ class SimEnvironment(msgspec.Struct, frozen=True, kw_only=True):
     """The network, disk, workload and fault parameters that are derived from a seed."""
 
     latency_us: Micros  # one way
-    spread_us: Micros  # uniform jitter, added to the latency
-    tail: float  # the share of messages with a much longer delay
+    jitter_us: Micros  # uniform jitter, added to the latency
+    slow_message_share: float  # the fraction of messages with a much longer delay
     in_order: bool  # whether a link delivers in order, like a TCP connection
-    disk_us: Micros  # the typical duration of a synced write
-    batch_us: Micros  # how long a node collects client requests into a batch; 0 disables batching
+    disk_write_us: Micros  # the typical duration of a synced write
+    batch_window_us: Micros  # how long a node collects client requests into a batch; 0 disables batching
     snapshot_every: int  # entries between two snapshots
     snapshot_trailing: int  # entries that stay in the log after a snapshot
     clients: int
     think_us: Micros
     lease_reads: bool  # off if the run has clock faults, under which a lease read may legitimately be stale
     faults: tuple[str, ...]
-    gap_us: Micros  # the typical time between two faults
-    fault_us: Micros  # the typical duration of a fault
+    fault_gap_us: Micros  # the typical time between two faults
+    fault_duration_us: Micros  # the typical duration of a fault
 
 
 def display_fault_kind(kind: str) -> str:
@@ -225,23 +227,29 @@ def sample_environment(setup: Setup) -> SimEnvironment:
     latency_us = rng.choice((60, 200, 200, 1_000, 5_000))
     sampled = SimEnvironment(
         latency_us=latency_us,
-        spread_us=latency_us * rng.choice((1, 2, 8)),
-        tail=rng.choice((0.0, 0.0, 0.01, 0.05)),
+        jitter_us=latency_us * rng.choice((1, 2, 8)),
+        slow_message_share=rng.choice((0.0, 0.0, 0.01, 0.05)),
         in_order=rng.chance(0.5),
-        disk_us=rng.choice((40, 300, 300, 2_000, 10_000)),
-        batch_us=rng.choice((0, 0, 500)),
+        disk_write_us=rng.choice((40, 300, 300, 2_000, 10_000)),
+        batch_window_us=rng.choice((0, 0, 500)),
         snapshot_every=rng.choice((40, 150, 10_000)),
         snapshot_trailing=rng.choice((0, 15, 100)),
         clients=rng.between(1, 6),
         think_us=rng.choice((2 * MS, 10 * MS, 30 * MS, 100 * MS, 400 * MS)),
         lease_reads=_are_clocks_unfaulted(setup),
         faults=_sample_fault_kinds(setup),
-        gap_us=rng.choice((60 * MS, 250 * MS, 600 * MS, 1_500 * MS)),
-        fault_us=rng.choice((80 * MS, 300 * MS, 700 * MS, 1_500 * MS)),
+        fault_gap_us=rng.choice((60 * MS, 250 * MS, 600 * MS, 1_500 * MS)),
+        fault_duration_us=rng.choice((80 * MS, 300 * MS, 700 * MS, 1_500 * MS)),
     )
     if setup.calm:
         sampled = msgspec.structs.replace(
-            sampled, latency_us=200, spread_us=100, tail=0.0, in_order=True, disk_us=100, batch_us=0
+            sampled,
+            latency_us=200,
+            jitter_us=100,
+            slow_message_share=0.0,
+            in_order=True,
+            disk_write_us=100,
+            batch_window_us=0,
         )
     return msgspec.structs.replace(
         sampled, clients=setup.clients or sampled.clients, think_us=setup.think_us or sampled.think_us

@@ -31,12 +31,12 @@ class _Search:
         self._runs_left = runs_max
 
     @property
-    def over(self) -> bool:
+    def is_finished(self) -> bool:
         return self._runs_left <= 0
 
     def keep_if_smaller(self, setup: Setup) -> bool:
         """Run a candidate, and keep it if it violates the same invariant and is no larger. Return whether it was."""
-        if self.over:
+        if self.is_finished:
             return False
         self._runs_left -= 1
         outcome = run(setup)
@@ -49,7 +49,7 @@ class _Search:
         self.best = outcome
         return True
 
-    def setup(self, **changes: object) -> Setup:
+    def best_setup_with(self, **changes: object) -> Setup:
         """Return the setup of the best outcome with `changes` applied."""
         return msgspec.structs.replace(self.best.setup, **changes)
 
@@ -58,15 +58,15 @@ def shrink(failing: Outcome, runs_max: int = RUNS_MAX) -> Outcome:
     """Return the smallest failing outcome found within `runs_max` runs."""
     search = _Search(failing, runs_max)
     # An explicit schedule reproduces the same run, and allows single faults to be removed.
-    if not search.keep_if_smaller(search.setup(schedule=failing.schedule)):
+    if not search.keep_if_smaller(search.best_setup_with(schedule=failing.schedule)):
         return failing
     is_shrinking = True
-    while is_shrinking and not search.over:
+    while is_shrinking and not search.is_finished:
         before = _size(search.best)
-        for simplify in (_fewer_steps, _fewer_faults, _uniform_environment, _fewer_clients):
+        for simplify in (_reduce_steps, _reduce_faults, _try_uniform_environment, _reduce_clients):
             simplify(search)
         is_shrinking = _size(search.best) < before
-    _fewer_steps(search)
+    _reduce_steps(search)
     return search.best
 
 
@@ -75,30 +75,30 @@ def _size(outcome: Outcome) -> tuple[int, int]:
     return len(outcome.schedule), outcome.at_step
 
 
-def _fewer_steps(search: _Search) -> None:
+def _reduce_steps(search: _Search) -> None:
     """Cut `Setup.steps`, the length of the phase with faults, to end at the violation.
 
     If the violation appears only after that phase, when all faults are healed, halve the phase while it still appears.
     """
     steps = min(search.best.setup.steps, search.best.at_step)
     if steps < search.best.setup.steps:
-        search.keep_if_smaller(search.setup(steps=steps))
+        search.keep_if_smaller(search.best_setup_with(steps=steps))
     while search.best.at_step > search.best.setup.steps > 1:
-        if not search.keep_if_smaller(search.setup(steps=search.best.setup.steps // 2)):
+        if not search.keep_if_smaller(search.best_setup_with(steps=search.best.setup.steps // 2)):
             break
 
 
-def _fewer_faults(search: _Search) -> None:
+def _reduce_faults(search: _Search) -> None:
     """Remove halves of the schedule, then quarters, down to single faults (Zeller's ddmin, complements only)."""
     if search.best.schedule != search.best.setup.schedule:
         # Drop the faults that were not applied.
-        search.keep_if_smaller(search.setup(schedule=search.best.schedule))
+        search.keep_if_smaller(search.best_setup_with(schedule=search.best.schedule))
     schedule = search.best.setup.schedule or ()
     size = max(1, len(schedule) // 2)
     while True:
-        for rest in _without_each(schedule, size):
+        for rest in _without_each_chunk(schedule, size):
             is_shorter = len(rest) < len(search.best.setup.schedule or ())
-            if is_shorter and search.keep_if_smaller(search.setup(schedule=rest)):
+            if is_shorter and search.keep_if_smaller(search.best_setup_with(schedule=rest)):
                 break
         else:
             if size == 1:
@@ -106,23 +106,23 @@ def _fewer_faults(search: _Search) -> None:
             size = max(1, size // 2)
         schedule = search.best.setup.schedule or ()
         size = min(size, max(1, len(schedule)))
-        if search.over or not schedule:
+        if search.is_finished or not schedule:
             return
 
 
-def _without_each(schedule: tuple[str, ...], size: int) -> Iterator[tuple[str, ...]]:
+def _without_each_chunk(schedule: tuple[str, ...], size: int) -> Iterator[tuple[str, ...]]:
     """Yield the schedule once for each chunk of `size` faults, with that chunk removed."""
     for start in range(0, len(schedule), size):
         yield schedule[:start] + schedule[start + size :]
 
 
-def _uniform_environment(search: _Search) -> None:
+def _try_uniform_environment(search: _Search) -> None:
     """Try a fast, uniform network and fast disks instead of random ones (`Setup.calm`)."""
     if not search.best.setup.calm:
-        search.keep_if_smaller(search.setup(calm=True))
+        search.keep_if_smaller(search.best_setup_with(calm=True))
 
 
-def _fewer_clients(search: _Search) -> None:
+def _reduce_clients(search: _Search) -> None:
     for clients in (1, 2, 3):
-        if 0 < search.best.setup.clients <= clients or search.keep_if_smaller(search.setup(clients=clients)):
+        if 0 < search.best.setup.clients <= clients or search.keep_if_smaller(search.best_setup_with(clients=clients)):
             return

@@ -33,7 +33,7 @@ _STEPS_BETWEEN_CHECKS = 20  # for the end of the script, and for the end of reco
 
 
 class SteppedRun:
-    """A run that starts at step 0. Call `advance` until it is `over`, then read `violation`.
+    """A run that starts at step 0. Call `advance` until it is `is_finished`, then read `violation`.
 
     `run_listener` receives the events that a live lab would emit. `turn_recorder` traces every node input.
     """
@@ -43,7 +43,7 @@ class SteppedRun:
     ) -> None:
         self.world = World(setup, run_listener, turn_recorder)
         self.violation: Violation | None = None
-        self.over = False
+        self.is_finished = False
         self._phases = self._run_phases()
         self._steps_to_next_phase = 0  # steps before the next decision
         self._overrides = deque(sorted(map(parse_override, setup.overrides), key=lambda override: override.before))
@@ -60,7 +60,7 @@ class SteppedRun:
 
     def _advance(self, steps: int) -> None:
         world = self.world
-        if self.over:
+        if self.is_finished:
             return
         try:
             if not world.steps:
@@ -108,7 +108,7 @@ class SteppedRun:
         return overrides[0].before - world.steps - 1 if overrides else STEPS_MAX
 
     def _end_run(self) -> None:
-        self.over = True
+        self.is_finished = True
         self.world.checker.emit(LabClosed(self.world.now, True, "the run finished"))
 
     def _run_steps(self, steps: int) -> None:
@@ -118,7 +118,7 @@ class SteppedRun:
             world.run(steps)
             return
         for _ in range(steps):
-            at_us, number, _, _ = world.heap[0]
+            at_us, number, _, _ = world.event_queue[0]
             turn_recorder.begin_step(world.steps + 1, number, at_us)
             world.run(1)
 
@@ -130,7 +130,7 @@ class SteppedRun:
         world = self.world
         world.begin()
         yield world.setup.steps
-        while world.script_run is not None and not world.script_run.over:
+        while world.script_run is not None and not world.script_run.is_finished:
             yield _STEPS_BETWEEN_CHECKS
         if world.turn_recorder is not None:
             world.turn_recorder.begin_step(world.steps + 1, 0, world.now)
@@ -139,9 +139,9 @@ class SteppedRun:
         is_gossip_exempt = world.setup.gossip_revision > 1 and uses_live_gossip_rate(world.setup)
         steps_left = RECOVERY_STEPS_MAX
         while not auditor.finished and steps_left > 0:
-            gossip_before = world.gossip
+            gossip_before = world.gossip_count
             yield _STEPS_BETWEEN_CHECKS
-            steps_left -= _STEPS_BETWEEN_CHECKS - (world.gossip - gossip_before if is_gossip_exempt else 0)
+            steps_left -= _STEPS_BETWEEN_CHECKS - (world.gossip_count - gossip_before if is_gossip_exempt else 0)
         if not auditor.finished:
             evidence = f"{RECOVERY_STEPS_MAX} steps after all faults were healed, {auditor.pending_description}"
             raise ViolationFound(Violation("a healed cluster serves", world.now, evidence))

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 class _AppliedTuning(NamedTuple):
     changes: tuple[TuningChange, ...]
     client_name: str
-    newest_fault: int  # the id of the newest active fault at the time, or 0; a fault with a higher id is more recent
+    newest_fault_id: int  # the id of the newest active fault at the time, or 0; a fault with a higher id is more recent
 
 
 class Tuner:
@@ -48,8 +48,8 @@ class Tuner:
         policy = with_tuning(world.policy, command.changes)
         after = Tuning.from_policy(policy)
         check_interval_fits_timeout(before, after)
-        newest_fault = max((lease.id for lease in world.leases.active()), default=0)
-        self._tunings.append(_AppliedTuning(command.changes, client_name, newest_fault))
+        newest_fault_id = max((lease.id for lease in world.leases.active()), default=0)
+        self._tunings.append(_AppliedTuning(command.changes, client_name, newest_fault_id))
         changed = self._change_tuning(policy, command.changes, "tune", client_name)
         return changed or ", ".join(f"{field} is already {value}" for field, value in command.changes)
 
@@ -60,7 +60,7 @@ class Tuner:
         """
         own = [index for index, tuning in enumerate(self._tunings) if tuning.client_name == client_name]
         fault = self._world.leases.newest_of(client_name)
-        if not own or (fault is not None and fault.id > self._tunings[own[-1]].newest_fault):
+        if not own or (fault is not None and fault.id > self._tunings[own[-1]].newest_fault_id):
             return None
         undone = self._tunings.pop(own[-1])
         changed = self._change_tuning(self._tuned_base(), undone.changes, "undo", client_name)

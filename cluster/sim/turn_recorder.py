@@ -2,7 +2,7 @@
 
 A *turn* is one node's handling of one input. A *step* is one event of the simulation, and can contain several turns.
 A trace *record* is a turn, a lost message, or an event outside the nodes such as a fault.
-Each scheduled event has a sequence `number` (`World.order`). The number of a delivery is also the id of its message.
+Scheduled events have increasing ids (see `World.last_event_id`). A message has the id of the event that delivers it.
 
 Invariants:
 - Recording does not change the run.
@@ -62,7 +62,7 @@ class TurnRecorder:
     def __init__(self, on_record: Callable[[Record], None]) -> None:
         self._on_record = on_record
         self.times = array("q", (0,))  # the time of each step, in microseconds
-        self._step = self._number = 0
+        self._step = self._event_id = 0
         self._now: Micros = 0
         self._nodes: dict[NodeId, _RecordedNode] = {}
         self._process_states: dict[NodeId, str] = {}
@@ -79,16 +79,16 @@ class TurnRecorder:
         self._sent: list[SentMessage] = []
         self._records_after_turn: list[LostMessage | ExternalEvent] = []  # emitted by the next `flush`
 
-    def begin_step(self, step: int, number: int, now: Micros) -> None:
-        """Start step `step`, which runs the scheduled event `number` at time `now`.
+    def begin_step(self, step: int, event_id: int, now: Micros) -> None:
+        """Start step `step`, which runs the scheduled event `event_id` at time `now`.
 
-        `number` is 0 for the work just before a step: applying a debugger override, or healing all faults.
+        `event_id` is 0 for the work just before a step: applying a debugger override, or healing all faults.
         """
         self.flush()
-        if number:
+        if event_id:
             self.times.append(now)
         self._step = step
-        self._number = number
+        self._event_id = event_id
         self._now = now
 
     def end_run(self) -> None:
@@ -143,7 +143,7 @@ class TurnRecorder:
         self._host = host
         self._input = input
         self._ahead_us = host.protocol_now() - self._now
-        self._trigger = self._dequeued_input or self._number
+        self._trigger = self._dequeued_input or self._event_id
         self._dequeued_input = 0
         self._input_kind = self._in_flight.pop(self._trigger, "") or input_kind(input)
         if recorded_node.epoch != host.epoch:
@@ -161,7 +161,7 @@ class TurnRecorder:
 
     def note_input_queued(self, host: Host) -> None:
         """Note that the arriving input is queued until `host` resumes."""
-        self._nodes[host.node].queued.append(self._number)
+        self._nodes[host.node].queued.append(self._event_id)
 
     def note_input_dequeued(self, host: Host) -> None:
         """Note that the resumed `host` is about to handle its oldest queued input."""
@@ -171,9 +171,9 @@ class TurnRecorder:
         """Record the queued messages of a crashed process as lost."""
         self.flush()
         queued = self._nodes[host.node].queued
-        for number in queued:
-            if number in self._in_flight:
-                self.message_lost(number, "receiver", "down", 0)
+        for message_id in queued:
+            if message_id in self._in_flight:
+                self.message_lost(message_id, "receiver", "down", 0)
         queued.clear()
 
     def add_event(self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged) -> None:
@@ -186,12 +186,14 @@ class TurnRecorder:
 
     # ---- links --------------------------------------------------------------------------------------------------
 
-    def message_sent(self, link: Link, message: RaftMessage | GossipMessage, number: int) -> None:
-        """Add a message with the id `number` to the current turn, and track it until it is handled or lost."""
-        kind = self._in_flight[number] = message_kind(
+    def message_sent(self, link: Link, message: RaftMessage | GossipMessage, message_id: int) -> None:
+        """Add a message to the current turn, and track it until it is handled or lost."""
+        kind = self._in_flight[message_id] = message_kind(
             message, is_heartbeat=link.source.handling_heartbeat or not getattr(message, "entries", True)
         )
-        self._sent.append(SentMessage(number, self._step, self._now, link.source.node, link.target.node, kind, message))
+        self._sent.append(
+            SentMessage(message_id, self._step, self._now, link.source.node, link.target.node, kind, message)
+        )
 
     def message_lost_on_arrival(self, link: Link, *, dropped_by_user: bool) -> None:
         """Record the loss of the arriving message. `dropped_by_user` is set for the debugger's `drop` command."""
@@ -202,10 +204,10 @@ class TurnRecorder:
         else:
             why = "down" if link.target.replica is None else "full"
         self.message_lost(
-            self._number, "receiver", why, link.fault.lease if why == "cut" and link.fault is not None else 0
+            self._event_id, "receiver", why, link.fault.lease if why == "cut" and link.fault is not None else 0
         )
 
-    def message_lost(self, number: int, location: str, cause: str, fault: int) -> None:
-        """Record the loss of message `number`. The other arguments are the `LostMessage` fields of the same names."""
-        del self._in_flight[number]
-        self._records_after_turn.append(LostMessage(number, self._step, self._now, location, cause, fault))
+    def message_lost(self, message_id: int, location: str, cause: str, fault: int) -> None:
+        """Record the loss of a message. The other arguments are the `LostMessage` fields of the same names."""
+        del self._in_flight[message_id]
+        self._records_after_turn.append(LostMessage(message_id, self._step, self._now, location, cause, fault))

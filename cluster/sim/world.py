@@ -58,10 +58,11 @@ class World:
     """A discrete-event simulation of one cluster.
 
     Attributes:
-        heap: The event queue, with items (time, sequence number, callback, argument).
-        order: The last sequence number. Increment it before every push. It also serves as the id of a message.
+        event_queue: The scheduled events, as a heap of (time, event id, callback, argument).
+        last_event_id: The id of the most recently scheduled event. Increment it before every push. A message has the id
+            of the event that delivers it.
         is_in_step: False between steps, which is when overrides and the final heal are applied.
-        trace: The running hash of all node inputs. The debugger's trace is in `turn_recorder`.
+        trace_hasher: The running hash of all node inputs. The debugger's trace is in `turn_recorder`.
         leases: The active faults. A lease is a fault with an owner and an expiry time.
         script_run: The running user script, if there is one.
     """
@@ -74,19 +75,19 @@ class World:
         environment = sample_environment(setup)
         self.policy = build_policy(setup, environment)
         self.now: Micros = 0
-        self.order = 0
+        self.last_event_id = 0
         self.is_in_step = False
-        self.heap: list[tuple[Micros, int, Callable[[Any], None], Any]] = []
-        self.steps = self.messages = self.client_messages = self.heartbeats = self.gossip = 0
+        self.event_queue: list[tuple[Micros, int, Callable[[Any], None], Any]] = []
+        self.steps = self.message_count = self.client_message_count = self.heartbeat_count = self.gossip_count = 0
         self.network_rng = SeededRng(setup.seed, "network")
-        self.trace = TraceHasher()
+        self.trace_hasher = TraceHasher()
         self.script_run = _build_script_run(self, setup)
         if self.script_run is not None and self.script_run.needs_events:
             run_listener = _combine_listeners(self.script_run.on_event, run_listener)
         self.checker = RunChecker(self, run_listener)
         self.gossip_checker = GossipChecker(self)
         self.tuner = Tuner(self)
-        self.keys = HotKeyChooser()
+        self.hot_keys = HotKeyChooser()
         self.faults_applied = bytearray()  # for each scheduled fault so far: 1 if it was applied, 0 if it was rejected
         self._tokens = 0
         self._is_schedule_cancelled = False
@@ -95,7 +96,7 @@ class World:
         self._schedule = iter_schedule(setup, environment)
         self.hosts: dict[NodeId, Host] = {node: Host(self, node, environment) for node in setup.members}
         self._links = [
-            self._link(a, b, environment) for a in self.hosts.values() for b in self.hosts.values() if a is not b
+            self._create_link(a, b, environment) for a in self.hosts.values() for b in self.hosts.values() if a is not b
         ]
         self.clients = [
             Client(self, number, environment.think_us, lease_reads=environment.lease_reads)
@@ -106,16 +107,16 @@ class World:
         self.housekeeper = Housekeeper(self)
         self.user_keys: set[str] = set()  # the keys that a script or the debugger has tried to write
 
-    def _link(self, source: Host, target: Host, environment: Any) -> Link:
+    def _create_link(self, source: Host, target: Host, environment: Any) -> Link:
         link = source.links[target.node] = Link(self, source, target, environment)
         return link
 
     # ---- time ---------------------------------------------------------------------------------------------------
 
-    def later(self, delay_us: Micros, callback: Callable[[Any], None], argument: Any) -> None:
+    def call_later(self, delay_us: Micros, callback: Callable[[Any], None], argument: Any) -> None:
         """Schedule `callback(argument)` to run after `delay_us`."""
-        self.order += 1
-        heappush(self.heap, (self.now + delay_us, self.order, callback, argument))
+        self.last_event_id += 1
+        heappush(self.event_queue, (self.now + delay_us, self.last_event_id, callback, argument))
 
     def next_token(self) -> int:
         """Return a new id for a client request, by which its response is routed."""
@@ -124,7 +125,7 @@ class World:
 
     def run(self, steps: int) -> None:
         """Run the next `steps` events. Raise `ViolationFound` if an invariant is violated."""
-        heap = self.heap
+        heap = self.event_queue
         pop = heappop
         limit = self.steps + steps
         done = self.steps
@@ -181,9 +182,9 @@ class World:
         for host in self.hosts.values():
             host.start()
         for client in self.clients:
-            self.later(client.number * MS, client.begin, None)
-        self.later(HOUSEKEEPING_INTERVAL_US, self.housekeeper.begin, None)
-        self.later(STATE_INTERVAL_US, self._sample_states, None)
+            self.call_later(client.number * MS, client.begin, None)
+        self.call_later(HOUSEKEEPING_INTERVAL_US, self.housekeeper.begin, None)
+        self.call_later(STATE_INTERVAL_US, self._sample_states, None)
         self._schedule_next_fault()
         if self.script_run is not None:
             self.script_run.begin()
@@ -191,14 +192,14 @@ class World:
     def _sample_states(self, _: None) -> None:
         self.checker.check_all_states(self.hosts.values())
         self.gossip_checker.check_hosts_if_due()
-        self.later(STATE_INTERVAL_US, self._sample_states, None)
+        self.call_later(STATE_INTERVAL_US, self._sample_states, None)
 
     # ---- faults -------------------------------------------------------------------------------------------------
 
     def _schedule_next_fault(self) -> None:
         timed = next(self._schedule, None)
         if timed is not None:
-            self.later(max(0, timed[0] - self.now), self._apply_scheduled_fault, timed)
+            self.call_later(max(0, timed[0] - self.now), self._apply_scheduled_fault, timed)
 
     def _apply_scheduled_fault(self, timed: TimedCommand) -> None:
         """Apply one scheduled fault. Skip it if it is rejected, for example because there is no leader."""
@@ -274,16 +275,16 @@ class World:
 
     def _wipe(self, wipe: model.Wipe) -> None:
         check_wipe(wipe, [host.node for host in self.hosts.values() if host.replica is not None])
-        self.trace.add((self.now, wipe.verb))
+        self.trace_hasher.add((self.now, wipe.verb))
         for node in wipe.targets:
             self.hosts[node].disk.wipe()
-        number = self.leases.next_id()
+        lease_id = self.leases.next_id()
         self.checker.check_event(
             self.record_event(
-                FaultBegan(self.now, number, "wipe", wipe.canonical(), "", wipe.targets, 0, SCRIPT_CLIENT)
+                FaultBegan(self.now, lease_id, "wipe", wipe.canonical(), "", wipe.targets, 0, SCRIPT_CLIENT)
             )
         )
-        self.checker.emit(self.record_event(FaultEnded(self.now, number, "done", "the data on disk is lost")))
+        self.checker.emit(self.record_event(FaultEnded(self.now, lease_id, "done", "the data on disk is lost")))
 
     def _set_workload(self, rate: int | None) -> None:
         """Set the total rate in operations per second. 0 stops the clients; None resumes them at their last rate."""
@@ -294,17 +295,19 @@ class World:
 
     def restart(self, nodes: tuple[NodeId, ...]) -> None:
         """Restart crashed nodes by removing them from every crash fault."""
-        self._release(model.Crash, nodes, "undone")
+        self._release_nodes(model.Crash, nodes, "undone")
 
     def resume(self, command: model.Resume, roster: Roster) -> tuple[NodeId, ...]:
         """Resume the command's targets and return those that were paused. Raise `UsageError` if none was."""
         nodes = select_resume_targets(
             command, command.resolved(roster), [node for node in self.hosts if self.leases.is_paused(node)]
         )
-        self._release(model.Pause, nodes, "healed")
+        self._release_nodes(model.Pause, nodes, "healed")
         return nodes
 
-    def _release(self, kind: type[model.Pause] | type[model.Crash], nodes: tuple[NodeId, ...], reason: str) -> None:
+    def _release_nodes(
+        self, kind: type[model.Pause] | type[model.Crash], nodes: tuple[NodeId, ...], reason: str
+    ) -> None:
         """Remove `nodes` from all faults of one kind, and end the faults that have no targets left."""
         ended, narrowed = self.leases.release(kind, nodes)
         for lease in ended:
@@ -322,18 +325,18 @@ class World:
         elif isinstance(resolved, LeaderCommand):
             self.send_to_leader(roster.leader, resolved)
         else:
-            self.trace.add((self.now, resolved.verb))
+            self.trace_hasher.add((self.now, resolved.verb))
             raise UsageError(f"{display_command(command.verb)} is not a fault")
 
     def start_fault(self, fault: model.Fault, roster: Roster, client_name: str) -> Lease:
         """Start a fault whose targets have been resolved to nodes. Raise `UsageError` if it would change nothing."""
-        self.trace.add((self.now, fault.verb))
+        self.trace_hasher.add((self.now, fault.verb))
         lease = self.leases.grant(fault, roster, "", client_name, self.now)
         self._count_fault(fault)
         self.checker.check_event(self.record_event(_fault_began_event(lease)))
         if isinstance(fault, model.Crash):
             self._release_pauses(fault.targets)
-        self.later(lease.until_us - self.now, self._expire_lease, lease.id)
+        self.call_later(lease.until_us - self.now, self._expire_lease, lease.id)
         self._apply_leases(lease)
         return lease
 
@@ -352,7 +355,7 @@ class World:
 
     def send_to_leader(self, leader: NodeId | None, command: LeaderCommand) -> None:
         """Send a resolved command to the leader. Raises `UsageError` if there is none, or if it rejects the command."""
-        self.trace.add((self.now, command.verb))
+        self.trace_hasher.add((self.now, command.verb))
         if leader is None:
             raise UsageError("there is no leader")
         new: tuple[NodeId, ...] = ()
@@ -382,15 +385,15 @@ class World:
             case _:
                 counters.link_faults += 1
 
-    def _expire_lease(self, number: int) -> None:
+    def _expire_lease(self, lease_id: int) -> None:
         """End a lease at its deadline, unless it has already ended."""
-        if any(lease.id == number for lease in self.leases.active()):
-            self.end_lease(number, "expired")
+        if any(lease.id == lease_id for lease in self.leases.active()):
+            self.end_lease(lease_id, "expired")
 
-    def end_lease(self, number: int, reason: str) -> None:
-        """End the active fault with the id `number`."""
-        lease = self.leases.end(number)
-        self.checker.emit(self.record_event(FaultEnded(self.now, number, reason, lease.residue)))
+    def end_lease(self, lease_id: int, reason: str) -> None:
+        """End an active fault. `reason` is reported in its `FaultEnded` event."""
+        lease = self.leases.end(lease_id)
+        self.checker.emit(self.record_event(FaultEnded(self.now, lease_id, reason, lease.residue)))
         self._apply_leases(lease)
 
     def _apply_leases(self, changed: Lease) -> None:

@@ -91,7 +91,7 @@ def read_segment(replay: wal.Replay, path: Path, *, last: bool) -> Segment:
             str(path), 0, f"the header has segment number {header.number}, which does not match the file name"
         )
     written = replay.apply_segment(data, str(path), last=last)
-    expected_length = header.length or _length_of(header.number)
+    expected_length = header.length or _planned_length(header.number)
     if len(data) < expected_length or (header.length and len(data) > expected_length):
         raise CorruptLog(
             str(path), min(len(data), expected_length), f"the file has {len(data)} bytes, expected {expected_length}"
@@ -101,16 +101,16 @@ def read_segment(replay: wal.Replay, path: Path, *, last: bool) -> Segment:
     return Segment(path, header, len(data), written, len(data[written:].rstrip(b"\x00")))
 
 
-def _length_of(number: int) -> int:
+def _planned_length(number: int) -> int:
     return min(SEGMENT_BYTES_MAX, SEGMENT_BYTES_FIRST << 2 * min(number - 1, 9))
 
 
 def create(
-    directory: Path, directory_fd: int, header: wal.SegmentHeader, room_bytes: int
+    directory: Path, directory_fd: int, header: wal.SegmentHeader, min_free_bytes: int
 ) -> tuple[Path, wal.SegmentHeader]:
-    """Durably create a segment with room for `room_bytes`. Return its path and final header. Raises `OSError`."""
-    units = -(-(room_bytes + wal.SEGMENT_HEADER_BYTES) // wal.LENGTH_UNIT)
-    header = msgspec.structs.replace(header, length=max(_length_of(header.number), units * wal.LENGTH_UNIT))
+    """Durably create a segment with room for `min_free_bytes`. Return its path and final header. Raises `OSError`."""
+    units = -(-(min_free_bytes + wal.SEGMENT_HEADER_BYTES) // wal.LENGTH_UNIT_BYTES)
+    header = msgspec.structs.replace(header, length=max(_planned_length(header.number), units * wal.LENGTH_UNIT_BYTES))
     path = segment_path(directory, header.number)
     temporary_path = path.with_suffix(".new")
     head = header.encode()
@@ -142,7 +142,7 @@ def overwrite(path: Path, data: bytes, offset: int) -> None:
     fd = os.open(path, os.O_RDWR | os.O_CLOEXEC)
     try:
         write_at(fd, data, offset)
-        data_sync(fd)
+        sync_data(fd)
     finally:
         os.close(fd)
 
@@ -156,6 +156,6 @@ def write_at(fd: int, data: bytes, offset: int) -> None:
         view = view[written:]
 
 
-def data_sync(fd: int) -> None:
+def sync_data(fd: int) -> None:
     """Block until the file's data is on the device."""
     sync_to_device(fd)

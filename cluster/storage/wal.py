@@ -2,19 +2,22 @@
 
 The log is a series of files called segments. A segment is a header followed by records and then zeros. Segments are
 zero-filled in advance, because a synced write into existing blocks needs no metadata update. A record is a 32-byte
-header and a msgpack body:
+header and a msgpack body. The header's fields are big-endian, with these sizes in bytes:
 
-    marker 4 | type 1 | behind 3 | body length 4 | sequence 8 | synced 8 | CRC-32 4        (big-endian)
+    marker 4 | type 1 | commit lag 3 | body length 4 | sequence 8 | synced sequence 8 | CRC-32 4
 
-`behind` encodes the commit index as its distance from the end of the log. The *hard state* is Raft's term and vote. A
-`Persist` is one write request from Raft (`cluster.core.raft.ready`), which `wal_writer` encodes as one or more records.
-A *torn write* is a last write that a crash left incomplete. The *salt* is a per-log number in each segment header.
+Terms:
+- *Commit lag*: the commit index, encoded as its distance from the end of the log.
+- *Hard state*: Raft's term and vote.
+- `Persist`: one write request from Raft, which `wal_writer` encodes as one or more records.
+- *Torn write*: a last write that a crash left incomplete.
+- *Salt*: a number that is chosen per log and stored in each segment header.
 
 Invariants:
 - `sequence` numbers the records from 1, without gaps, across all segments.
-- `synced` is the highest sequence that was durable when the record was written. An invalid record that a later record
-  shows to have been durable is corruption. Any other invalid record is part of a torn write, whose sectors may reach
-  the disk in any order, and the log ends before it.
+- `synced_sequence` is the highest sequence that was durable when the record was written. If a later record shows that
+  an invalid record had been durable, the log is corrupt. Any other invalid record is part of a torn write, whose
+  sectors may reach the disk in any order, and the log ends before it.
 - The CRC is seeded with the log's salt, so client data cannot be mistaken for a record.
 - The hard state of a `Persist` is written first. A crash between its records leaves a newer term with an older log,
   which is safe in Raft, and never entries from a term higher than the persisted one.
@@ -41,26 +44,26 @@ WAL_VERSION: Final = 2
 MAGIC: Final = b"FAULTWAL"
 MARKER: Final = b"\xf1\xa7\xc3\x0e"
 # Entries are split into records of about this size, which limits the loss from one bad CRC and the reader's memory.
-RECORD_BODY_TARGET: Final = 1024 * 1024
-RECORD_BODY_MAX: Final = 4 * 1024 * 1024
+RECORD_BODY_BYTES_TARGET: Final = 1024 * 1024
+RECORD_BODY_BYTES_MAX: Final = 4 * 1024 * 1024
 
-_SEGMENT = struct.Struct(">8sHHQQII")  # magic, version, shape, number, first sequence, salt, header CRC
+_SEGMENT_HEADER = struct.Struct(">8sHHQQII")  # magic, version, shape, number, first sequence, salt, header CRC
 # The shape field holds the segment's length in these units, and the `followed` flag.
-LENGTH_UNIT: Final = 64 * 1024
+LENGTH_UNIT_BYTES: Final = 64 * 1024
 _FOLLOWED: Final = 1 << 15
-# The second field holds the record type in its first byte, and `behind` in the rest. `behind` encodes the commit index
-# as `last_index + 1 - commit`, where `last_index` includes this record. 0 means unknown.
+# The second field holds the record type in its first byte, and the commit lag in the rest. The commit lag is
+# `last_index + 1 - commit`, where `last_index` includes this record. 0 means unknown.
 RECORD_HEADER: Final = struct.Struct(">4sIIQQI")
 KIND_SHIFT: Final = 24
-BEHIND_MAX: Final = (1 << KIND_SHIFT) - 1
+COMMIT_LAG_MAX: Final = (1 << KIND_SHIFT) - 1
 CRC: Final = struct.Struct(">I")
-SEGMENT_HEADER_BYTES: Final = _SEGMENT.size
+SEGMENT_HEADER_BYTES: Final = _SEGMENT_HEADER.size
 RECORD_HEADER_BYTES: Final = RECORD_HEADER.size
-CRC_AT = RECORD_HEADER_BYTES - CRC.size
+CRC_OFFSET = RECORD_HEADER_BYTES - CRC.size
 
 
 class Kind(IntEnum):
-    """The type of a record. `KIND_OF` maps each body class to its type."""
+    """The type of a record. `KIND_BY_BODY_TYPE` maps each body class to its type."""
 
     HARD = 1
     ENTRIES = 2
@@ -98,7 +101,7 @@ class Reset(msgspec.Struct, frozen=True, array_like=True):
 
 
 Body = HardState | Batch | Truncation | Origin | Reset
-KIND_OF: dict[type, Kind] = {
+KIND_BY_BODY_TYPE: dict[type, Kind] = {
     HardState: Kind.HARD,
     Batch: Kind.ENTRIES,
     Truncation: Kind.TRUNCATE,
@@ -106,16 +109,16 @@ KIND_OF: dict[type, Kind] = {
     Reset: Kind.RESET,
 }
 _DECODERS: dict[int, msgspec.msgpack.Decoder[Body]] = {
-    kind: msgspec.msgpack.Decoder(body) for body, kind in KIND_OF.items()
+    kind: msgspec.msgpack.Decoder(body) for body, kind in KIND_BY_BODY_TYPE.items()
 }
 
 
 class Record(msgspec.Struct, frozen=True):
-    """A valid, decoded record. `end` is the offset after it. See `RECORD_HEADER` for `behind`."""
+    """A valid, decoded record. `end` is the offset after it. See `RECORD_HEADER` for `commit_lag`."""
 
     sequence: int
-    synced: int
-    behind: int
+    synced_sequence: int
+    commit_lag: int
     body: Body
     end: int
 
@@ -137,10 +140,12 @@ class SegmentHeader(msgspec.Struct, frozen=True):
     followed: bool = False
 
     def encode(self) -> bytes:
-        units, rest = divmod(self.length, LENGTH_UNIT)
+        units, rest = divmod(self.length, LENGTH_UNIT_BYTES)
         assert not rest, f"a segment of {self.length} bytes"
         shape = (units if units < _FOLLOWED else 0) | (_FOLLOWED if self.followed else 0)
-        head = _SEGMENT.pack(MAGIC, WAL_VERSION, shape, self.number, self.first_sequence, self.salt, 0)[: -CRC.size]
+        head = _SEGMENT_HEADER.pack(MAGIC, WAL_VERSION, shape, self.number, self.first_sequence, self.salt, 0)[
+            : -CRC.size
+        ]
         return head + CRC.pack(zlib.crc32(head))
 
 
@@ -148,14 +153,14 @@ def decode_header(data: bytes, path: str) -> SegmentHeader:
     """Decode a segment header. Raises `NewerFormat`, or `CorruptLog`, since a header is never torn by a crash."""
     if len(data) < SEGMENT_HEADER_BYTES:
         raise CorruptLog(path, 0, "truncated segment header")
-    magic, version, shape, number, first_sequence, salt, crc = _SEGMENT.unpack_from(data)
+    magic, version, shape, number, first_sequence, salt, crc = _SEGMENT_HEADER.unpack_from(data)
     if magic != MAGIC or crc != zlib.crc32(data[: SEGMENT_HEADER_BYTES - CRC.size]):
         raise CorruptLog(path, 0, "invalid segment header")
     if version > WAL_VERSION:
         raise NewerFormat(path, "log", version, WAL_VERSION)
     if version != WAL_VERSION:
         raise CorruptLog(path, 0, f"unsupported segment version {version}, expected {WAL_VERSION}")
-    return SegmentHeader(number, first_sequence, salt, shape % _FOLLOWED * LENGTH_UNIT, shape >= _FOLLOWED)
+    return SegmentHeader(number, first_sequence, salt, shape % _FOLLOWED * LENGTH_UNIT_BYTES, shape >= _FOLLOWED)
 
 
 class Replay:
@@ -262,8 +267,8 @@ class Replay:
                 self._apply_first_record(header.number, record.body, path)
             else:
                 self._apply(record.body, path, offset)
-            if record.behind:
-                self._committed = max(self._committed, self.last_index + 1 - record.behind)
+            if record.commit_lag:
+                self._committed = max(self._committed, self.last_index + 1 - record.commit_lag)
             self.sequence = record.sequence
             offset = record.end
         return offset
@@ -324,7 +329,7 @@ class Replay:
         missing = self.sequence + 1
         clean = not data[offset:].strip(b"\x00")
         for later in _records_after(data, offset, salt):
-            if later.synced >= missing:
+            if later.synced_sequence >= missing:
                 raise CorruptLog(
                     path, offset, f"{reason}, in data that was already synced according to record {later.sequence}"
                 )
@@ -353,19 +358,21 @@ def _record_at(data: bytes, offset: int, salt: int) -> Record | str:
     body_at = offset + RECORD_HEADER_BYTES
     if body_at > len(data):
         return "truncated record header"
-    marker, kind_and_behind, length, sequence, synced, crc = RECORD_HEADER.unpack_from(data, offset)
+    marker, kind_and_lag, length, sequence, synced_sequence, crc = RECORD_HEADER.unpack_from(data, offset)
     if marker != MARKER:
         return "missing record marker"
-    if length > RECORD_BODY_MAX or body_at + length > len(data):
+    if length > RECORD_BODY_BYTES_MAX or body_at + length > len(data):
         return f"truncated record of {length} bytes"
     body = memoryview(data)[body_at : body_at + length]
-    if crc != zlib.crc32(body, zlib.crc32(data[offset : offset + CRC_AT], salt)):
+    if crc != zlib.crc32(body, zlib.crc32(data[offset : offset + CRC_OFFSET], salt)):
         return "checksum does not match"
-    kind = kind_and_behind >> KIND_SHIFT
+    kind = kind_and_lag >> KIND_SHIFT
     if kind not in _DECODERS:
         return f"unknown record type {kind}"
     try:
-        return Record(sequence, synced, kind_and_behind & BEHIND_MAX, _DECODERS[kind].decode(body), body_at + length)
+        return Record(
+            sequence, synced_sequence, kind_and_lag & COMMIT_LAG_MAX, _DECODERS[kind].decode(body), body_at + length
+        )
     except UNDECODABLE as error:
         return f"malformed record: {error}"
 

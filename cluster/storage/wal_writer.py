@@ -15,14 +15,14 @@ import msgspec
 from cluster.core.raft.messages import Entry, HardState
 from cluster.core.raft.ready import Persist
 from cluster.storage.wal import (
-    BEHIND_MAX,
+    COMMIT_LAG_MAX,
     CRC,
-    CRC_AT,
-    KIND_OF,
+    CRC_OFFSET,
+    KIND_BY_BODY_TYPE,
     KIND_SHIFT,
     MARKER,
-    RECORD_BODY_MAX,
-    RECORD_BODY_TARGET,
+    RECORD_BODY_BYTES_MAX,
+    RECORD_BODY_BYTES_TARGET,
     RECORD_HEADER,
     Batch,
     Body,
@@ -32,7 +32,7 @@ from cluster.storage.wal import (
 )
 
 _encode: Final = msgspec.msgpack.Encoder().encode
-_data: Final = attrgetter("data")
+_get_data: Final = attrgetter("data")
 _EMPTY: Final = Origin(0, 0, HardState())
 
 
@@ -49,17 +49,19 @@ class WalWriter:
     def encode_persist(self, persist: Persist) -> bytes:
         """Encode the records of one `Persist`, hard state first."""
         self._update_origin(persist)
-        behind = self.origin.last_index + 1 - persist.commit
-        if not (persist.commit and 0 < behind <= BEHIND_MAX):
-            behind = 0
+        commit_lag = self.origin.last_index + 1 - persist.commit
+        if not (persist.commit and 0 < commit_lag <= COMMIT_LAG_MAX):
+            commit_lag = 0
         entries = persist.entries
         plain = persist.hard is None and persist.truncate_from is None and not persist.installed
-        if plain and entries and _data_bytes(entries) <= RECORD_BODY_TARGET:  # by far the most frequent: one record
-            return self._encode_record(Batch(persist.first_index, entries), behind)
+        if (
+            plain and entries and _data_bytes(entries) <= RECORD_BODY_BYTES_TARGET
+        ):  # by far the most frequent: one record
+            return self._encode_record(Batch(persist.first_index, entries), commit_lag)
         bodies = list(_record_bodies(persist))
-        last = len(bodies) - 1  # `behind` is relative to the final log end, so only the last record carries it
+        last = len(bodies) - 1  # `commit_lag` is relative to the final log end, so only the last record carries it
         return b"".join(
-            [self._encode_record(body, behind if position == last else 0) for position, body in enumerate(bodies)]
+            [self._encode_record(body, commit_lag if position == last else 0) for position, body in enumerate(bodies)]
         )
 
     def encode_reset(self, index: int, term: int) -> bytes:
@@ -93,17 +95,17 @@ class WalWriter:
             term = persist.entries[-1].term
         self.origin = Origin(index, term, hard)
 
-    def _encode_record(self, body: Body, behind: int = 0) -> bytes:
+    def _encode_record(self, body: Body, commit_lag: int = 0) -> bytes:
         data = _encode(body)
-        assert len(data) <= RECORD_BODY_MAX, f"a record of {len(data)} bytes could not be read back"
+        assert len(data) <= RECORD_BODY_BYTES_MAX, f"a record of {len(data)} bytes could not be read back"
         self.sequence += 1
-        kind = KIND_OF[type(body)] << KIND_SHIFT
-        head = RECORD_HEADER.pack(MARKER, kind | behind, len(data), self.sequence, self._synced, 0)[:CRC_AT]
+        kind = KIND_BY_BODY_TYPE[type(body)] << KIND_SHIFT
+        head = RECORD_HEADER.pack(MARKER, kind | commit_lag, len(data), self.sequence, self._synced, 0)[:CRC_OFFSET]
         return b"".join((head, zlib.crc32(data, zlib.crc32(head, self.salt)).to_bytes(CRC.size, "big"), data))
 
 
 def _data_bytes(entries: Sequence[Entry]) -> int:
-    return sum(map(len, map(_data, entries)))
+    return sum(map(len, map(_get_data, entries)))
 
 
 def _record_bodies(persist: Persist) -> Iterator[Body]:
@@ -116,7 +118,7 @@ def _record_bodies(persist: Persist) -> Iterator[Body]:
     first = 0
     size = 0
     for position, entry in enumerate(persist.entries):
-        if size and size + len(entry.data) > RECORD_BODY_TARGET:
+        if size and size + len(entry.data) > RECORD_BODY_BYTES_TARGET:
             yield Batch(persist.first_index + first, persist.entries[first:position])
             first = position
             size = 0

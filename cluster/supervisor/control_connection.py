@@ -96,7 +96,7 @@ class ControlConnection(FramedConnection[ControlMessage]):
 
     def data_received(self, data: bytes) -> None:
         super().data_received(data)
-        if not self.is_closed and self._frames.waiting_bytes > self._partial_frame_max:
+        if not self.is_closed and self._frames.buffered_bytes > self._partial_frame_max:
             source = "before the Hello handshake" if self._handler is None else "from a client"
             self._reject(f"connection closed: incomplete frame exceeds {self._partial_frame_max} bytes {source}")
 

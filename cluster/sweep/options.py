@@ -24,6 +24,15 @@ def build_template(
     """Return the setup without its seed and script. Raise `UsageError` if an option is invalid.
 
     With a script, the default is to inject no random faults and to end the run when the script ends.
+
+    Args:
+        nodes: The number of nodes.
+        steps: The length of the phase with random faults, or None for the default.
+        faults: The fault kinds, in the form that `parse_fault_kinds` accepts, or None for the default.
+        bugs: The names of the bugs to inject.
+        calm: Use a fast, uniform network and fast disks instead of random ones.
+        tuning: The initial gossip and failure detector settings.
+        gossip_checks: Run the gossip key workload, and check convergence.
     """
     default_faults = "none" if has_script else "all"
     default_steps = 1 if has_script else STEPS_DEFAULT

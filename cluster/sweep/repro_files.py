@@ -5,11 +5,11 @@ from __future__ import annotations
 from pathlib import Path
 
 from cluster.sim.repro import build_repro, encode_repro
-from cluster.sweep.seeds import Totals
+from cluster.sweep.seeds import SweepTotals
 from cluster.text.output_files import write_atomically
 
 
-def write_repros(totals: Totals, folder: Path) -> tuple[dict[int, str], str]:
+def write_repros(totals: SweepTotals, folder: Path) -> tuple[dict[int, str], str]:
     """Save a repro for each failure. Return the paths by seed, and the error that stopped the saving, or ""."""
     repros: dict[int, str] = {}
     for failure in totals.failures:
@@ -17,7 +17,7 @@ def write_repros(totals: Totals, folder: Path) -> tuple[dict[int, str], str]:
         path = folder / "-".join(("repro", *failure.outcome.setup.mistakes, f"{seed}.json"))
         try:
             folder.mkdir(parents=True, exist_ok=True)
-            write_atomically(path, encode_repro(build_repro(failure.smallest)))
+            write_atomically(path, encode_repro(build_repro(failure.minimized)))
         except OSError as error:
             return repros, f"{path}: {error.strerror}"
         repros[seed] = str(path)

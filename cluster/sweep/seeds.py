@@ -46,7 +46,7 @@ _CHUNKS_AHEAD_PER_WORKER = 4
 FAILURES_MAX = 100
 REJECTED_LINES_MAX = 20
 # Shrinking costs hundreds of runs, so only the first failures of each checker are shrunk.
-SHRUNK_PER_MONITOR = 1
+SHRUNK_FAILURES_PER_CHECKER = 1
 
 Chunk = tuple[Setup, int, int]  # (template, first seed, last seed)
 # Runs chunks and yields their outcomes in order. `dask_engine` provides one for multiple machines.
@@ -54,30 +54,30 @@ Engine = Callable[[Iterator[Chunk]], Iterator[list[Outcome]]]
 
 
 class Failure(msgspec.Struct, frozen=True):
-    """A failing run as it was found (`outcome`) and after shrinking (`smallest`)."""
+    """A failing run as it was found (`outcome`) and after shrinking (`minimized`)."""
 
     outcome: Outcome
-    smallest: Outcome
+    minimized: Outcome
 
 
-class Totals(msgspec.Struct):
-    """The running totals of a sweep."""
+class SweepTotals(msgspec.Struct):
+    """The running totals of a sweep. The counts from `steps` to `virtual_us` are sums of the `Outcome` fields."""
 
-    seeds: int = 0
+    seeds: int = 0  # the number of seeds that have run
     steps: int = 0
     messages: int = 0
     heartbeats: int = 0
     gossip: int = 0
     virtual_us: Micros = 0
     wall_s: float = 0.0
-    violating: int = 0  # seeds with a violation
-    unchecked: int = 0  # seeds whose client history could not be fully checked
+    violating_seeds: int = 0  # seeds with a violation
+    unchecked_seeds: int = 0  # seeds whose client history could not be fully checked
     exercised: RunCounters = msgspec.field(default_factory=RunCounters)
     failures: list[Failure] = msgspec.field(default_factory=list)
     trace_hash: str = ""
     interrupted: bool = False
     error_message: str = ""  # the error that interrupted the sweep; empty for Ctrl-C
-    refused: Counter[str] = msgspec.field(default_factory=Counter)  # rejected script line -> number of seeds
+    rejected_lines: Counter[str] = msgspec.field(default_factory=Counter)  # rejected script line -> number of seeds
     lines: list[LineResult] = []  # the results of the script's lines in all seeds
     gossip_checks: Counter[str] = msgspec.field(default_factory=Counter)  # invariant -> seeds that exercised it
 
@@ -86,19 +86,18 @@ class Totals(msgspec.Struct):
         """One of "violated", "unknown", "vacuous" and "good", in this order of precedence."""
         code = self.derive_verdict().code
         if code is ExitCode.UNKNOWN:
-            return "vacuous" if self.vacuous and not self.unchecked else "unknown"
+            return "vacuous" if self.vacuous and not self.unchecked_seeds else "unknown"
         return "violated" if code is ExitCode.VIOLATION else "good"
 
     def derive_verdict(self) -> RunVerdict:
         """Combine the violations, the unchecked histories and the script results into a verdict with an exit code."""
         unknown = ""
-        if self.unchecked:
-            unknown = (
-                f"the client history of {self.unchecked} seed{'s' * (self.unchecked != 1)} could not be fully checked"
-            )
+        if self.unchecked_seeds:
+            count = self.unchecked_seeds
+            unknown = f"the client history of {count} seed{'s' * (count != 1)} could not be fully checked"
         elif self.vacuous:
             unknown = "VACUOUS: no leader was elected or no write was acknowledged, so the run proves nothing"
-        return derive_verdict(self.lines, violated=self.violating > 0, inconclusive_reason=unknown)
+        return derive_verdict(self.lines, violated=self.violating_seeds > 0, inconclusive_reason=unknown)
 
     @property
     def vacuous(self) -> bool:
@@ -114,9 +113,9 @@ class Totals(msgspec.Struct):
         self.gossip += outcome.gossip
         self.virtual_us += outcome.virtual_us
         self.exercised.add(outcome.exercised)
-        self.violating += outcome.violation is not None
-        self.unchecked += bool(outcome.unchecked_reason)
-        self.refused.update(outcome.refused)
+        self.violating_seeds += outcome.violation is not None
+        self.unchecked_seeds += bool(outcome.unchecked_reason)
+        self.rejected_lines.update(outcome.rejected_lines)
         self.gossip_checks.update(name for name, cases in outcome.gossip_cases.items() if cases)
         self.lines = self.lines or [LineResult(result.line) for result in outcome.lines]
         for total, result in zip(self.lines, outcome.lines, strict=True):
@@ -197,9 +196,9 @@ def sweep(
     *,
     stop_after: int = 0,
     shrink_runs: int = RUNS_MAX,
-    progress: Callable[[Totals], None] = lambda _: None,
+    progress: Callable[[SweepTotals], None] = lambda _: None,
     script: Sequence[ScriptLine] = (),
-) -> Totals:
+) -> SweepTotals:
     """Run the seeds from `first` to `last` inclusive, and shrink failures with at most `shrink_runs` runs each.
 
     `stop_after` ends the sweep after that many failing seeds (0: never). `script` is the source of `template.script`,
@@ -207,11 +206,11 @@ def sweep(
     `error_message`, or propagates if no seed has finished.
     """
     began_s = time.monotonic()
-    totals = Totals()
+    totals = SweepTotals()
     hashes = hashlib.blake2b(digest_size=16)
     failing = list[Outcome]()
     totals.lines = [LineResult(line) for line in script]
-    outcomes = chain.from_iterable(engine(_chunks(template, first, last)))
+    outcomes = chain.from_iterable(engine(_split_into_chunks(template, first, last)))
     try:
         for outcome in outcomes:
             totals.add(outcome)
@@ -220,7 +219,7 @@ def sweep(
                 failing.append(outcome)
             totals.wall_s = time.monotonic() - began_s
             progress(totals)
-            if stop_after and totals.violating >= stop_after:
+            if stop_after and totals.violating_seeds >= stop_after:
                 break
     except KeyboardInterrupt:
         totals.interrupted = True
@@ -236,12 +235,12 @@ def sweep(
     return totals
 
 
-def _chunks(template: Setup, first: int, last: int) -> Iterator[Chunk]:
+def _split_into_chunks(template: Setup, first: int, last: int) -> Iterator[Chunk]:
     for start in range(first, last + 1, SEEDS_PER_CHUNK):
         yield template, start, min(start + SEEDS_PER_CHUNK - 1, last)
 
 
-def _shrink_first_failures(totals: Totals, runs_max: int) -> None:
+def _shrink_first_failures(totals: SweepTotals, runs_max: int) -> None:
     """Shrink the first failures of each checker, in place."""
     failures_by_check: dict[str, int] = {}
     try:
@@ -249,19 +248,19 @@ def _shrink_first_failures(totals: Totals, runs_max: int) -> None:
             assert failure.outcome.violation is not None
             check = failure.outcome.violation.check_name
             failures_by_check[check] = failures_by_check.get(check, 0) + 1
-            if failures_by_check[check] <= SHRUNK_PER_MONITOR:
+            if failures_by_check[check] <= SHRUNK_FAILURES_PER_CHECKER:
                 totals.failures[at] = Failure(failure.outcome, shrink(failure.outcome, runs_max))
     except KeyboardInterrupt:
         totals.interrupted = True
 
 
-def build_report(totals: Totals, repros: dict[int, str]) -> dict[str, object]:
+def build_report(totals: SweepTotals, repros: dict[int, str]) -> dict[str, object]:
     """Build the JSON report of a sweep. `repros` maps failing seeds to their repro files."""
     counters = totals.exercised
     wall_s = max(totals.wall_s, 1e-9)
     omitted = {
-        "violations": totals.violating - len(totals.failures),
-        "refused": len(totals.refused) - REJECTED_LINES_MAX,
+        "violations": totals.violating_seeds - len(totals.failures),
+        "refused": len(totals.rejected_lines) - REJECTED_LINES_MAX,
     }
     return {
         "verdict": totals.verdict,
@@ -275,21 +274,21 @@ def build_report(totals: Totals, repros: dict[int, str]) -> dict[str, object]:
         "virtual_s": round(totals.virtual_us / SECOND, 3),
         "virtual_s_per_s": round(totals.virtual_us / SECOND / wall_s, 1),
         "wall_s": round(totals.wall_s, 3),
-        "violating_seeds": totals.violating,
-        "violations": [_violation(failure, repros) for failure in totals.failures],
+        "violating_seeds": totals.violating_seeds,
+        "violations": [_violation_report(failure, repros) for failure in totals.failures],
         "exercised": msgspec.structs.asdict(counters),
         "gossip_checks": {name: totals.gossip_checks[name] for name in (*GOSSIP_INVARIANTS, *DETECTOR_INVARIANTS)},
-        "refused": dict(totals.refused.most_common(REJECTED_LINES_MAX)),
+        "refused": dict(totals.rejected_lines.most_common(REJECTED_LINES_MAX)),
         "script": [line.document() for line in totals.lines],
-        "totals": {"violations": totals.violating, "refused": len(totals.refused)},
+        "totals": {"violations": totals.violating_seeds, "refused": len(totals.rejected_lines)},
         "truncated": {name: count for name, count in omitted.items() if count > 0},
         "trace_hash": totals.trace_hash,
     }
 
 
-def _violation(failure: Failure, repros: dict[int, str]) -> dict[str, object]:
+def _violation_report(failure: Failure, repros: dict[int, str]) -> dict[str, object]:
     found = failure.outcome
-    smallest = failure.smallest
+    smallest = failure.minimized
     assert found.violation is not None
     later = found.later_violation
     return {
@@ -302,12 +301,12 @@ def _violation(failure: Failure, repros: dict[int, str]) -> dict[str, object]:
         "repro_faults": len(smallest.schedule),
         "script": len(smallest.setup.script),
         "repro_steps": smallest.at_step,
-        "conditions": _conditions(found.setup),
+        "conditions": _sampled_conditions(found.setup),
         "later_violation": later and {"monitor": later.check_name, "evidence": later.evidence},
     }
 
 
-def _conditions(setup: Setup) -> dict[str, object]:
+def _sampled_conditions(setup: Setup) -> dict[str, object]:
     """Return the conditions that the seed sampled for its network, disks, clients and faults."""
     sampled = sample_environment(setup)
     policy = build_policy(setup, sampled)
@@ -315,11 +314,11 @@ def _conditions(setup: Setup) -> dict[str, object]:
     return {
         "calm": setup.calm,
         "latency_us": sampled.latency_us,
-        "jitter_us": sampled.spread_us,
-        "slow_message_share": sampled.tail,
+        "jitter_us": sampled.jitter_us,
+        "slow_message_share": sampled.slow_message_share,
         "ordered_links": sampled.in_order,
-        "disk_us": sampled.disk_us,
-        "batch_us": sampled.batch_us,
+        "disk_us": sampled.disk_write_us,
+        "batch_us": sampled.batch_window_us,
         "snapshot_every": sampled.snapshot_every,
         "snapshot_trailing": sampled.snapshot_trailing,
         "clients": sampled.clients,
@@ -328,8 +327,8 @@ def _conditions(setup: Setup) -> dict[str, object]:
         "election_min_us": raft.election_min_us,
         "election_max_us": raft.election_max_us,
         "fault_kinds": list(sampled.faults),
-        "fault_gap_us": sampled.gap_us,
-        "fault_length_us": sampled.fault_us,
+        "fault_gap_us": sampled.fault_gap_us,
+        "fault_length_us": sampled.fault_duration_us,
         "gossip_interval_us": policy.gossip.interval_us,
         "gossip_key_workload": policy.gossip.key_workload_rounds > 0,
         "gossip_mtu_bytes": policy.gossip.mtu_bytes,

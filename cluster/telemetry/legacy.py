@@ -60,13 +60,13 @@ def _compile_template(template: str) -> re.Pattern[str]:
 
 
 _ROLE_REASON_TEMPLATES: Final = (
-    (RoleEvent.SILENCE, "first election"),
-    (RoleEvent.SILENCE, "no leader for {ms} ms or more"),
-    (RoleEvent.PRE_WON, "would get the votes of {nodes}"),
-    (RoleEvent.WON, "votes of {nodes}"),
-    (RoleEvent.REFUSED, "a majority refused: {nodes}"),
-    (RoleEvent.LEADER_HEARD, "{nodes} leads term {term}"),
-    (RoleEvent.HANDED_OVER, "{nodes} hands over"),
+    (RoleEvent.ELECTION_TIMEOUT, "first election"),
+    (RoleEvent.ELECTION_TIMEOUT, "no leader for {ms} ms or more"),
+    (RoleEvent.PRE_VOTE_WON, "would get the votes of {nodes}"),
+    (RoleEvent.ELECTION_WON, "votes of {nodes}"),
+    (RoleEvent.ELECTION_LOST, "a majority refused: {nodes}"),
+    (RoleEvent.LEADER_DISCOVERED, "{nodes} leads term {term}"),
+    (RoleEvent.LEADERSHIP_TRANSFER, "{nodes} hands over"),
     *STEP_DOWN_WIRE_TEXT.items(),
 )
 _ROLE_PATTERNS: Final = tuple((code, _compile_template(text)) for code, text in _ROLE_REASON_TEMPLATES)
@@ -78,10 +78,10 @@ def _parse_role_reason(text: str, role: str, new_term: int) -> RoleReason | None
         if match := pattern.fullmatch(text):
             fields = match.groupdict()
             term = int(fields.get("term", 0))
-            if code is RoleEvent.SILENCE:
+            if code is RoleEvent.ELECTION_TIMEOUT:
                 # Without pre-vote, the timeout makes the node a candidate of the next term at once.
                 is_candidate = role == Role.CANDIDATE
-                code = RoleEvent.SILENCE_UNASKED if is_candidate else code
+                code = RoleEvent.TIMEOUT_WITHOUT_PRE_VOTE if is_candidate else code
                 term = new_term - 1 if is_candidate else new_term
             return RoleReason(code, tuple(fields.get("nodes", "").split()), term, int(fields.get("ms", 0)))
     return None

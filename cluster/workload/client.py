@@ -35,8 +35,8 @@ from cluster.workload.acknowledged_writes import AcknowledgedWrites
 from cluster.workload.control_link import MessageToClient, SupervisorLink
 from cluster.workload.kv_client import KeyValueClient
 from cluster.workload.lab_loop import loop_time_us
-from cluster.workload.operation_chooser import SLOTS, ChosenOperation, OperationChooser
-from cluster.workload.pace import Pace
+from cluster.workload.operation_chooser import SLOTS_PER_CLIENT, ChosenOperation, OperationChooser
+from cluster.workload.pace import Pacer
 from cluster.workload.router import Router
 
 _SCAN_ATTEMPTS = 12
@@ -59,7 +59,7 @@ class Client:
         self._operator_client = KeyValueClient(self._operator_router, _OPERATOR_POLICY, spec.timeout_us)
         self._chooser = OperationChooser(spec.client, spec.incarnation, spec.secret, spec.clients, rng)
         self._acknowledged = AcknowledgedWrites()
-        self._pace = Pace(spec.rate)
+        self._pace = Pacer(spec.rate)
         self._process = first_process_number(spec.client, spec.incarnation)
         self._link: SupervisorLink
 
@@ -138,7 +138,7 @@ class Client:
         acknowledged = self._acknowledged.snapshot()
         prefix = self._chooser.slot_prefix
         for _ in range(_SCAN_ATTEMPTS):
-            reply, _ = await self._operator_router.request(Scan(prefix, SLOTS), self._spec.timeout_us)
+            reply, _ = await self._operator_router.request(Scan(prefix, SLOTS_PER_CLIENT), self._spec.timeout_us)
             if reply.outcome == "ok":
                 count = acknowledged.compare(reply.items)
                 self._link.send(

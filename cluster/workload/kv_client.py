@@ -22,7 +22,7 @@ from cluster.core.kv.ops import (
     Grant,
     KeepAlive,
     KeyValue,
-    Leased,
+    LeaseInfo,
     Operation,
     Reply,
     Revoke,
@@ -141,7 +141,7 @@ class KeyValueClient:
         """Acquire a lease, which `Lease.keep_alive` renews. Raise `LeaseLost` if it is not granted."""
         sent_us = now_us()
         reply = await self.request(Grant(ttl_us))
-        if not isinstance(reply.body, Leased):
+        if not isinstance(reply.body, LeaseInfo):
             raise LeaseLost(reply.error or reply.outcome)
         return Lease(self, reply.body.lease, ttl_us, sent_us + ttl_us)
 
@@ -184,19 +184,19 @@ class Lease:
         self._valid_until_us = valid_until_us
 
     @property
-    def left_us(self) -> Micros:
+    def remaining_us(self) -> Micros:
         """The remaining time for which the lease is valid without a renewal."""
         return max(0, self._valid_until_us - now_us())
 
     async def keep_alive(self) -> None:
         """Renew the lease three times per TTL until cancelled. Raise `LeaseLost` when the holder must stop."""
         while True:
-            await asyncio.sleep(min(self._ttl_us // 3, self.left_us) / 1e6)
+            await asyncio.sleep(min(self._ttl_us // 3, self.remaining_us) / 1e6)
             sent_us = now_us()
             reply = await self._client.request(KeepAlive(self.id))
             if reply.outcome == "ok":
                 self._valid_until_us = sent_us + self._ttl_us
-            elif not self.left_us or reply.revision:
+            elif not self.remaining_us or reply.revision:
                 raise LeaseLost(reply.error)
 
     async def revoke(self) -> Reply:

@@ -20,14 +20,14 @@ from cluster.core.types import SECOND, Micros, Rng
 from cluster.telemetry.control import SLOT_PREFIX
 from cluster.telemetry.hot_keys import GENERATION_S_MAX, hot_key
 
-HOT_KEYS = 5
+HOT_KEY_COUNT = 5
 OPERATIONS_PER_KEY = 200
-SLOTS = 4_096  # per client
+SLOTS_PER_CLIENT = 4_096  # per client
 
 # Percentages of all operations.
-_READS = 45
-_WRITES = 25
-_CAS = 10  # the rest goes to slots
+_READ_PERCENT = 45
+_WRITE_PERCENT = 25
+_CAS_PERCENT = 10  # the rest goes to slots
 
 
 class ChosenOperation(msgspec.Struct, frozen=True):
@@ -48,10 +48,10 @@ class OperationChooser:
     reuse a data directory.
     """
 
-    def __init__(self, client: str, incarnation: int, secret: bytes, clients: int, rng: Rng) -> None:
+    def __init__(self, client: str, incarnation: int, secret: bytes, client_count: int, rng: Rng) -> None:
         self._client = client
         self._incarnation = incarnation
-        self._clients = max(1, clients)
+        self._clients = max(1, client_count)
         self._rng = rng
         self._run = hashlib.blake2b(secret, digest_size=3).hexdigest()
         self._written = 0
@@ -60,21 +60,21 @@ class OperationChooser:
     def next(self, now: Micros, rate: float) -> ChosenOperation:
         """Generate the next operation. `rate` is this client's operations per second."""
         percentile = self._rng.randrange(100)
-        if percentile >= _READS + _WRITES + _CAS:
+        if percentile >= _READ_PERCENT + _WRITE_PERCENT + _CAS_PERCENT:
             return self._next_slot_write()
-        key = hot_key(self._run, key_generation(now, rate * self._clients), self._rng.randrange(HOT_KEYS))
-        if percentile < _READS:
+        key = hot_key(self._run, key_generation(now, rate * self._clients), self._rng.randrange(HOT_KEY_COUNT))
+        if percentile < _READ_PERCENT:
             return ChosenOperation(Get(key))
         value = self._unique_value()
         expected = self._last_read_values.get(key)
-        if percentile >= _READS + _WRITES and expected is not None:
+        if percentile >= _READ_PERCENT + _WRITE_PERCENT and expected is not None:
             return ChosenOperation(Cas(key, expected, value))
         return ChosenOperation(Put(key, value))
 
     def record_read(self, key: str, value: str | None) -> None:
         """Remember a read result as the expected value of the key's next compare-and-set."""
         if value is not None:
-            if len(self._last_read_values) >= 4 * HOT_KEYS:
+            if len(self._last_read_values) >= 4 * HOT_KEY_COUNT:
                 self._last_read_values.pop(next(iter(self._last_read_values)))
             self._last_read_values[key] = value
 
@@ -87,7 +87,7 @@ class OperationChooser:
         return f"{SLOT_PREFIX}{self._run}/{self._client}.{self._incarnation}/"
 
     def _next_slot_write(self) -> ChosenOperation:
-        slot = self._written % SLOTS
+        slot = self._written % SLOTS_PER_CLIENT
         self._written += 1
         return ChosenOperation(Put(self.slot_key(slot), str(self._written)), slot, self._written)
 
@@ -99,6 +99,6 @@ class OperationChooser:
 def key_generation(now: Micros, total_rate: float) -> int:
     """Return the ID of the current set of hot keys: the second at which it came into use. All clients agree on it."""
     length_s = 1
-    while length_s < GENERATION_S_MAX and length_s * total_rate < HOT_KEYS * OPERATIONS_PER_KEY:
+    while length_s < GENERATION_S_MAX and length_s * total_rate < HOT_KEY_COUNT * OPERATIONS_PER_KEY:
         length_s *= 2
     return now // (length_s * SECOND) * length_s

@@ -8,7 +8,7 @@ import asyncio
 CATCH_UP_OPERATIONS = 2
 
 
-class Pace:
+class Pacer:
     """A rate limiter. Await `wait` before every operation."""
 
     def __init__(self, rate: float) -> None:

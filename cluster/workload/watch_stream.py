@@ -13,11 +13,11 @@ from collections.abc import Callable
 
 from cluster.core.errors import ProtocolError
 from cluster.core.kv.ops import Acknowledge, Changes, Operation, Reply, Unwatch
-from cluster.core.kv.watch import CREDIT
+from cluster.core.kv.watch import INITIAL_CREDIT
 
-# The limit on queued replies: the `CREDIT` batches that a node may send without an acknowledgement, plus the watch
+# The limit on queued replies: the batches that a node may send without an acknowledgement, plus the watch
 # confirmation, the final reply and a connection loss.
-_WAITING_MAX = CREDIT + 3
+_QUEUED_REPLIES_MAX = INITIAL_CREDIT + 3
 
 
 class WatchStream:
@@ -30,14 +30,14 @@ class WatchStream:
         self.end: Reply | None = None
         self._id = request_id
         self._send = send
-        self._waiting: asyncio.Queue[Reply] = asyncio.Queue(_WAITING_MAX)
+        self._waiting: asyncio.Queue[Reply] = asyncio.Queue(_QUEUED_REPLIES_MAX)
         self._unacknowledged = 0
         self._closing = False
 
     def feed(self, reply: Reply) -> bool:
         """Queue a reply from the connection, and return whether the stream continues."""
         continues = isinstance(reply.body, Changes)
-        if continues and self._waiting.qsize() > CREDIT:
+        if continues and self._waiting.qsize() > INITIAL_CREDIT:
             raise ProtocolError("a node sent more unacknowledged watch batches than allowed")
         self._waiting.put_nowait(reply)
         return continues

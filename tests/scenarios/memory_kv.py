@@ -33,7 +33,7 @@ class MemoryKv:
         return self._store.find(key)
 
     async def range(self, first: str, end: str | None, limit: int = 1_000) -> tuple[KeyValue, ...]:
-        body = self._store.page(Range(first, end, limit), 1_000_000).body
+        body = self._store.read_page(Range(first, end, limit), 1_000_000).body
         assert isinstance(body, Page)
         return body.items
 

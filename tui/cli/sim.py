@@ -33,7 +33,7 @@ from cluster.sim.setup import FAULTS, STEPS_DEFAULT, display_fault_kind
 from cluster.sweep.options import build_template
 from cluster.sweep.options import parse_fault_kinds as parse_fault_kinds
 from cluster.sweep.repro_files import write_repros
-from cluster.sweep.seeds import Engine, Totals, build_report, process_pool_engine, serial_engine, sweep
+from cluster.sweep.seeds import Engine, SweepTotals, build_report, process_pool_engine, serial_engine, sweep
 from cluster.telemetry.check_names import display_check
 from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_script
@@ -232,7 +232,7 @@ def _engine(address: str, jobs: int) -> Engine:
     return process_pool_engine(jobs)
 
 
-def _exit_status(totals: Totals, seeds: int) -> tuple[int, str]:
+def _exit_status(totals: SweepTotals, seeds: int) -> tuple[int, str]:
     """Return the exit code, and the line for standard error if it needs one."""
     if not totals.interrupted:
         verdict = totals.derive_verdict()
@@ -254,7 +254,7 @@ class _Progress:
         self._is_terminal = sys.stderr.isatty()
         self._advised = native.STATE in (native.USED, native.OFF)
 
-    def show(self, totals: Totals) -> None:
+    def show(self, totals: SweepTotals) -> None:
         now_s = time.monotonic()
         if now_s - self._shown_s < (0.2 if self._is_terminal else _PROGRESS_EVERY_S * 5):
             return
@@ -272,7 +272,7 @@ class _Progress:
         rate = totals.messages / max(totals.wall_s, 1e-9)
         line = (
             f"{totals.seeds}/{self._seeds} seeds, {totals.steps:,} steps, "
-            f"{rate:,.0f} messages/s, {totals.violating} failing"
+            f"{rate:,.0f} messages/s, {totals.violating_seeds} failing"
         )
         sys.stderr.write(f"\r{line}\x1b[K" if self._is_terminal else f"{line}\n")
         sys.stderr.flush()

@@ -16,12 +16,11 @@ from cluster.core.errors import OutcomeUnknown, UsageError
 from cluster.core.kv import span
 from cluster.core.kv.ops import (
     COMPACTED,
-    FUTURE,
+    FUTURE_REVISION,
     LINEARIZABLE,
     NO_LEASE,
     NO_SPACE,
     READS,
-    Branch,
     Compare,
     Deleted,
     DeleteRange,
@@ -29,7 +28,7 @@ from cluster.core.kv.ops import (
     Grant,
     KeepAlive,
     KeyValue,
-    Leased,
+    LeaseInfo,
     Operation,
     Page,
     Put,
@@ -37,6 +36,7 @@ from cluster.core.kv.ops import (
     Reply,
     Revoke,
     Txn,
+    TxnResponse,
     TxnStep,
 )
 from cluster.core.kv.validation import validation_error
@@ -48,7 +48,7 @@ from cluster.workload.run_clock import now_us
 ATTEMPT_MS = 500
 TIMEOUT_MS = 5_000
 _RETRY_S = 0.02
-_DEFINITE_ERRORS = (COMPACTED, FUTURE, NO_LEASE, NO_SPACE)
+_DEFINITE_ERRORS = (COMPACTED, FUTURE_REVISION, NO_LEASE, NO_SPACE)
 
 
 def format_node_url(node: str, port: int, secret: bytes) -> str:
@@ -116,14 +116,14 @@ class RaftKv:
         self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()
     ) -> TxnResult:
         reply = await self._request(Txn(compares, then, otherwise))
-        assert isinstance(reply.body, Branch)
+        assert isinstance(reply.body, TxnResponse)
         return TxnResult(reply.body.succeeded, tuple(map(_step_result, reply.body.replies)))
 
     # ---- leases -------------------------------------------------------------------------------------------------
 
     async def grant(self, ttl_ms: float) -> int:
         reply = await self._request(Grant(round(ttl_ms * MS)))
-        assert isinstance(reply.body, Leased)
+        assert isinstance(reply.body, LeaseInfo)
         return reply.body.lease
 
     async def keep_alive(self, lease: int) -> bool:

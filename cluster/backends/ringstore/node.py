@@ -26,12 +26,12 @@ from cluster.core.policy import RingstorePolicy
 from cluster.core.raft.ready import Froze
 from cluster.core.ringstore.messages import Message
 from cluster.core.ringstore.ready import (
-    GaveUp,
     MessageReceived,
     Persist,
     Persisted,
     RequestReceived,
     SeedsDiscovered,
+    SeedsUnreachable,
     Send,
     SendReply,
     Tick,
@@ -201,7 +201,7 @@ class LiveNode:
                     session.send_reply(ClientReply(id, reply))
             case Trace(event=event, fields=fields):
                 self._trace(event, **fields)
-            case GaveUp(seeds=seeds):
+            case SeedsUnreachable(seeds=seeds):
                 self.gave_up.set_result(seeds)
             case _:
                 self._trace("verdict", of=effect.subject, dead=effect.convicted, phi=round(effect.phi, 1))

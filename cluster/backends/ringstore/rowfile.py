@@ -77,9 +77,9 @@ class RowFile:
                     run(_MERGE, (key, name, cell.stamp, cell.value, cell.over))
             for number, hint in effect.hints:
                 run("INSERT OR REPLACE INTO hints VALUES (?, ?)", (number, msgspec.msgpack.encode(hint)))
-            for number in effect.done:
+            for number in effect.deleted_hints:
                 run("DELETE FROM hints WHERE number = ?", (number,))
-            for key, name, stamp in effect.purged:
+            for key, name, stamp in effect.purged_tombstones:
                 run("DELETE FROM rows WHERE key = ? AND name = ? AND stamp = ? AND value IS NULL", (key, name, stamp))
         run("COMMIT")
 

@@ -137,7 +137,7 @@ def count_quorum(
     if configuration is None or not term:
         return None
     sets = []
-    for voters in configuration.membership.halves:
+    for voters in configuration.membership.voter_sets:
         synced = {
             voter: (_has_ever_synced if at_any_time else _holds_synced)(trace, voter, index, term, until_step)
             for voter in voters

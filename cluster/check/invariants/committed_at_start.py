@@ -101,4 +101,4 @@ def _find_missing_entries(
 
 def _can_elect_leader(membership: Membership, nodes: Collection[NodeId]) -> bool:
     """Return whether `nodes` form a quorum. A joint configuration needs a majority of both halves."""
-    return all(2 * sum(node in nodes for node in half) > len(half) for half in membership.halves)
+    return all(2 * sum(node in nodes for node in half) > len(half) for half in membership.voter_sets)

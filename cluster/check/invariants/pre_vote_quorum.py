@@ -63,7 +63,7 @@ class PreVoteQuorum(Monitor):
 
     def _on_membership_reported(self, event: MembershipReported) -> None:
         """Keep the smallest quorum so far, because a candidate may still use an earlier configuration."""
-        halves = [half for half in event.membership.halves if half]
+        halves = [half for half in event.membership.voter_sets if half]
         self._quorum = min([self._quorum, *(len(half) // 2 + 1 for half in halves)])
         self._voters |= dict.fromkeys(voter for half in halves for voter in half)
 
@@ -75,7 +75,7 @@ class PreVoteQuorum(Monitor):
 
     def _on_role_reported(self, event: RoleReported) -> None:
         # A leadership transfer skips the pre-vote (dissertation §3.10).
-        is_transfer = event.cause is not None and event.cause.code is RoleEvent.HANDED_OVER
+        is_transfer = event.cause is not None and event.cause.code is RoleEvent.LEADERSHIP_TRANSFER
         if event.role == Role.CANDIDATE and self._quorum and not is_transfer:
             self._unchecked_elections.append(event)
 

@@ -58,7 +58,9 @@ def quorums_intersect(first: Membership, second: Membership) -> bool:
     of these two voter sets guarantees the overlap.
     """
     return any(
-        _majorities_intersect(set(half), set(second_half)) for half in first.halves for second_half in second.halves
+        _majorities_intersect(set(half), set(second_half))
+        for half in first.voter_sets
+        for second_half in second.voter_sets
     )
 
 

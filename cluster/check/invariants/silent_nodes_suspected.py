@@ -15,7 +15,7 @@ from functools import lru_cache
 from cluster.check.invariants.gossip_sample import GossipSample
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest
 from cluster.check.violation import Violation
-from cluster.core.detect.detector import START_TIMEOUTS
+from cluster.core.detect.detector import STARTUP_GRACE_FACTOR
 from cluster.core.detect.phi import silence_limit_us
 from cluster.core.detect.window import MAX_INTERVAL_FACTOR
 from cluster.core.gossip.status import DetectorSettings
@@ -94,7 +94,7 @@ class SilentNodesSuspected(Monitor):
             return None  # a late report from the previous process
         previous = observer.previous
         observer.previous = sample
-        observer.grace_us = max(observer.grace_us, START_TIMEOUTS * sample.settings.timeout_us)
+        observer.grace_us = max(observer.grace_us, STARTUP_GRACE_FACTOR * sample.settings.timeout_us)
         if sample.settings != previous.settings:
             observer.silent_since.clear()
         violation = None

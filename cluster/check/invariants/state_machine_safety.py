@@ -1,6 +1,6 @@
 """State-machine safety (Raft §5.4.3): all nodes apply the same entries up to any index.
 
-Every node sends a `DigestReported` event at fixed index intervals (`cluster.core.kv.store.MARK_EVERY`). It holds the
+Every node sends a `DigestReported` event at fixed index intervals (see `cluster.core.kv.store`). It holds the
 term of the entry at that index, and a *digest*: a checksum of all entries applied up to it. All reports for one index
 must have the same term and the same digest.
 """

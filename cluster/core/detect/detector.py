@@ -23,7 +23,7 @@ from cluster.core.types import Micros, NodeId
 # The deadline when nothing is due. It is an integer so that callers can take the minimum of several deadlines.
 NEVER_US: Micros = 1 << 62
 # The startup grace period, in multiples of the fixed timeout.
-START_TIMEOUTS = 3
+STARTUP_GRACE_FACTOR = 3
 
 
 class MonitoredNode:
@@ -180,7 +180,7 @@ class FailureDetector:
             heartbeat_age_us=now - peer.last_heartbeat_us if peer.has_heartbeat else -1,
             silence_us=max(0, silence_us),
             samples=len(window),
-            outliers=window.dropped,
+            outliers=window.outlier_count,
             mean_us=window.mean_us,
             std_us=window.std_us,
             effective_std_us=max(window.std_us, self._policy.std_floor_us),
@@ -207,7 +207,7 @@ class FailureDetector:
     def _start_monitoring(self, name: NodeId, now: Micros) -> None:
         policy = self._policy
         window = ArrivalWindow(policy.window, policy.first_estimate_us)
-        peer = self._subjects[name] = MonitoredNode(window, now + START_TIMEOUTS * policy.timeout_us)
+        peer = self._subjects[name] = MonitoredNode(window, now + STARTUP_GRACE_FACTOR * policy.timeout_us)
         self._update_silence_limits(peer)
 
     def _update_silence_limits(self, peer: MonitoredNode) -> None:

@@ -62,7 +62,7 @@ PHI_FUNCTIONS: dict[str, Callable[[float], float]] = {"akka": akka, "normal": no
 
 
 @lru_cache(maxsize=64)
-def score_at(form: str, threshold: float) -> int:
+def score_for_threshold(form: str, threshold: float) -> int:
     """Return the smallest score, in `SCORE_UNIT`, at which the algorithm `form` reaches `threshold`."""
     phi = PHI_FUNCTIONS[form]
     low = -10 * SCORE_UNIT
@@ -87,7 +87,7 @@ def silence_limits_us(
     threshold: float, mean_us: Micros, std_us: Micros, pause_us: Micros, timeout_us: Micros
 ) -> list[Micros]:
     """Return the silence after which each algorithm convicts, in the order of `DETECTORS`. Runs on every heartbeat."""
-    akka_score, normal_score, cassandra_score = _scores(threshold)
+    akka_score, normal_score, cassandra_score = _scores_for_threshold(threshold)
     learned_us = mean_us + pause_us
     return [
         max(1, learned_us - (-std_us * akka_score // SCORE_UNIT)),
@@ -98,8 +98,12 @@ def silence_limits_us(
 
 
 @lru_cache(maxsize=64)
-def _scores(threshold: float) -> tuple[int, int, int]:
-    return score_at("akka", threshold), score_at("normal", threshold), score_at("cassandra", threshold)
+def _scores_for_threshold(threshold: float) -> tuple[int, int, int]:
+    return (
+        score_for_threshold("akka", threshold),
+        score_for_threshold("normal", threshold),
+        score_for_threshold("cassandra", threshold),
+    )
 
 
 def phi_tenths(

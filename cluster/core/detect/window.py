@@ -19,7 +19,7 @@ MAX_INTERVAL_FACTOR = 10
 class ArrivalWindow:
     """The last `size` intervals. The window is seeded with two samples: the first estimate plus and minus 25%."""
 
-    __slots__ = ("_interval_max_us", "_intervals", "_size", "_squares", "_sum", "dropped", "mean_us", "std_us")
+    __slots__ = ("_interval_max_us", "_intervals", "_size", "_squares", "_sum", "mean_us", "outlier_count", "std_us")
 
     def __init__(self, size: int, first_estimate_us: Micros) -> None:
         assert size >= 2
@@ -28,7 +28,7 @@ class ArrivalWindow:
         self._intervals: deque[Micros] = deque()
         self._sum = self._squares = 0
         self._interval_max_us = MAX_INTERVAL_FACTOR * first_estimate_us
-        self.dropped = 0
+        self.outlier_count = 0
         self.mean_us = self.std_us = 0
         spread = first_estimate_us // 4
         self.add(first_estimate_us - spread)
@@ -42,15 +42,15 @@ class ArrivalWindow:
         window = ArrivalWindow(size, first_estimate_us)
         window._intervals.clear()
         window._sum = window._squares = 0
-        window.dropped = self.dropped
+        window.outlier_count = self.outlier_count
         for interval_us in self._intervals:
             window.add(interval_us * window._interval_max_us // self._interval_max_us)
         return window
 
     def add(self, interval_us: Micros) -> None:
-        """Add an interval, evicting the oldest if the window is full. Outliers are only counted, in `dropped`."""
+        """Add an interval, evicting the oldest if the window is full. Outliers are only counted, in `outlier_count`."""
         if not 0 <= interval_us <= self._interval_max_us:
-            self.dropped += 1
+            self.outlier_count += 1
             return
         intervals = self._intervals
         if len(intervals) >= self._size:

@@ -180,7 +180,7 @@ class Gossip:
         elif isinstance(input, DeleteKey):
             self._own_state.delete(input.key, self._purge_time_us(now))
         elif isinstance(input, RemoveNode):
-            self._forget(input, now)
+            self._remove_node(input, now)
         else:
             self._tick(now, ready)
         return ready
@@ -240,8 +240,8 @@ class Gossip:
     def _build_round_messages(self, targets: list[NodeId]) -> list[tuple[NodeId, GossipMessage]]:
         """Build each target's opening message: a shared SYN, or a separately sampled `Push` as in Redis Cluster."""
         if 0 < self._policy.random_entries < len(self._endpoints):
-            return [(target, self._push_message(pull=self._policy.pull)) for target in targets]
-        message = self._push_message(pull=self._policy.pull) if self._policy.random_entries else Syn(self.digests())
+            return [(target, self._build_push(pull=self._policy.pull)) for target in targets]
+        message = self._build_push(pull=self._policy.pull) if self._policy.random_entries else Syn(self.digests())
         return [(target, message) for target in targets]
 
     def _pick_targets(self) -> list[NodeId]:
@@ -265,7 +265,7 @@ class Gossip:
         self._live = [peer for peer in peers if peer not in self._unreachable]
         self._dead = [peer for peer in peers if peer in self._unreachable]
 
-    def _push_message(self, *, pull: bool) -> Push:
+    def _build_push(self, *, pull: bool) -> Push:
         """Build a message with the state of random nodes (the injected bug `random_entries`)."""
         sampled = self._rng.sample(list(self._endpoints), min(self._policy.random_entries, len(self._endpoints)))
         return Push(self._pack_deltas([(self._endpoints[node], None) for node in sampled]), pull)
@@ -288,7 +288,7 @@ class Gossip:
         else:
             self._merge(sender, message.deltas, now, ready)
             if isinstance(message, Push) and message.pull:
-                ready.sends.append((sender, self._push_message(pull=False)))
+                ready.sends.append((sender, self._build_push(pull=False)))
 
     def _nodes_with_unchanged_heartbeat(self, digests: tuple[Digest, ...]) -> list[NodeId]:
         """Return the peers whose digest repeats the known heartbeat (the injected bug `count_stale_heartbeats`)."""
@@ -313,7 +313,7 @@ class Gossip:
         for digest in digests[: self._nodes_max]:
             endpoint = states.get(digest.node)
             if endpoint is None or digest.generation > endpoint.generation:
-                if self._accepts(digest.node, digest.generation, now):
+                if self._should_accept(digest.node, digest.generation, now):
                     requests.append(Digest(digest.node, 0, 0, 0))
             elif digest.generation < endpoint.generation:
                 offers.append((endpoint, None))
@@ -344,7 +344,7 @@ class Gossip:
         if len(offers) > room or any(
             digest is None or digest.max_version < endpoint.max_version for endpoint, digest in offers
         ):
-            offers = sorted(offers, key=_offer_rank)[:room]
+            offers = sorted(offers, key=_offer_priority)[:room]
         budget -= len(offers) * DELTA_HEAD_BYTES_MAX
         deltas: list[Delta] = []
         has_sent_key = False  # at least one key is always sent, so that a small MTU cannot stop progress
@@ -380,7 +380,7 @@ class Gossip:
             if endpoint is own:
                 continue  # only this node modifies its own state
             if endpoint is None or delta.generation > endpoint.generation:
-                if not self._accepts(delta.node, delta.generation, now):
+                if not self._should_accept(delta.node, delta.generation, now):
                     continue
                 if endpoint is not None:
                     ready.evidence.append(delta.node)
@@ -407,7 +407,7 @@ class Gossip:
             self._classify_peers()
         return endpoint
 
-    def _accepts(self, node: NodeId, generation: int, now: Micros) -> bool:
+    def _should_accept(self, node: NodeId, generation: int, now: Micros) -> bool:
         """Return whether to accept an unknown node or a new generation of a known one. Count rejections."""
         endpoint = self._endpoints.get(node)
         base = endpoint.generation if endpoint else self._own_state.generation
@@ -425,7 +425,7 @@ class Gossip:
         self.refused += not accepted
         return accepted
 
-    def _forget(self, input: RemoveNode, now: Micros) -> None:
+    def _remove_node(self, input: RemoveNode, now: Micros) -> None:
         endpoint = self._endpoints.get(input.node)
         if endpoint is self._own_state:
             return
@@ -444,7 +444,7 @@ class Gossip:
                 ready.learned.append(RumourReceived(entry.key, origin, entry.version, sender, entry.value))
 
 
-def _offer_rank(offer: tuple[EndpointState, Digest | None]) -> tuple[bool, int, int]:
+def _offer_priority(offer: tuple[EndpointState, Digest | None]) -> tuple[bool, int, int]:
     """Return the sort key of an offer: unknown nodes first, then the stalest keys, then the stalest heartbeats."""
     endpoint, digest = offer
     if digest is None:

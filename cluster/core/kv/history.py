@@ -20,44 +20,44 @@ from cluster.core.kv import span
 from cluster.core.kv.ops import KeyValue
 
 # Estimated size of a change apart from its value, in characters: key, integers and Python object overhead.
-CHANGE_CHARS = 160
-_revision = attrgetter("mod_revision")
-_key = attrgetter("key")
-_value = attrgetter("value")
-_version = attrgetter("version")
+CHANGE_OVERHEAD_CHARS = 160
+_get_revision = attrgetter("mod_revision")
+_get_key = attrgetter("key")
+_get_value = attrgetter("value")
+_get_version = attrgetter("version")
 
 
 class ChangeHistory:
     """The retained changes, in order.
 
     Attributes:
-        changes: `changes[i]` is change number `dropped + i`.
+        changes: `changes[i]` is change number `discarded_count + i`.
         replaced: `replaced[i]` is the previous state of that key, or None if the key did not exist.
-        compacted: The revision of the last compaction.
-        dropped: The number of changes that compaction has discarded.
+        compacted_revision: The revision of the last compaction.
+        discarded_count: The number of changes that compaction has discarded.
     """
 
-    __slots__ = ("changes", "compacted", "dropped", "replaced")
+    __slots__ = ("changes", "compacted_revision", "discarded_count", "replaced")
 
     def __init__(self) -> None:
         self.changes: list[KeyValue] = []
         self.replaced: list[KeyValue | None] = []
-        self.compacted = 0
-        self.dropped = 0
+        self.compacted_revision = 0
+        self.discarded_count = 0
 
     @property
-    def end(self) -> int:
+    def next_change_number(self) -> int:
         """The number of the next change."""
-        return self.dropped + len(self.changes)
+        return self.discarded_count + len(self.changes)
 
-    def number_after(self, revision: int) -> int:
+    def first_change_after(self, revision: int) -> int:
         """Return the number of the first change after `revision`."""
-        return self.dropped + bisect_right(self.changes, revision, key=_revision)
+        return self.discarded_count + bisect_right(self.changes, revision, key=_get_revision)
 
     def replaced_since(self, revision: int, first: str, end: str | None) -> dict[str, KeyValue | None]:
         """Return the state at `revision` of each key in [first, end) that has changed since."""
         previous: dict[str, KeyValue | None] = {}
-        for position in range(self.number_after(revision) - self.dropped, len(self.changes)):
+        for position in range(self.first_change_after(revision) - self.discarded_count, len(self.changes)):
             key = self.changes[position].key
             if span.contains(first, end, key) and key not in previous:
                 previous[key] = self.replaced[position]
@@ -66,23 +66,23 @@ class ChangeHistory:
     def values_before_changes(self) -> dict[str, KeyValue | None]:
         """Return the state of each changed key before its first retained change."""
         # Iterate in reverse, so that the earliest change of each key is inserted last and wins.
-        return dict(zip(map(_key, reversed(self.changes)), reversed(self.replaced), strict=True))
+        return dict(zip(map(_get_key, reversed(self.changes)), reversed(self.replaced), strict=True))
 
     def compact(self, revision: int) -> int:
         """Discard the changes up to `revision`, and return the estimated size that this frees."""
-        count = self.number_after(revision) - self.dropped
+        count = self.first_change_after(revision) - self.discarded_count
         freed = estimate_size(list(filter(None, self.replaced[:count])))
-        freed += estimate_size(list(filterfalse(_version, self.changes[:count])))
+        freed += estimate_size(list(filterfalse(_get_version, self.changes[:count])))
         del self.changes[:count], self.replaced[:count]
-        self.dropped += count
-        self.compacted = max(self.compacted, revision)
+        self.discarded_count += count
+        self.compacted_revision = max(self.compacted_revision, revision)
         return freed
 
     def middle_revision(self) -> int:
         """Return the revision of the median change."""
-        return self.changes[len(self.changes) // 2].mod_revision if self.changes else self.compacted
+        return self.changes[len(self.changes) // 2].mod_revision if self.changes else self.compacted_revision
 
 
 def estimate_size(records: Sequence[KeyValue]) -> int:
     """Estimate the total size of key-value records in characters."""
-    return sum(map(len, map(_value, records))) + CHANGE_CHARS * len(records)
+    return sum(map(len, map(_get_value, records))) + CHANGE_OVERHEAD_CHARS * len(records)

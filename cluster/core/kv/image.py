@@ -31,8 +31,8 @@ class Counters(msgspec.Struct, frozen=True, array_like=True):
     revision: int
     digest: int  # the checksum of all applied entries
     time_us: Micros  # the last applied timestamp, by which leases and sessions expire (see `lease_clock`)
-    compacted: int  # the last compacted revision
-    dropped: int  # the number of changes that compaction has discarded
+    compacted_revision: int
+    discarded_count: int  # the number of changes that compaction has discarded
     compact_at_chars: int  # the store size, in characters, that triggers the next automatic compaction
 
 
@@ -48,19 +48,25 @@ class SessionImage(msgspec.Struct, frozen=True, array_like=True):
     """A serialized client session. `replies` is sorted by sequence number."""
 
     session: int
-    active_us: Micros
-    active_index: int
-    unanswered: int
+    last_active_us: Micros
+    last_active_index: int
+    first_pending: int
     replies: tuple[tuple[int, Reply], ...]
 
     @classmethod
     def from_session(cls, session: int, state: Session) -> SessionImage:
-        return cls(session, state.active_us, state.active_index, state.unanswered, tuple(sorted(state.replies.items())))
+        return cls(
+            session,
+            state.last_active_us,
+            state.last_active_index,
+            state.first_pending,
+            tuple(sorted(state.replies.items())),
+        )
 
-    def state(self) -> Session:
+    def to_session(self) -> Session:
         """Restore the session that this image describes."""
         chars = sum(reply_chars(reply) for _, reply in self.replies)
-        return Session(self.active_us, self.active_index, self.unanswered, dict(self.replies), chars)
+        return Session(self.last_active_us, self.last_active_index, self.first_pending, dict(self.replies), chars)
 
 
 class Image(msgspec.Struct, frozen=True, array_like=True):
@@ -109,15 +115,15 @@ def _check_consistency(image: Image) -> None:
     counters = image.counters
     if (
         min(msgspec.structs.astuple(counters)) < 0
-        or counters.compacted > counters.revision
+        or counters.compacted_revision > counters.revision
         or counters.digest >= 1 << 32
     ):
         raise ProtocolError("malformed snapshot: inconsistent counters")
-    if counters.revision != (image.changes[-1].mod_revision if image.changes else counters.compacted):
+    if counters.revision != (image.changes[-1].mod_revision if image.changes else counters.compacted_revision):
         raise ProtocolError("malformed snapshot: the store revision does not match the last change")
     if not (
         _is_increasing(item.key for item in image.base)
-        and all(_has_valid_revisions(item, counters.compacted) for item in image.base)
+        and all(_has_valid_revisions(item, counters.compacted_revision) for item in image.base)
     ):
         raise ProtocolError("malformed snapshot: keys are out of order or have impossible revisions")
     if not (
@@ -141,9 +147,9 @@ def _has_valid_revisions(item: KeyValue, compacted: int) -> bool:
 def _is_valid_session(session: SessionImage, counters: Counters) -> bool:
     sequences = [sequence for sequence, _ in session.replies]
     if (
-        session.active_index > counters.applied
-        or session.active_us > counters.time_us
+        session.last_active_index > counters.applied
+        or session.last_active_us > counters.time_us
         or len(sequences) > SESSION_WINDOW
     ):
         return False
-    return _is_increasing(sequences) and (not sequences or sequences[0] >= session.unanswered)
+    return _is_increasing(sequences) and (not sequences or sequences[0] >= session.first_pending)

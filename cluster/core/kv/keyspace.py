@@ -13,14 +13,14 @@ from typing import Final
 
 from cluster.core.errors import ProtocolError
 from cluster.core.kv import span
-from cluster.core.kv.history import CHANGE_CHARS, ChangeHistory, estimate_size
+from cluster.core.kv.history import CHANGE_OVERHEAD_CHARS, ChangeHistory, estimate_size
 from cluster.core.kv.leases import Leases
-from cluster.core.kv.ops import COMPACTED, FUTURE, NO_LEASE, NO_SPACE, KeyValue, Page, Range, Reply
+from cluster.core.kv.ops import COMPACTED, FUTURE_REVISION, NO_LEASE, NO_SPACE, KeyValue, Page, Range, Reply
 from cluster.core.types import FRAME_BYTES_MAX
 
 # The result of a read must fit in one frame, even at three bytes per character.
 REPLY_CHARS_MAX: Final = FRAME_BYTES_MAX // 4
-# The quota, as in etcd: the size of all current and historical values, plus `CHANGE_CHARS` for each.
+# The quota, as in etcd: the size of all current and historical values, plus `CHANGE_OVERHEAD_CHARS` for each.
 STORE_CHARS_MAX: Final = 64 * 1024 * 1024
 # The size at which the older half of the history is compacted: about 25,000 small writes.
 HISTORY_CHARS_MAX: Final = 4 * 1024 * 1024
@@ -59,7 +59,7 @@ class Keyspace:
     def __len__(self) -> int:
         return len(self._items)
 
-    def fail(self, error: str) -> Reply:
+    def build_failure(self, error: str) -> Reply:
         """Build a "fail" reply with `error` and the current revision."""
         return Reply("fail", None, self.revision, error=error)
 
@@ -71,7 +71,7 @@ class Keyspace:
     def get(self, key: str, revision: int = 0) -> Reply:
         """Read `key` at `revision` (0 for the latest). The reply's value is None if the key does not exist."""
         if reason := self.revision_error(revision):
-            return self.fail(reason)
+            return self.build_failure(reason)
         item = self._items.get(key)
         if 0 < revision < self.revision:
             item = self.history.replaced_since(revision, *span.of_key(key)).get(key, item)
@@ -81,7 +81,7 @@ class Keyspace:
         """Return the existing keys in [first, end), sorted."""
         if self._sorted_keys is None:
             self._sorted_keys = sorted(self._items)
-        start, stop = span.slice_of(self._sorted_keys, first, end)
+        start, stop = span.slice_bounds(self._sorted_keys, first, end)
         return self._sorted_keys[start:stop]
 
     def scan(self, prefix: str, limit: int) -> Reply:
@@ -92,10 +92,10 @@ class Keyspace:
             found.append((key, self._items[key].value))
             size += len(key) + len(found[-1][1])
             if size > REPLY_CHARS_MAX:
-                return self.fail(f"scan exceeds {REPLY_CHARS_MAX} characters: use a longer prefix")
+                return self.build_failure(f"scan exceeds {REPLY_CHARS_MAX} characters: use a longer prefix")
         return Reply("ok", None, self.revision, items=tuple(found))
 
-    def page(self, request: Range, chars_max: int) -> Reply:
+    def read_page(self, request: Range, chars_max: int) -> Reply:
         """Read as much of a range as its limit and `chars_max` allow. The caller must check the revision first."""
         keys = self.keys(request.first, request.end)
         previous = {}
@@ -115,8 +115,8 @@ class Keyspace:
     def revision_error(self, revision: int) -> str:
         """Return the reason why `revision` (0 for the latest) cannot be read, or "" if it can."""
         if revision > self.revision:
-            return FUTURE
-        return COMPACTED if 0 < revision < self.history.compacted else ""
+            return FUTURE_REVISION
+        return COMPACTED if 0 < revision < self.history.compacted_revision else ""
 
     # ---- changes ----------------------------------------------------------------------------------------------------
 
@@ -138,7 +138,7 @@ class Keyspace:
         history = self.history
         history.changes.append(changed)
         history.replaced.append(item)
-        self._size_chars += len(value) + CHANGE_CHARS
+        self._size_chars += len(value) + CHANGE_OVERHEAD_CHARS
 
     def remove(self, key: str, revision: int) -> bool:
         """Delete `key` at `revision`. Return False, changing nothing, if it does not exist."""
@@ -152,7 +152,7 @@ class Keyspace:
         self.revision = revision
         self.history.changes.append(KeyValue(key, "", 0, revision, 0))
         self.history.replaced.append(item)
-        self._size_chars += CHANGE_CHARS
+        self._size_chars += CHANGE_OVERHEAD_CHARS
         return True
 
     def _remove_all(self, keys: list[str]) -> int:
@@ -164,9 +164,9 @@ class Keyspace:
         """Return the reason to reject a put with `lease` (0 for none), or "". This may compact the history."""
         if lease and lease not in self.leases:
             return NO_LEASE
-        return NO_SPACE if self._size_chars > self._compact_at_chars and not self._make_room() else ""
+        return NO_SPACE if self._size_chars > self._compact_at_chars and not self._compact_to_fit_quota() else ""
 
-    def _make_room(self) -> bool:
+    def _compact_to_fit_quota(self) -> bool:
         """Compact the older half of the history, or all of it if necessary. Return whether the quota is met."""
         self._compact_history(self.history.middle_revision())
         if self._size_chars > self._chars_max:
@@ -179,15 +179,15 @@ class Keyspace:
 
     # ---- snapshots --------------------------------------------------------------------------------------------------
 
-    def base(self) -> list[KeyValue]:
+    def keys_at_compaction(self) -> list[KeyValue]:
         """Return the keys as of the last compaction, sorted. Together with the history they form the whole state."""
         previous = {**self._items, **self.history.values_before_changes()}
         return [item for item in map(previous.__getitem__, sorted(previous)) if item is not None]
 
-    def replay(self, base: Sequence[KeyValue], changes: Sequence[KeyValue]) -> None:
+    def restore(self, base: Sequence[KeyValue], changes: Sequence[KeyValue]) -> None:
         """Restore the keys and history from `base` and later `changes`. Raise `ProtocolError` if they conflict."""
         items = {item.key: item for item in base}
-        last_revision = self.history.compacted
+        last_revision = self.history.compacted_revision
         for change in changes:
             item = items.pop(change.key, None)
             if not (last_revision <= change.mod_revision <= self.revision and _is_valid_next_change(change, item)):

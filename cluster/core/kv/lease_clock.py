@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from cluster.core.kv.ops import Stamped, Timed, encode_write
+from cluster.core.kv.ops import Stamped, TimedWrite, encode_write
 from cluster.core.types import MS, SECOND, Micros
 
 # Retry interval for a timestamp proposal that was rejected, for example during a leadership transfer.
@@ -46,7 +46,7 @@ class LeaseClock:
             self._offset_us = store.time_us - now
         return now + self._offset_us
 
-    def stamp(self, write: Timed, now: Micros, store: TimedStore) -> bytes:
+    def encode_with_timestamp(self, write: TimedWrite, now: Micros, store: TimedStore) -> bytes:
         """Encode a time-dependent write and the lease time as the data of a log entry."""
         return encode_write(Stamped(self.read(now, store), write))
 

@@ -1,6 +1,6 @@
 """The key-value store's leases: time-to-live handles whose keys are deleted unless a client keeps renewing them.
 
-A `lease` parameter is a lease ID. All times are *lease time*: timestamps that the leader records in the log for expiry.
+All times are *lease time*: timestamps that the leader records in the log for expiry.
 
 Invariants (`lease_clock` enforces the first two):
 - Replicas expire leases by the timestamps in the log, never by their own clocks.
@@ -35,8 +35,8 @@ class Leases:
         self._leases: dict[int, Lease] = {}
         self._earliest_us: Micros | None = None  # a lower bound on the earliest deadline
 
-    def __contains__(self, lease: int) -> bool:
-        return lease in self._leases
+    def __contains__(self, lease_id: int) -> bool:
+        return lease_id in self._leases
 
     def __len__(self) -> int:
         return len(self._leases)
@@ -45,44 +45,44 @@ class Leases:
         """Return all leases, sorted by id."""
         return sorted(self._leases.items())
 
-    def find(self, lease: int) -> Lease | None:
-        return self._leases.get(lease)
+    def find(self, lease_id: int) -> Lease | None:
+        return self._leases.get(lease_id)
 
-    def put(self, lease: int, ttl_us: Micros, deadline_us: Micros) -> Lease:
-        """Create the lease with the ID `lease`, without keys, and return it."""
-        self._leases[lease] = granted = Lease(ttl_us, deadline_us)
+    def add(self, lease_id: int, ttl_us: Micros, deadline_us: Micros) -> Lease:
+        """Create the lease with the ID `lease_id`, without keys, and return it."""
+        self._leases[lease_id] = granted = Lease(ttl_us, deadline_us)
         self._earliest_us = min(self._earliest_us or deadline_us, deadline_us)
         return granted
 
-    def renew(self, lease: int, now_us: Micros) -> Lease | None:
+    def renew(self, lease_id: int, now_us: Micros) -> Lease | None:
         """Reset a lease to its full TTL and return it, or return None if it does not exist."""
-        record = self._leases.get(lease)
+        record = self._leases.get(lease_id)
         if record is not None:
             record.deadline_us = now_us + record.ttl_us
         return record
 
-    def end(self, lease: int) -> list[str]:
+    def remove(self, lease_id: int) -> list[str]:
         """Remove a lease and return its keys, sorted, for the caller to delete."""
-        return sorted(self._leases.pop(lease).keys)
+        return sorted(self._leases.pop(lease_id).keys)
 
-    def attach(self, lease: int, key: str) -> None:
-        self._leases[lease].keys[key] = None
+    def attach(self, lease_id: int, key: str) -> None:
+        self._leases[lease_id].keys[key] = None
 
-    def detach(self, lease: int, key: str) -> None:
+    def detach(self, lease_id: int, key: str) -> None:
         """Detach a key that was overwritten or deleted. The lease may already have been removed."""
-        if record := self._leases.get(lease):
+        if record := self._leases.get(lease_id):
             record.keys.pop(key, None)
 
-    def due(self, now_us: Micros) -> list[int]:
+    def expired_ids(self, now_us: Micros) -> list[int]:
         """Return the ids of the expired leases, sorted by deadline and then by id."""
         if self._earliest_us is None or now_us < self._earliest_us:
             return []
         expired = sorted(
-            (record.deadline_us, lease) for lease, record in self._leases.items() if record.deadline_us <= now_us
+            (record.deadline_us, lease_id) for lease_id, record in self._leases.items() if record.deadline_us <= now_us
         )
-        return [lease for _, lease in expired]
+        return [lease_id for _, lease_id in expired]
 
-    def earliest_us(self, now_us: Micros) -> Micros | None:
+    def next_expiry_us(self, now_us: Micros) -> Micros | None:
         """Return a lower bound on the next deadline. It is recomputed exactly whenever `now_us` reaches it."""
         if self._earliest_us is not None and self._earliest_us <= now_us:
             self._earliest_us = min((record.deadline_us for record in self._leases.values()), default=None)

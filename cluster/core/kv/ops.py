@@ -18,13 +18,14 @@ from cluster.core.types import Micros, NodeId
 
 # Error strings that clients may match on. They use etcd's wording where etcd has an equivalent.
 COMPACTED = "required revision has been compacted"
-FUTURE = "required revision is a future revision"
+FUTURE_REVISION = "required revision is a future revision"
 NO_LEASE = "requested lease not found"
 NO_SESSION = "session expired or never opened"
 NO_SPACE = "database space exceeded"
 SLOW_WATCHER = "watch canceled: the client has too many unacknowledged batches"
 
-LINEARIZABLE, LEASE, SERIALIZABLE = MODES = "linearizable", "lease", "serializable"
+# The consistency modes of a read. `Get` describes them.
+LINEARIZABLE, LEASE, SERIALIZABLE = READ_MODES = "linearizable", "lease", "serializable"
 
 
 # ---- keys and values ------------------------------------------------------------------------------------------------
@@ -170,12 +171,12 @@ Write = Put | Delete | DeleteRange | Cas | Txn | Grant | KeepAlive | Revoke
 class InSession(msgspec.Struct, frozen=True, array_like=True, tag="once", gc=False):
     """A write that is applied at most once, however often it is sent. `sequence` identifies it within the session.
 
-    `unanswered` is the lowest sequence number that the client still waits for. The store can drop earlier replies.
+    `first_pending` is the lowest sequence number that the client still waits for. The store can drop earlier replies.
     """
 
     session: int
     sequence: int
-    unanswered: int
+    first_pending: int
     write: Write
 
 
@@ -208,17 +209,17 @@ class Unwatch(msgspec.Struct, frozen=True, array_like=True, tag="unwatch", gc=Fa
 Read = Get | Scan | Range | TimeToLive
 SessionWrite = OpenSession | KeepSession | CloseSession | InSession
 # The operations that go through the Raft log.
-Submitted = Write | Compact | SessionWrite
+LoggedOperation = Write | Compact | SessionWrite
 WatchRequest = Watch | Acknowledge | Unwatch
-Operation = Read | Submitted | WatchRequest
+Operation = Read | LoggedOperation | WatchRequest
 
 # For `isinstance`, which is several times faster with a tuple than with a union.
 READS = (Get, Scan, Range, TimeToLive)
 WATCH_REQUESTS = (Watch, Acknowledge, Unwatch)
-UNTIMED = (Put, Cas, Delete, DeleteRange, Txn, Compact)  # the writes that need no timestamp
+UNTIMED_WRITES = (Put, Cas, Delete, DeleteRange, Txn, Compact)  # the writes that need no timestamp
 
 # Writes whose effect depends on time. The leader wraps them in `Stamped`.
-Timed = Grant | KeepAlive | Revoke | SessionWrite
+TimedWrite = Grant | KeepAlive | Revoke | SessionWrite
 
 
 class Stamped(msgspec.Struct, frozen=True, array_like=True, tag="at", gc=False):
@@ -230,10 +231,10 @@ class Stamped(msgspec.Struct, frozen=True, array_like=True, tag="at", gc=False):
     """
 
     at_us: Micros
-    write: Timed | None = None
+    write: TimedWrite | None = None
 
 
-Command = Submitted | Stamped
+Command = LoggedOperation | Stamped
 
 # Encodes a command as the data of a log entry. Equal commands produce equal bytes.
 encode_write: Callable[[Command], bytes] = msgspec.msgpack.Encoder().encode
@@ -277,23 +278,23 @@ class Page(msgspec.Struct, frozen=True, array_like=True, tag="page", gc=False):
     count: int
 
 
-class Branch(msgspec.Struct, frozen=True, array_like=True, tag="branch", gc=False):
+class TxnResponse(msgspec.Struct, frozen=True, array_like=True, tag="branch", gc=False):
     """The result of a `Txn`: whether all comparisons were true, and a reply for each step that was executed."""
 
     succeeded: bool
     replies: tuple[Reply, ...]
 
 
-class Leased(msgspec.Struct, frozen=True, array_like=True, tag="leased", gc=False):
+class LeaseInfo(msgspec.Struct, frozen=True, array_like=True, tag="leased", gc=False):
     """A lease and its remaining time. A reply to `TimeToLive` also lists a limited number of its keys."""
 
     lease: int
     ttl_us: Micros
-    left_us: Micros
+    remaining_us: Micros
     keys: tuple[str, ...] = ()
 
 
-class Opened(msgspec.Struct, frozen=True, array_like=True, tag="opened", gc=False):
+class SessionOpened(msgspec.Struct, frozen=True, array_like=True, tag="opened", gc=False):
     """The result of `OpenSession`: the id of the new session."""
 
     session: int
@@ -311,7 +312,7 @@ class Changes(msgspec.Struct, frozen=True, array_like=True, tag="changes", gc=Fa
     changes: tuple[KeyValue, ...]
 
 
-Body = Page | Branch | Leased | Opened | Deleted | Changes
+ReplyBody = Page | TxnResponse | LeaseInfo | SessionOpened | Deleted | Changes
 
 
 class Reply(msgspec.Struct, frozen=True, array_like=True, tag="rep", gc=False):
@@ -334,4 +335,4 @@ class Reply(msgspec.Struct, frozen=True, array_like=True, tag="rep", gc=False):
     error: str = ""
     leader: NodeId | None = None
     items: tuple[tuple[str, str], ...] = ()
-    body: Body | None = None
+    body: ReplyBody | None = None

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import msgspec
 
-from cluster.core.kv.ops import InSession, Opened, OpenSession, Reply, Write
+from cluster.core.kv.ops import InSession, OpenSession, Reply, SessionOpened, Write
 from cluster.core.policy import ClientPolicy
 
 # The minimum number of attempts with `retry_without_session`.
@@ -51,7 +51,7 @@ class RetrySession:
 
     def handle_open_reply(self, reply: Reply) -> bool:
         """Process the reply to `open_session_request`, and return whether a session is open."""
-        if reply.outcome == "ok" and isinstance(reply.body, Opened):
+        if reply.outcome == "ok" and isinstance(reply.body, SessionOpened):
             self.session = reply.body.session
             self._next_sequence = 1
             self._outstanding.clear()
@@ -73,8 +73,8 @@ class RetrySession:
         """Return the request to send for any attempt of this write."""
         if not numbered.session:
             return numbered.write
-        unanswered = min(self._outstanding) if numbered.session == self.session else numbered.number
-        return InSession(numbered.session, numbered.number, min(unanswered, numbered.number), numbered.write)
+        first_pending = min(self._outstanding) if numbered.session == self.session else numbered.number
+        return InSession(numbered.session, numbered.number, min(first_pending, numbered.number), numbered.write)
 
     def finish(self, numbered: NumberedWrite) -> None:
         """Mark a write as finished, because its outcome is known or the client has given up."""

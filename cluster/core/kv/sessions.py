@@ -14,31 +14,31 @@ from collections.abc import Callable
 
 import msgspec
 
-from cluster.core.kv.ops import NO_SESSION, Branch, InSession, Page, Reply, Write
+from cluster.core.kv.ops import NO_SESSION, InSession, Page, Reply, TxnResponse, Write
 from cluster.core.types import SECOND, Micros
 
 SESSIONS_MAX = 1_024
 # An idle client sends `KeepSession` well within this time.
 SESSION_TTL_US: Micros = 60 * SECOND
 # Limit on the total size of cached replies. Beyond it, whole sessions are evicted so that the others stay exact.
-REPLIES_CHARS_MAX = 8 * 1024 * 1024
-_REPLY_CHARS = 200  # estimated overhead per reply
+REPLY_CACHE_CHARS_MAX = 8 * 1024 * 1024
+_REPLY_OVERHEAD_CHARS = 200  # estimated overhead per reply
 
 
 class Session(msgspec.Struct):
     """One client session.
 
     Attributes:
-        active_us: The time of its last activity.
-        active_index: The log index of its last activity.
-        unanswered: The lowest sequence number whose reply the client may still need.
-        replies: The cached replies from `unanswered` on, by sequence number.
+        last_active_us: The time of its last activity.
+        last_active_index: The log index of its last activity.
+        first_pending: The lowest sequence number whose reply the client may still need.
+        replies: The cached replies from `first_pending` on, by sequence number.
         chars: The estimated size of `replies`.
     """
 
-    active_us: Micros
-    active_index: int
-    unanswered: int = 1
+    last_active_us: Micros
+    last_active_index: int
+    first_pending: int = 1
     replies: dict[int, Reply] = msgspec.field(default_factory=dict)
     chars: int = 0
 
@@ -59,76 +59,80 @@ class Sessions:
         """Return all sessions, sorted by id."""
         return sorted(self._sessions.items())
 
-    def put(self, session: int, state: Session) -> None:
+    def add(self, session_id: int, session: Session) -> None:
         """Add a session, evicting the least recently used one if the limit is reached."""
         while len(self._sessions) >= SESSIONS_MAX:
-            self.end(self._least_recently_used())
-        self._sessions[session] = state
-        self._chars += state.chars
+            self.remove(self._least_recently_used())
+        self._sessions[session_id] = session
+        self._chars += session.chars
 
-    def touch(self, session: int, now_us: Micros, index: int) -> Session | None:
+    def touch(self, session_id: int, now_us: Micros, index: int) -> Session | None:
         """Record activity in a session and return it, or return None if it does not exist."""
-        state = self._sessions.get(session)
-        if state is not None:
-            state.active_us = now_us
-            state.active_index = index
-        return state
+        session = self._sessions.get(session_id)
+        if session is not None:
+            session.last_active_us = now_us
+            session.last_active_index = index
+        return session
 
-    def end(self, session: int) -> bool:
+    def remove(self, session_id: int) -> bool:
         """Remove a session, and return whether it existed."""
-        state = self._sessions.pop(session, None)
-        if state is not None:
-            self._chars -= state.chars
-        return state is not None
+        session = self._sessions.pop(session_id, None)
+        if session is not None:
+            self._chars -= session.chars
+        return session is not None
 
     def expire(self, now_us: Micros) -> None:
-        expired = [session for session, state in self._sessions.items() if state.active_us + SESSION_TTL_US <= now_us]
-        for session in expired:
-            self.end(session)
+        expired = [
+            session_id
+            for session_id, session in self._sessions.items()
+            if session.last_active_us + SESSION_TTL_US <= now_us
+        ]
+        for session_id in expired:
+            self.remove(session_id)
 
-    def earliest_us(self) -> Micros | None:
+    def next_expiry_us(self) -> Micros | None:
         """Return the time at which the next session expires if it stays idle."""
-        return min((state.active_us + SESSION_TTL_US for state in self._sessions.values()), default=None)
+        return min((session.last_active_us + SESSION_TTL_US for session in self._sessions.values()), default=None)
 
     def execute_once(self, request: InSession, now_us: Micros, index: int, perform: Callable[[Write], Reply]) -> Reply:
         """Execute a write through `perform`, or return its cached reply if it is a duplicate."""
-        state = self.touch(request.session, now_us, index)
-        if state is None:
+        session = self.touch(request.session, now_us, index)
+        if session is None:
             return Reply("unknown", error=NO_SESSION)
-        self._drop_acknowledged(state, request.unanswered)
-        if request.sequence < state.unanswered:
+        self._drop_acknowledged(session, request.first_pending)
+        if request.sequence < session.first_pending:
             return Reply("unknown", error="the client has said that it has this answer")
-        if (cached := state.replies.get(request.sequence)) is not None:
+        if (cached := session.replies.get(request.sequence)) is not None:
             return cached
         reply = perform(request.write)
-        self._cache_reply(state, request.sequence, reply)
+        self._cache_reply(session, request.sequence, reply)
         return reply
 
-    def _drop_acknowledged(self, state: Session, unanswered: int) -> None:
-        if unanswered > state.unanswered:
-            state.unanswered = unanswered
-            for sequence in [sequence for sequence in state.replies if sequence < unanswered]:
-                self._add_reply_chars(state, -reply_chars(state.replies.pop(sequence)))
+    def _drop_acknowledged(self, session: Session, first_pending: int) -> None:
+        if first_pending > session.first_pending:
+            session.first_pending = first_pending
+            for sequence in [sequence for sequence in session.replies if sequence < first_pending]:
+                self._add_reply_chars(session, -reply_chars(session.replies.pop(sequence)))
 
-    def _cache_reply(self, state: Session, sequence: int, reply: Reply) -> None:
-        state.replies[sequence] = reply
-        self._add_reply_chars(state, reply_chars(reply))
-        while self._chars > REPLIES_CHARS_MAX:
-            self.end(self._least_recently_used())
+    def _cache_reply(self, session: Session, sequence: int, reply: Reply) -> None:
+        session.replies[sequence] = reply
+        self._add_reply_chars(session, reply_chars(reply))
+        while self._chars > REPLY_CACHE_CHARS_MAX:
+            self.remove(self._least_recently_used())
 
-    def _add_reply_chars(self, state: Session, chars: int) -> None:
-        state.chars += chars
+    def _add_reply_chars(self, session: Session, chars: int) -> None:
+        session.chars += chars
         self._chars += chars
 
     def _least_recently_used(self) -> int:
-        return min(self._sessions, key=lambda session: self._sessions[session].active_index)
+        return min(self._sessions, key=lambda session_id: self._sessions[session_id].last_active_index)
 
 
 def reply_chars(reply: Reply) -> int:
     """Estimate the size of a cached reply in characters."""
-    chars = _REPLY_CHARS + len(reply.value or "") + len(reply.error)
-    if isinstance(reply.body, Branch):
+    chars = _REPLY_OVERHEAD_CHARS + len(reply.value or "") + len(reply.error)
+    if isinstance(reply.body, TxnResponse):
         chars += sum(map(reply_chars, reply.body.replies))
     elif isinstance(reply.body, Page):
-        chars += sum(_REPLY_CHARS + len(item.key) + len(item.value) for item in reply.body.items)
+        chars += sum(_REPLY_OVERHEAD_CHARS + len(item.key) + len(item.value) for item in reply.body.items)
     return chars

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 
-_LAST = 0x10FFFF
+_CODE_POINT_MAX = 0x10FFFF
 # Surrogates are not valid characters, so the successor of a code point skips them.
 _BEFORE_SURROGATES = 0xD7FF
 _AFTER_SURROGATES = 0xE000
@@ -20,21 +20,21 @@ def of_key(key: str) -> tuple[str, str]:
 
 def of_prefix(prefix: str) -> tuple[str, str | None]:
     """Return the range of all keys that start with `prefix`."""
-    kept = prefix.rstrip(chr(_LAST))
+    kept = prefix.rstrip(chr(_CODE_POINT_MAX))
     if not kept:
         return prefix, None
     return prefix, kept[:-1] + _successor(ord(kept[-1]))
 
 
-def _successor(point: int) -> str:
-    return chr(_AFTER_SURROGATES if point == _BEFORE_SURROGATES else point + 1)
+def _successor(code_point: int) -> str:
+    return chr(_AFTER_SURROGATES if code_point == _BEFORE_SURROGATES else code_point + 1)
 
 
 def contains(first: str, end: str | None, key: str) -> bool:
     return first <= key and (end is None or key < end)
 
 
-def slice_of(ordered: list[str], first: str, end: str | None) -> tuple[int, int]:
+def slice_bounds(sorted_keys: list[str], first: str, end: str | None) -> tuple[int, int]:
     """Return the start and stop positions of a range in a sorted list of keys."""
-    start = bisect_left(ordered, first)
-    return start, len(ordered) if end is None else max(start, bisect_left(ordered, end))
+    start = bisect_left(sorted_keys, first)
+    return start, len(sorted_keys) if end is None else max(start, bisect_left(sorted_keys, end))

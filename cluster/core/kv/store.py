@@ -20,7 +20,7 @@ from cluster.core.kv.keyspace import REPLY_CHARS_MAX, STORE_CHARS_MAX, Keyspace
 from cluster.core.kv.leases import LEASES_MAX
 from cluster.core.kv.ops import (
     COMPACTED,
-    FUTURE,
+    FUTURE_REVISION,
     NO_LEASE,
     NO_SESSION,
     Cas,
@@ -35,8 +35,7 @@ from cluster.core.kv.ops import (
     InSession,
     KeepAlive,
     KeepSession,
-    Leased,
-    Opened,
+    LeaseInfo,
     OpenSession,
     Put,
     Range,
@@ -44,23 +43,24 @@ from cluster.core.kv.ops import (
     Reply,
     Revoke,
     Scan,
+    SessionOpened,
     Stamped,
-    Timed,
+    TimedWrite,
     TimeToLive,
     Txn,
     decode_command,
 )
 from cluster.core.kv.sessions import Session, Sessions
-from cluster.core.kv.txn import transact
+from cluster.core.kv.txn import execute_transaction
 from cluster.core.kv.validation import validation_error
 from cluster.core.types import KEY_BYTES_MAX, Micros
 
 # The maximum number of keys that a reply to `TimeToLive` lists.
-LEASE_KEYS_SHOWN = 1_000
+LEASE_KEYS_LISTED_MAX = 1_000
 
 
-# Every replica reports its digest (a *mark*) at each log index that is a multiple of this, for a checker to compare.
-MARK_EVERY = 16
+# Every replica reports its digest at each log index that is a multiple of this, for a checker to compare.
+DIGEST_INTERVAL_ENTRIES = 16
 # The value of Raft's `EntryKind.COMMAND`. The store treats entries of any other kind as no-ops.
 COMMAND = 1
 
@@ -101,11 +101,11 @@ class Store(Keyspace):
         return self.apply_all(index, (_SingleEntry(term, kind, data),))[0]
 
     def apply_all(
-        self, first: int, entries: Sequence[LogEntry], marks: list[tuple[int, int, int]] | None = None
+        self, first: int, entries: Sequence[LogEntry], digests: list[tuple[int, int, int]] | None = None
     ) -> list[Reply]:
         """Apply consecutive entries and return a reply for each. `first` must be `applied + 1`.
 
-        Append (index, term, digest) to `marks` for every index that is a multiple of `MARK_EVERY`.
+        Append (index, term, digest) to `digests` for every index that is a multiple of `DIGEST_INTERVAL_ENTRIES`.
         """
         if first != self.applied + 1:
             raise InvariantViolation("entries apply in order, once", f"got entry {first} after applying {self.applied}")
@@ -118,12 +118,12 @@ class Store(Keyspace):
             self.applied = index
             # The index need not be hashed, because the position in the chain implies it.
             self.digest = digest = crc32(data, (digest * 31 + entry.term * 257 + entry.kind + 1) & 0xFFFF_FFFF)
-            if not index % MARK_EVERY and marks is not None:
-                marks.append((index, entry.term, digest))
+            if not index % DIGEST_INTERVAL_ENTRIES and digests is not None:
+                digests.append((index, entry.term, digest))
             try:
                 command = decode(data) if data else None
             except UNDECODABLE as error:
-                add_reply(self.fail(f"log entry is not a valid write: {error}"))
+                add_reply(self.build_failure(f"log entry is not a valid write: {error}"))
                 continue
             # Fast path: a put this short cannot exceed any limit, so it needs no validation.
             if (
@@ -143,10 +143,10 @@ class Store(Keyspace):
         if command is None:
             return Reply("ok", None, self.revision)
         if reason := validation_error(command):
-            return self.fail(reason)
+            return self.build_failure(reason)
         return self._execute(command)
 
-    def _execute(self, command: Command | Timed) -> Reply:
+    def _execute(self, command: Command | TimedWrite) -> Reply:
         return _COMMANDS[type(command)](self, command)
 
     def _fail(self, error: str) -> Reply:
@@ -154,7 +154,7 @@ class Store(Keyspace):
 
     def _put(self, put: Put) -> Reply:
         if (self._size_chars > self._compact_at_chars or put.lease) and (reason := self.write_error(put.lease)):
-            return self.fail(reason)
+            return self.build_failure(reason)
         revision = self.revision + 1
         self.write(put.key, put.value, put.lease, revision)
         return Reply("ok", None, revision)
@@ -178,60 +178,62 @@ class Store(Keyspace):
         return Reply("ok", None, self.revision, body=Deleted(count))
 
     def _compact(self, compact: Compact) -> Reply:
-        if compact.revision <= self.history.compacted:
-            return self.fail(COMPACTED)
+        if compact.revision <= self.history.compacted_revision:
+            return self.build_failure(COMPACTED)
         if compact.revision > self.revision:
-            return self.fail(FUTURE)
+            return self.build_failure(FUTURE_REVISION)
         self._compact_history(compact.revision)
         return Reply("ok", None, self.revision)
 
     # ---- leases and sessions ----------------------------------------------------------------------------------------
 
-    def _stamped(self, stamped: Stamped) -> Reply:
+    def _execute_stamped(self, stamped: Stamped) -> Reply:
         """Advance the lease time, expire the due leases and sessions, and then execute the write, if there is one."""
         self.time_us = max(self.time_us, stamped.at_us)
-        for lease in self.leases.due(self.time_us):
-            self._remove_all(self.leases.end(lease))
+        for lease in self.leases.expired_ids(self.time_us):
+            self._remove_all(self.leases.remove(lease))
         self.sessions.expire(self.time_us)
         return Reply("ok", None, self.revision) if stamped.write is None else self._execute(stamped.write)
 
     def due_us(self) -> Micros | None:
         """Return the lease time of the next possible lease or session expiry, when the leader proposes a timestamp."""
         deadlines = [
-            due for due in (self.leases.earliest_us(self.time_us), self.sessions.earliest_us()) if due is not None
+            due for due in (self.leases.next_expiry_us(self.time_us), self.sessions.next_expiry_us()) if due is not None
         ]
         return min(deadlines, default=None)
 
     def _grant(self, grant: Grant) -> Reply:
         if len(self.leases) >= LEASES_MAX:
-            return self.fail(f"more than {LEASES_MAX} leases")
+            return self.build_failure(f"more than {LEASES_MAX} leases")
         # The entry's index serves as a unique lease id.
-        self.leases.put(self.applied, grant.ttl_us, self.time_us + grant.ttl_us)
-        return Reply("ok", None, self.revision, body=Leased(self.applied, grant.ttl_us, grant.ttl_us))
+        self.leases.add(self.applied, grant.ttl_us, self.time_us + grant.ttl_us)
+        return Reply("ok", None, self.revision, body=LeaseInfo(self.applied, grant.ttl_us, grant.ttl_us))
 
     def _keep_alive(self, keep: KeepAlive) -> Reply:
         lease = self.leases.renew(keep.lease, self.time_us)
         if lease is None:
-            return self.fail(NO_LEASE)
-        return Reply("ok", None, self.revision, body=Leased(keep.lease, lease.ttl_us, lease.ttl_us))
+            return self.build_failure(NO_LEASE)
+        return Reply("ok", None, self.revision, body=LeaseInfo(keep.lease, lease.ttl_us, lease.ttl_us))
 
     def _revoke(self, revoke: Revoke) -> Reply:
         if revoke.lease not in self.leases:
-            return self.fail(NO_LEASE)
-        return self._remove_keys(self.leases.end(revoke.lease))
+            return self.build_failure(NO_LEASE)
+        return self._remove_keys(self.leases.remove(revoke.lease))
 
     def _open_session(self, _: OpenSession) -> Reply:
-        self.sessions.put(self.applied, Session(self.time_us, self.applied))
-        return Reply("ok", None, self.revision, body=Opened(self.applied))
+        self.sessions.add(self.applied, Session(self.time_us, self.applied))
+        return Reply("ok", None, self.revision, body=SessionOpened(self.applied))
 
     def _keep_session(self, keep: KeepSession) -> Reply:
         alive = self.sessions.touch(keep.session, self.time_us, self.applied) is not None
-        return Reply("ok", None, self.revision) if alive else self.fail(NO_SESSION)
+        return Reply("ok", None, self.revision) if alive else self.build_failure(NO_SESSION)
 
     def _close_session(self, close: CloseSession) -> Reply:
-        return Reply("ok", None, self.revision) if self.sessions.end(close.session) else self.fail(NO_SESSION)
+        return (
+            Reply("ok", None, self.revision) if self.sessions.remove(close.session) else self.build_failure(NO_SESSION)
+        )
 
-    def _in_session(self, request: InSession) -> Reply:
+    def _execute_in_session(self, request: InSession) -> Reply:
         return self.sessions.execute_once(request, self.time_us, self.applied, self._execute)
 
     # ---- reads ------------------------------------------------------------------------------------------------------
@@ -244,23 +246,23 @@ class Store(Keyspace):
             return self.scan(read.prefix, read.limit)
         if isinstance(read, Range):
             if reason := self.revision_error(read.revision):
-                return self.fail(reason)
-            return self.page(read, REPLY_CHARS_MAX)
+                return self.build_failure(reason)
+            return self.read_page(read, REPLY_CHARS_MAX)
         return self._time_to_live(read, now_us)
 
     def _time_to_live(self, request: TimeToLive, now_us: Micros) -> Reply:
         lease = self.leases.find(request.lease)
         if lease is None:
-            return self.fail(NO_LEASE)
+            return self.build_failure(NO_LEASE)
         left_us = max(0, lease.deadline_us - max(now_us, self.time_us))
-        keys = tuple(sorted(lease.keys)[:LEASE_KEYS_SHOWN])
-        return Reply("ok", None, self.revision, body=Leased(request.lease, lease.ttl_us, left_us, keys))
+        keys = tuple(sorted(lease.keys)[:LEASE_KEYS_LISTED_MAX])
+        return Reply("ok", None, self.revision, body=LeaseInfo(request.lease, lease.ttl_us, left_us, keys))
 
     # ---- snapshots --------------------------------------------------------------------------------------------------
 
     def dump(self) -> bytes:
         """Serialize the store for `load`. Stores that have applied the same entries produce the same bytes."""
-        return image.to_bytes(self._image())
+        return image.to_bytes(self._build_image())
 
     @classmethod
     def load(cls, data: bytes | bytearray | memoryview) -> Store:
@@ -269,7 +271,7 @@ class Store(Keyspace):
         store._restore_image(image.from_bytes(data))
         return store
 
-    def _image(self) -> image.Image:
+    def _build_image(self) -> image.Image:
         history = self.history
         return image.Image(
             image.IMAGE_VERSION,
@@ -278,11 +280,11 @@ class Store(Keyspace):
                 self.revision,
                 self.digest,
                 self.time_us,
-                history.compacted,
-                history.dropped,
+                history.compacted_revision,
+                history.discarded_count,
                 self._compact_at_chars,
             ),
-            tuple(self.base()),
+            tuple(self.keys_at_compaction()),
             tuple(history.changes),
             tuple(image.LeaseImage(lease, state.ttl_us, state.deadline_us) for lease, state in self.leases.items()),
             tuple(image.SessionImage.from_session(session, state) for session, state in self.sessions.items()),
@@ -296,13 +298,13 @@ class Store(Keyspace):
         self.digest = counters.digest
         self.time_us = counters.time_us
         self._compact_at_chars = counters.compact_at_chars
-        history.compacted = counters.compacted
-        history.dropped = counters.dropped
+        history.compacted_revision = counters.compacted_revision
+        history.discarded_count = counters.discarded_count
         for lease in snapshot.leases:
-            self.leases.put(lease.lease, lease.ttl_us, lease.deadline_us)
-        self.replay(snapshot.base, snapshot.changes)
+            self.leases.add(lease.lease, lease.ttl_us, lease.deadline_us)
+        self.restore(snapshot.base, snapshot.changes)
         for session in snapshot.sessions:
-            self.sessions.put(session.session, session.state())
+            self.sessions.add(session.session, session.to_session())
 
 
 _COMMANDS: dict[type, Callable[[Store, Any], Reply]] = {
@@ -310,14 +312,14 @@ _COMMANDS: dict[type, Callable[[Store, Any], Reply]] = {
     Delete: Store._delete,
     DeleteRange: Store._delete_range,
     Cas: Store._cas,
-    Txn: transact,
+    Txn: execute_transaction,
     Compact: Store._compact,
-    Stamped: Store._stamped,
+    Stamped: Store._execute_stamped,
     Grant: Store._grant,
     KeepAlive: Store._keep_alive,
     Revoke: Store._revoke,
     OpenSession: Store._open_session,
     KeepSession: Store._keep_session,
     CloseSession: Store._close_session,
-    InSession: Store._in_session,
+    InSession: Store._execute_in_session,
 }

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from cluster.core.kv.keyspace import REPLY_CHARS_MAX, Keyspace
-from cluster.core.kv.ops import Branch, Compare, Delete, Deleted, KeyValue, Page, Put, Range, Reply, Txn, TxnStep
+from cluster.core.kv.ops import Compare, Delete, Deleted, KeyValue, Page, Put, Range, Reply, Txn, TxnResponse, TxnStep
 
 _ABSENT = KeyValue("", "", 0, 0, 0)
 _TARGETS: dict[str, Callable[[KeyValue], int]] = {
@@ -22,12 +22,12 @@ _TARGETS: dict[str, Callable[[KeyValue], int]] = {
 }
 
 
-def transact(store: Keyspace, txn: Txn) -> Reply:
+def execute_transaction(store: Keyspace, txn: Txn) -> Reply:
     """Execute a transaction that has passed `validation.validation_error`."""
     succeeded = all(is_comparison_true(compare, store.find(compare.key)) for compare in txn.compares)
     steps = txn.then if succeeded else txn.otherwise
     if reason := _precheck_steps(store, steps):
-        return store.fail(reason)
+        return store.build_failure(reason)
     revision = store.revision + 1
     replies: list[Reply] = []
     budget_chars = REPLY_CHARS_MAX
@@ -36,7 +36,7 @@ def transact(store: Keyspace, txn: Txn) -> Reply:
         if isinstance(reply.body, Page):
             budget_chars -= sum(len(item.key) + len(item.value) for item in reply.body.items)
         replies.append(reply)
-    return Reply("ok", None, store.revision, body=Branch(succeeded, tuple(replies)))
+    return Reply("ok", None, store.revision, body=TxnResponse(succeeded, tuple(replies)))
 
 
 def is_comparison_true(compare: Compare, item: KeyValue | None) -> bool:
@@ -67,7 +67,7 @@ def _execute_step(store: Keyspace, step: TxnStep, revision: int, budget_chars: i
         store.write(step.key, step.value, step.lease, revision)
         return Reply("ok", None, revision)
     if isinstance(step, Range):
-        return store.page(step, budget_chars)
+        return store.read_page(step, budget_chars)
     keys = [step.key] if isinstance(step, Delete) else store.keys(step.first, step.end)
     count = sum(store.remove(key, revision) for key in keys)
     return Reply("ok", None, store.revision, body=Deleted(count))

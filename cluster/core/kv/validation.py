@@ -11,7 +11,7 @@ from typing import Any
 
 from cluster.core.kv import span
 from cluster.core.kv.ops import (
-    MODES,
+    READ_MODES,
     Acknowledge,
     Cas,
     CloseSession,
@@ -50,17 +50,17 @@ LEASE_TTL_MAX_US: Micros = 24 * 3_600 * SECOND
 # Maximum outstanding writes per session, and therefore the maximum number of cached replies.
 SESSION_WINDOW = 128
 # Upper bound on revisions, ids and times, so that their sums still fit in a snapshot's integers.
-_COUNT_MAX = 1 << 62
+_INTEGER_MAX = 1 << 62
 # The lengths, in characters, that are certain to fit the byte limits: a character takes at most four bytes in UTF-8.
-_SHORT_KEY = KEY_BYTES_MAX // 4
-_SHORT_VALUE = VALUE_BYTES_MAX // 4
+_SAFE_KEY_CHARS = KEY_BYTES_MAX // 4
+_SAFE_VALUE_CHARS = VALUE_BYTES_MAX // 4
 _TARGETS = ("value", "version", "create", "mod", "lease")
 _RELATIONS = ("=", "!=", "<", ">")
 
 
 def is_small_put(put: Put) -> bool:
     """Return whether `put` can skip validation: it has no lease, and is within the limits whatever its characters."""
-    return len(put.key) <= _SHORT_KEY and len(put.value) <= _SHORT_VALUE and not put.lease
+    return len(put.key) <= _SAFE_KEY_CHARS and len(put.value) <= _SAFE_VALUE_CHARS and not put.lease
 
 
 def validation_error(operation: Operation | Command) -> str:
@@ -118,9 +118,9 @@ def _check_grant(grant: Grant) -> str:
 
 
 def _check_in_session(request: InSession) -> str:
-    if not 1 <= request.unanswered <= request.sequence <= _COUNT_MAX:
+    if not 1 <= request.first_pending <= request.sequence <= _INTEGER_MAX:
         return "session sequence number must be at least 1, and not below that of the oldest pending write"
-    if request.sequence - request.unanswered >= SESSION_WINDOW:
+    if request.sequence - request.first_pending >= SESSION_WINDOW:
         return f"too many pending writes in the session (maximum {SESSION_WINDOW})"
     return validation_error(request.write)
 
@@ -134,11 +134,11 @@ def _check_span(request: DeleteRange | Range | Watch) -> str:
 
 
 def _check_mode(mode: str) -> str:
-    return "" if mode in MODES else f"read mode must be {', '.join(MODES[:-1])} or {MODES[-1]}"
+    return "" if mode in READ_MODES else f"read mode must be {', '.join(READ_MODES[:-1])} or {READ_MODES[-1]}"
 
 
 def _check_number(number: int, field: str) -> str:
-    return "" if 0 <= number <= _COUNT_MAX else f"{field} must be from 0 to {_COUNT_MAX}"
+    return "" if 0 <= number <= _INTEGER_MAX else f"{field} must be from 0 to {_INTEGER_MAX}"
 
 
 # ---- transactions ---------------------------------------------------------------------------------------------------

@@ -5,7 +5,8 @@ still be sent to it. Each acknowledged batch returns one credit.
 
 Invariants:
 - A watcher receives every change in its range from its start revision on exactly once, or is cancelled with a reason.
-- A watcher is only a cursor into the change history, and has no buffer. At most `CREDIT` batches are unacknowledged.
+- A watcher is only a cursor into the change history, and has no buffer.
+- At most `INITIAL_CREDIT` batches are unacknowledged.
 - A watch is cancelled if it has no credit for more than `LAG_REVISIONS_MAX` revisions, or its next change is compacted.
 - Watchers see only applied, and therefore committed, changes. A watch on a follower can lag but is never wrong.
 """
@@ -22,7 +23,7 @@ from cluster.core.kv.ops import COMPACTED, SLOW_WATCHER, Changes, KeyValue, Repl
 
 # Each watcher adds one comparison to every applied change.
 WATCHERS_MAX = 256
-CREDIT = 8
+INITIAL_CREDIT = 8
 BATCH_CHANGES_MAX = 256
 BATCH_CHARS_MAX = 256 * 1024
 LAG_REVISIONS_MAX = 4_096
@@ -36,8 +37,8 @@ class Watcher(msgspec.Struct):
     first: str
     end: str | None
     revision: int  # the start revision
-    next: int  # the number of the next change to scan
-    credit: int = CREDIT
+    next_change_number: int  # the number of the next change to scan
+    credit: int = INITIAL_CREDIT
     out_of_credit_revision: int | None = None  # the store's revision when the credit ran out
 
 
@@ -61,17 +62,21 @@ class Watches:
     def open(self, token: int, watch: Watch, store: Keyspace) -> WatchReply:
         """Start a watch. Return its initial empty batch, or a failure if it cannot be created."""
         if len(self._watchers) >= WATCHERS_MAX:
-            return WatchReply(token, store.fail(f"too many watches on this node (maximum {WATCHERS_MAX})"), False)
-        if 0 < watch.revision <= store.history.compacted:
-            return WatchReply(token, store.fail(COMPACTED), False)
+            return WatchReply(
+                token, store.build_failure(f"too many watches on this node (maximum {WATCHERS_MAX})"), False
+            )
+        if 0 < watch.revision <= store.history.compacted_revision:
+            return WatchReply(token, store.build_failure(COMPACTED), False)
         revision = watch.revision or store.revision + 1
-        self._watchers[token] = Watcher(watch.first, watch.end, revision, store.history.number_after(revision - 1))
+        self._watchers[token] = Watcher(
+            watch.first, watch.end, revision, store.history.first_change_after(revision - 1)
+        )
         return WatchReply(token, Reply("ok", None, store.revision, body=Changes(())), True)
 
     def acknowledge(self, token: int, batches: int) -> None:
         watcher = self._watchers.get(token)
         if watcher is not None:
-            watcher.credit = min(CREDIT, watcher.credit + max(0, batches))
+            watcher.credit = min(INITIAL_CREDIT, watcher.credit + max(0, batches))
             watcher.out_of_credit_revision = None if watcher.credit else watcher.out_of_credit_revision
 
     def close(self, token: int, store: Keyspace) -> list[WatchReply]:
@@ -88,15 +93,15 @@ class Watches:
             reason = _cancel_reason(watcher, store)
             if reason:
                 del self._watchers[token]
-                replies.append(WatchReply(token, store.fail(reason), False))
+                replies.append(WatchReply(token, store.build_failure(reason), False))
         return replies
 
     def _replies_for_watcher(self, watcher: Watcher, store: Keyspace) -> Iterable[Reply]:
         history = store.history
-        if watcher.next < history.dropped:
+        if watcher.next_change_number < history.discarded_count:
             return
-        stop = min(history.end, watcher.next + SCAN_CHANGES_MAX)
-        while watcher.credit and watcher.next < stop:
+        stop = min(history.next_change_number, watcher.next_change_number + SCAN_CHANGES_MAX)
+        while watcher.credit and watcher.next_change_number < stop:
             batch = _next_batch(watcher, store, stop)
             if batch:
                 watcher.credit -= 1
@@ -108,12 +113,12 @@ class Watches:
 def _next_batch(watcher: Watcher, store: Keyspace, stop: int) -> list[KeyValue]:
     """Collect the next batch of changes in the watcher's range, and advance its cursor."""
     changes = store.history.changes
-    dropped = store.history.dropped
+    dropped = store.history.discarded_count
     batch: list[KeyValue] = []
     chars = 0
-    for number in range(watcher.next, stop):
+    for number in range(watcher.next_change_number, stop):
         change = changes[number - dropped]
-        watcher.next = number + 1
+        watcher.next_change_number = number + 1
         if change.mod_revision >= watcher.revision and span.contains(watcher.first, watcher.end, change.key):
             batch.append(change)
             chars += len(change.key) + len(change.value)
@@ -129,4 +134,4 @@ def _cancel_reason(watcher: Watcher, store: Keyspace) -> str:
         and store.revision - watcher.out_of_credit_revision > LAG_REVISIONS_MAX
     ):
         return SLOW_WATCHER
-    return COMPACTED if watcher.next < store.history.dropped else ""
+    return COMPACTED if watcher.next_change_number < store.history.discarded_count else ""

@@ -1,7 +1,7 @@
 """The Raft consensus algorithm (Ongaro & Ousterhout 2014), with extensions from Ongaro's thesis (2014).
 
 As in etcd's raft package, `machine.Raft.step` takes one input and returns a `ready.Ready` that lists the work to do.
-All mutable state is in `state.RaftState`. The protocol rules are functions that take this state as `s`:
+All mutable state is in `state.RaftState`. The protocol rules are functions that take this state as `state`:
 
     terms                        the term checks that precede message handling
     election                     PreVote and leader election

@@ -12,19 +12,19 @@ from operator import attrgetter
 
 from cluster.core.raft.messages import Entry, Snapshot
 
-_data = attrgetter("data")
+_get_data = attrgetter("data")
 
 
 class SnapshotTrigger:
     """Counts the entries and bytes applied since the latest snapshot, and sets `due` when another is needed.
 
-    `every` is the minimum number of entries between snapshots. `snapshot` is the one recovered from disk, if any.
+    `entries_min` is the minimum number of entries between snapshots. `snapshot` is the one recovered from disk, if any.
     """
 
-    __slots__ = ("_bytes", "_every", "_index", "_size_bytes", "due")
+    __slots__ = ("_bytes", "_entries_min", "_index", "_size_bytes", "due")
 
-    def __init__(self, every: int, snapshot: Snapshot | None) -> None:
-        self._every = every
+    def __init__(self, entries_min: int, snapshot: Snapshot | None) -> None:
+        self._entries_min = entries_min
         self._bytes = 0
         self.reset_after_snapshot(
             0 if snapshot is None else snapshot.index, 0 if snapshot is None else len(snapshot.data)
@@ -39,5 +39,5 @@ class SnapshotTrigger:
 
     def record_applied(self, entries: Sequence[Entry], last_index: int) -> None:
         """Count newly applied `entries`, which end at `last_index`."""
-        self._bytes += sum(map(len, map(_data, entries)))
-        self.due = last_index - self._index >= self._every and self._bytes >= self._size_bytes
+        self._bytes += sum(map(len, map(_get_data, entries)))
+        self.due = last_index - self._index >= self._entries_min and self._bytes >= self._size_bytes

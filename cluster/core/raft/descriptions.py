@@ -10,17 +10,17 @@ from cluster.core.types import NodeId
 
 FIRST_ELECTION: Final = "first election"
 ROLE_TEMPLATES: Final = {
-    RoleEvent.SILENCE: "election timeout ({ms} ms)",
-    RoleEvent.SILENCE_UNASKED: "election timeout ({ms} ms)",
-    RoleEvent.PRE_WON: "pre-votes from {nodes}",
-    RoleEvent.WON: "votes from {nodes}",
-    RoleEvent.REFUSED: "rejected by a majority ({nodes})",
-    RoleEvent.LEADER_HEARD: "{nodes} is leader in term {term}",
+    RoleEvent.ELECTION_TIMEOUT: "election timeout ({ms} ms)",
+    RoleEvent.TIMEOUT_WITHOUT_PRE_VOTE: "election timeout ({ms} ms)",
+    RoleEvent.PRE_VOTE_WON: "pre-votes from {nodes}",
+    RoleEvent.ELECTION_WON: "votes from {nodes}",
+    RoleEvent.ELECTION_LOST: "rejected by a majority ({nodes})",
+    RoleEvent.LEADER_DISCOVERED: "{nodes} is leader in term {term}",
     RoleEvent.HIGHER_TERM: "saw term {term} from {nodes}",
-    RoleEvent.HANDED_OVER: "leadership transfer from {nodes}",
+    RoleEvent.LEADERSHIP_TRANSFER: "leadership transfer from {nodes}",
     RoleEvent.QUORUM_LOST: "no quorum for {ms} ms",
     RoleEvent.STORAGE_STALLED: "disk write stalled for {ms} ms",
-    RoleEvent.DEPARTED: "no longer a voter",
+    RoleEvent.REMOVED: "no longer a voter",
 }
 VOTE_TEMPLATES: Final = {
     VoteRule.LOG_UP_TO_DATE: "log up to date: index {candidate[0]} (local {voter[0]}), term {candidate[1]}",
@@ -50,7 +50,7 @@ _REJECTION_SUMMARIES: Final = {
 
 def describe_role_change(reason: RoleReason) -> str:
     """Return the cause of a role change as a short phrase."""
-    if reason.code in (RoleEvent.SILENCE, RoleEvent.SILENCE_UNASKED) and reason.term == 0:
+    if reason.code in (RoleEvent.ELECTION_TIMEOUT, RoleEvent.TIMEOUT_WITHOUT_PRE_VOTE) and reason.term == 0:
         return FIRST_ELECTION
     return ROLE_TEMPLATES[reason.code].format(nodes=" ".join(reason.nodes), term=reason.term, ms=reason.duration_ms)
 

@@ -19,12 +19,12 @@ class PendingWrite(msgspec.Struct, gc=False):
 
     Attributes:
         token: The number that identifies the write.
-        since_us: The time at which the write was submitted.
+        submitted_at_us: The time at which the write was submitted.
         last_index: The log index up to which the log is durable once the write completes.
     """
 
     token: int
-    since_us: Micros
+    submitted_at_us: Micros
     last_index: int
 
 
@@ -59,37 +59,41 @@ class SnapshotStream(msgspec.Struct):
     """A leader's transfer of a snapshot to one follower.
 
     Attributes:
-        sent: The number of bytes sent.
-        held: The number of bytes that the follower has acknowledged.
+        sent_bytes: The offset of the next chunk to send.
+        acked_bytes: The number of bytes that the follower has acknowledged.
         heartbeat_seq: The sequence number of the latest heartbeat.
-        sent_at_heartbeat: The value of `sent` at that heartbeat. A lower offset in the response means a lost chunk.
+        sent_bytes_at_heartbeat: The value of `sent_bytes` at that heartbeat. If the follower's response reports a
+            lower offset, a chunk was lost.
     """
 
     snapshot: Snapshot
-    sent: int = 0
-    held: int = 0
+    sent_bytes: int = 0
+    acked_bytes: int = 0
     heartbeat_seq: int = 0
-    sent_at_heartbeat: int = 0
+    sent_bytes_at_heartbeat: int = 0
 
     def record_heartbeat(self, seq: int) -> None:
         """Record that heartbeat `seq` requested the follower's offset."""
         self.heartbeat_seq = seq
-        self.sent_at_heartbeat = self.sent
+        self.sent_bytes_at_heartbeat = self.sent_bytes
 
-    def record_response(self, held: int, seq: int) -> None:
-        """Record that the follower has `held` bytes, and resume from that offset if a chunk was lost."""
-        self.held = held
-        if held > self.sent or (seq >= self.heartbeat_seq and held < self.sent_at_heartbeat):
-            self.sent = held
+    def record_response(self, acked_bytes: int, seq: int) -> None:
+        """Record the follower's offset from its response to heartbeat `seq`. Rewind to it if a chunk was lost."""
+        self.acked_bytes = acked_bytes
+        if acked_bytes > self.sent_bytes or (seq >= self.heartbeat_seq and acked_bytes < self.sent_bytes_at_heartbeat):
+            self.sent_bytes = acked_bytes
 
     def next_chunk(self) -> tuple[int, bytes] | None:
         """Return the next chunk as (offset, data), or None if everything was sent or the window is full."""
         data = self.snapshot.data
-        if self.sent >= len(data) or self.sent - self.held >= SNAPSHOT_CHUNKS_MAX * SNAPSHOT_CHUNK_BYTES:
+        if (
+            self.sent_bytes >= len(data)
+            or self.sent_bytes - self.acked_bytes >= SNAPSHOT_CHUNKS_MAX * SNAPSHOT_CHUNK_BYTES
+        ):
             return None
-        offset = self.sent
+        offset = self.sent_bytes
         chunk = data[offset : offset + SNAPSHOT_CHUNK_BYTES]
-        self.sent += len(chunk)
+        self.sent_bytes += len(chunk)
         return offset, chunk
 
 
@@ -105,10 +109,10 @@ class LeadershipTransfer(msgspec.Struct):
     """A leadership transfer in progress (thesis §3.10).
 
     Attributes:
-        until_us: The time at which the leader aborts the transfer.
+        deadline_us: The time at which the leader aborts the transfer.
         timeout_now_sent: Whether `TimeoutNow` has been sent to the target.
     """
 
     target: NodeId
-    until_us: Micros
+    deadline_us: Micros
     timeout_now_sent: bool = False

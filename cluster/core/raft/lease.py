@@ -1,8 +1,8 @@
 """The leader lease, which allows reads without a quorum round trip (thesis §6.4.1).
 
 After a message from the leader, a follower rejects other candidates for the minimum election timeout (see
-`RaftState.lease_reason`). Once a quorum has acknowledged a *broadcast* (a numbered heartbeat to all followers), no
-other leader can therefore be elected for that long, measured from the time at which the broadcast was *sent*.
+`RaftState.leader_lease_reason`). A *broadcast* is a numbered heartbeat to all followers. Once a quorum has acknowledged
+one, no other leader can be elected for that long, measured from the time at which the broadcast was *sent*.
 
 Invariants:
 - The lease is 10% shorter than the minimum election timeout, to allow for clock drift. A larger drift can cause stale
@@ -28,12 +28,12 @@ def lease_us(policy: RaftPolicy) -> Micros:
     return policy.election_min_us * 9 // 10
 
 
-def is_valid(s: RaftState, now: Micros) -> bool:
+def is_valid(state: RaftState, now: Micros) -> bool:
     """Return whether this leader's lease is valid, so that it may serve reads locally."""
-    if s.timeout_now_sent or not s.policy.check_quorum or s.commit < s.noop_index:
+    if state.timeout_now_sent or not state.policy.check_quorum or state.commit < state.noop_index:
         return False
-    sent_us = broadcast_time_us(s.broadcast_times, s.quorum_seq())
-    return not s.other_voters or (sent_us is not None and now < sent_us + lease_us(s.policy))
+    sent_us = broadcast_time_us(state.broadcast_times, state.quorum_seq())
+    return not state.other_voters or (sent_us is not None and now < sent_us + lease_us(state.policy))
 
 
 def broadcast_time_us(send_times: deque[tuple[int, Micros]], seq: int) -> Micros | None:

@@ -18,7 +18,7 @@ from cluster.core.errors import InvariantViolation
 from cluster.core.raft.messages import Entry
 from cluster.core.types import APPEND_BYTES_MAX, APPEND_ENTRIES_MAX
 
-_data = attrgetter("data")
+_get_data = attrgetter("data")
 
 
 class Log:
@@ -176,7 +176,7 @@ class Log:
         """Return as many entries from `first` as fit in one AppendEntries, and at least one if any exists."""
         start = first - self.first_index
         chunk = self._entries[start : start + APPEND_ENTRIES_MAX]
-        sizes = list(accumulate(map(len, map(_data, chunk))))
+        sizes = list(accumulate(map(len, map(_get_data, chunk))))
         if sizes and sizes[-1] > APPEND_BYTES_MAX:
             del chunk[max(1, bisect_right(sizes, APPEND_BYTES_MAX)) :]
         return tuple(chunk)

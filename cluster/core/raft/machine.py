@@ -71,7 +71,7 @@ from cluster.core.types import MS, Micros, NodeId, Rng, Role
 # The deadline of a non-voter, which has no election timeout.
 NEVER: Micros = 1 << 62
 # Maximum entries applied per step, so that a node stays responsive while it replays a long log.
-APPLY_MAX = 4_096
+APPLY_ENTRIES_MAX = 4_096
 
 MESSAGE_HANDLERS: dict[type, Callable[[RaftState, NodeId, Any, Micros], None]] = {
     RequestVote: on_request_vote,
@@ -121,26 +121,26 @@ class Raft:
 
     def step(self, input: RaftInput, now: Micros) -> Ready:
         """Process one input and return the resulting work. `now` must never decrease."""
-        s = self.state
-        s.ready = ready = Ready()
-        s.now = now
-        if s.election_due_us is None:
-            s.reset_election_timer(now)
-            if s.restarted:
-                s.leader_contact_us = now
-            elif s.policy.first_election_us:
-                s.election_due_us = now + s.policy.first_election_us
+        state = self.state
+        state.ready = ready = Ready()
+        state.now = now
+        if state.election_due_us is None:
+            state.reset_election_timer(now)
+            if state.restarted:
+                state.leader_contact_us = now
+            elif state.policy.first_election_us:
+                state.election_due_us = now + state.policy.first_election_us
         if type(input) is Received:  # the most frequent input
             # Accept messages from any sender: a node may hear from a leader or candidate before it has the
             # configuration that lists it (thesis §4.1). Quorums count only configured voters.
             sender = input.sender
             message = input.message
-            if sender != s.node and (message.term == s.term or apply_term_rules(s, sender, message, now)):
-                MESSAGE_HANDLERS[type(message)](s, sender, message, now)
+            if sender != state.node and (message.term == state.term or apply_term_rules(state, sender, message, now)):
+                MESSAGE_HANDLERS[type(message)](state, sender, message, now)
         else:
-            INPUT_HANDLERS[type(input)](s, input, now)
-        _finish_step(s, ready, now)
-        self.due_us = _due_us(s)
+            INPUT_HANDLERS[type(input)](state, input, now)
+        _finish_step(state, ready, now)
+        self.due_us = _due_us(state)
         return ready
 
     def deadline(self) -> Micros:
@@ -212,8 +212,8 @@ class Raft:
 
     def may_compact(self, index: int) -> bool:
         """Return whether `index` is committed and newer than the snapshot, and no snapshot is being written."""
-        s = self.state
-        return self.snapshot_index < index <= s.commit and not s.storage.is_write_pending(s.snapshot_token)
+        state = self.state
+        return self.snapshot_index < index <= state.commit and not state.storage.is_write_pending(state.snapshot_token)
 
     @property
     def reads_waiting(self) -> int:
@@ -240,85 +240,85 @@ class Raft:
 
     def disk_busy_us(self, now: Micros) -> Micros:
         """Return the age of the oldest write in flight, or 0 if there is none."""
-        oldest = self.state.storage.oldest_us()
+        oldest = self.state.storage.oldest_submission_us()
         return 0 if oldest is None else now - oldest
 
 
 # ---- one function per input -------------------------------------------------------------------------------------
 
 
-def _on_tick(s: RaftState, input: Tick, now: Micros) -> None:
-    if s.role is Role.LEADER:
-        _tick_as_leader(s, now)
-    elif s.election_due_us is not None and now >= s.election_due_us:
-        on_election_timeout(s, now)
+def _on_tick(state: RaftState, input: Tick, now: Micros) -> None:
+    if state.role is Role.LEADER:
+        _tick_as_leader(state, now)
+    elif state.election_due_us is not None and now >= state.election_due_us:
+        on_election_timeout(state, now)
 
 
-def _tick_as_leader(s: RaftState, now: Micros) -> None:
+def _tick_as_leader(state: RaftState, now: Micros) -> None:
     """Step down if the disk has stalled or the quorum is lost. Otherwise send a heartbeat if one is due."""
-    if s.storage.is_stalled(now, s.policy.storage_stall_us):
-        stalled_us = now - (s.storage.oldest_us() or now)
-        s.ready.events.append(StorageStalled(stalled_us))
-        become_follower(s, RoleReason(RoleEvent.STORAGE_STALLED, duration_ms=stalled_us // MS), now)
+    if state.storage.is_stalled(now, state.policy.storage_stall_us):
+        stalled_us = now - (state.storage.oldest_submission_us() or now)
+        state.ready.events.append(StorageStalled(stalled_us))
+        become_follower(state, RoleReason(RoleEvent.STORAGE_STALLED, duration_ms=stalled_us // MS), now)
         return
-    silence_us = now - s.quorum_contact_us(now)
-    if s.policy.check_quorum and silence_us >= s.policy.election_max_us:
-        become_follower(s, RoleReason(RoleEvent.QUORUM_LOST, duration_ms=silence_us // MS), now)
+    silence_us = now - state.quorum_contact_us(now)
+    if state.policy.check_quorum and silence_us >= state.policy.election_max_us:
+        become_follower(state, RoleReason(RoleEvent.QUORUM_LOST, duration_ms=silence_us // MS), now)
         return
-    if s.transfer is not None and now >= s.transfer.until_us:
-        s.transfer = None  # the transfer timed out: accept proposals again
-    if now >= s.heartbeat_due_us:
-        broadcast(s, now)
+    if state.transfer is not None and now >= state.transfer.deadline_us:
+        state.transfer = None  # the transfer timed out: accept proposals again
+    if now >= state.heartbeat_due_us:
+        broadcast(state, now)
 
 
-def _on_persisted(s: RaftState, input: Persisted, now: Micros) -> None:
-    for held in s.storage.complete(input.token):
-        _send_held_message(s, held, now)
-    if s.role is Role.LEADER and s.storage.durable_index > s.commit:
-        advance_commit(s, now)
+def _on_persisted(state: RaftState, input: Persisted, now: Micros) -> None:
+    for held in state.storage.complete(input.token):
+        _send_held_message(state, held, now)
+    if state.role is Role.LEADER and state.storage.durable_index > state.commit:
+        advance_commit(state, now)
 
 
-def _send_held_message(s: RaftState, held: HeldMessage, now: Micros) -> None:
-    if held.to != s.node:
-        s.ready.sends.append((held.to, held.message))
+def _send_held_message(state: RaftState, held: HeldMessage, now: Micros) -> None:
+    if held.to != state.node:
+        state.ready.sends.append((held.to, held.message))
     elif isinstance(held.message, RequestVoteResponse):
-        on_vote_response(s, s.node, held.message, now)  # the candidate's own vote has become durable
+        on_vote_response(state, state.node, held.message, now)  # the candidate's own vote has become durable
 
 
-def _on_propose(s: RaftState, input: Propose, now: Micros) -> None:
-    propose(s, input.batch, now)
+def _on_propose(state: RaftState, input: Propose, now: Micros) -> None:
+    propose(state, input.batch, now)
 
 
-def _on_read_index(s: RaftState, input: ReadIndex, now: Micros) -> None:
-    if s.role is not Role.LEADER:
-        s.ready.reads.append(ReadRejected(input.context, NOT_LEADER))
-    elif s.policy.serve_reads_locally or (input.lease and lease.is_valid(s, now)):
-        s.ready.reads.append(ReadReady(input.context, s.commit))
+def _on_read_index(state: RaftState, input: ReadIndex, now: Micros) -> None:
+    if state.role is not Role.LEADER:
+        state.ready.reads.append(ReadRejected(input.context, NOT_LEADER))
+    elif state.policy.serve_reads_locally or (input.lease and lease.is_valid(state, now)):
+        state.ready.reads.append(ReadReady(input.context, state.commit))
     else:
-        s.reads.add(input.context)
-        if s.commit >= s.noop_index and s.reads.wants_broadcast():
-            broadcast(s, now)
+        state.reads.add(input.context)
+        if state.commit >= state.noop_index and state.reads.wants_broadcast():
+            broadcast(state, now)
 
 
-def _on_transfer(s: RaftState, input: TransferLeadership, now: Micros) -> None:
-    if s.role is Role.LEADER and input.target in s.other_voters:
-        s.transfer = LeadershipTransfer(input.target, now + s.policy.transfer_timeout_us)
-        replicate(s, now)
-        advance_transfer(s)
+def _on_transfer(state: RaftState, input: TransferLeadership, now: Micros) -> None:
+    if state.role is Role.LEADER and input.target in state.other_voters:
+        state.transfer = LeadershipTransfer(input.target, now + state.policy.transfer_timeout_us)
+        replicate(state, now)
+        advance_transfer(state)
 
 
-def _on_pause(s: RaftState, input: Froze, now: Micros) -> None:
+def _on_pause(state: RaftState, input: Froze, now: Micros) -> None:
     """Restart the timers after a local pause, which is no evidence that peers have failed.
 
     A leader must confirm its leadership again. The lease that a follower granted is not extended by the pause.
     """
-    s.reset_election_timer(now)
-    if s.role is Role.LEADER:
-        for progress in s.progress.values():
+    state.reset_election_timer(now)
+    if state.role is Role.LEADER:
+        for progress in state.progress.values():
             progress.acked_us = now
-        s.confirm_seq = s.seq + 1
-        s.reads.requeue()
-        broadcast(s, now)
+        state.confirm_seq = state.seq + 1
+        state.reads.requeue()
+        broadcast(state, now)
 
 
 INPUT_HANDLERS: dict[type, Callable[[RaftState, Any, Micros], None]] = {
@@ -336,75 +336,77 @@ INPUT_HANDLERS: dict[type, Callable[[RaftState, Any, Micros], None]] = {
 # ---- the end of every step ----------------------------------------------------------------------------------------
 
 
-def _finish_step(s: RaftState, ready: Ready, now: Micros) -> None:
+def _finish_step(state: RaftState, ready: Ready, now: Micros) -> None:
     """Fill `ready` with the step's disk write, the messages that can be sent, and newly committed entries."""
-    if s.change_pending and s.role is Role.LEADER:
-        advance_change(s, now)
-    storage = s.storage
+    if state.change_pending and state.role is Role.LEADER:
+        advance_change(state, now)
+    storage = state.storage
     submitted = storage.submitted_hard_state
-    changed = s.term != submitted.term or s.vote != submitted.vote
-    if changed or s.unsaved_from is not None or s.unsaved_snapshot is not None:
-        _persist(s, HardState(s.term, s.vote) if changed else None, now)
-    if s.messages:
+    changed = state.term != submitted.term or state.vote != submitted.vote
+    if changed or state.unsaved_from is not None or state.unsaved_snapshot is not None:
+        _persist(state, HardState(state.term, state.vote) if changed else None, now)
+    if state.messages:
         if storage.hard_state_durable:
-            ready.sends += s.messages
+            ready.sends += state.messages
         else:
-            storage.hold_all(s.messages)
-        s.messages = []
-    if s.deferred:
-        _send_or_defer(s, ready)
-    if s.applied < s.commit or s.policy.apply_before_commit:
-        _collect_committed(s, ready)
+            storage.hold_all(state.messages)
+        state.messages = []
+    if state.deferred:
+        _send_or_defer(state, ready)
+    if state.applied < state.commit or state.policy.apply_before_commit:
+        _collect_committed(state, ready)
 
 
-def _due_us(s: RaftState) -> Micros:
+def _due_us(state: RaftState) -> Micros:
     """Return the time at which the next `Tick` is due."""
-    if s.election_due_us is None or s.applied < s.commit:
+    if state.election_due_us is None or state.applied < state.commit:
         return 0
-    if s.role is not Role.LEADER:
-        return s.election_due_us if s.is_voter or s.may_campaign else NEVER
-    due_us = s.heartbeat_due_us
-    writes = s.storage.writes
-    if writes and writes[0].since_us + s.policy.storage_stall_us < due_us:
-        due_us = writes[0].since_us + s.policy.storage_stall_us
-    return due_us if s.transfer is None else min(due_us, s.transfer.until_us)
+    if state.role is not Role.LEADER:
+        return state.election_due_us if state.is_voter or state.may_campaign else NEVER
+    due_us = state.heartbeat_due_us
+    writes = state.storage.writes
+    if writes and writes[0].submitted_at_us + state.policy.storage_stall_us < due_us:
+        due_us = writes[0].submitted_at_us + state.policy.storage_stall_us
+    return due_us if state.transfer is None else min(due_us, state.transfer.deadline_us)
 
 
-def _persist(s: RaftState, hard: HardState | None, now: Micros) -> None:
+def _persist(state: RaftState, hard: HardState | None, now: Micros) -> None:
     """Put the step's changes to the term, vote, log and snapshot into one `Persist`."""
-    last = s.log.last_index
-    first = s.unsaved_from if s.unsaved_from is not None else last + 1
-    token = s.storage.submit(hard, last, now)
-    persist = Persist(token, hard, s.truncated_from, first, tuple(s.log.slice(first, last)), None, False, 0, s.commit)
-    s.ready.persist = persist if s.unsaved_snapshot is None else _with_snapshot(s, persist)
-    s.truncated_from = s.unsaved_from = s.unsaved_snapshot = None
+    last = state.log.last_index
+    first = state.unsaved_from if state.unsaved_from is not None else last + 1
+    token = state.storage.submit(hard, last, now)
+    persist = Persist(
+        token, hard, state.truncated_from, first, tuple(state.log.slice(first, last)), None, False, 0, state.commit
+    )
+    state.ready.persist = persist if state.unsaved_snapshot is None else _with_snapshot(state, persist)
+    state.truncated_from = state.unsaved_from = state.unsaved_snapshot = None
 
 
-def _with_snapshot(s: RaftState, persist: Persist) -> Persist:
-    s.snapshot_token = persist.token
-    installed = s.ready.snapshot is not None
+def _with_snapshot(state: RaftState, persist: Persist) -> Persist:
+    state.snapshot_token = persist.token
+    installed = state.ready.snapshot is not None
     return msgspec.structs.replace(
-        persist, snapshot=s.unsaved_snapshot, installed=installed, keep_from=s.log.first_index
+        persist, snapshot=state.unsaved_snapshot, installed=installed, keep_from=state.log.first_index
     )
 
 
-def _send_or_defer(s: RaftState, ready: Ready) -> None:
+def _send_or_defer(state: RaftState, ready: Ready) -> None:
     """Send each deferred message whose entries are durable, and hold the others until their write completes."""
-    storage = s.storage
-    for deferred in s.deferred:
-        token = storage.token_for_durable(deferred.required_index)
+    storage = state.storage
+    for deferred in state.deferred:
+        token = storage.blocking_write_token(deferred.required_index)
         if token:
             storage.hold(token, deferred.to, deferred.message)
         else:
             ready.sends.append((deferred.to, deferred.message))
-    s.deferred = []
+    state.deferred = []
 
 
-def _collect_committed(s: RaftState, ready: Ready) -> None:
+def _collect_committed(state: RaftState, ready: Ready) -> None:
     """Add the next committed entries to `ready`, for the caller to apply."""
-    eager = s.policy.apply_before_commit and s.role is Role.LEADER
-    last = min(s.log.last_index if eager else s.commit, s.applied + APPLY_MAX)
-    if last > s.applied:
-        ready.committed_first = s.applied + 1
-        ready.committed = s.log.slice(s.applied + 1, last)
-        s.applied = last
+    eager = state.policy.apply_before_commit and state.role is Role.LEADER
+    last = min(state.log.last_index if eager else state.commit, state.applied + APPLY_ENTRIES_MAX)
+    if last > state.applied:
+        ready.committed_first = state.applied + 1
+        ready.committed = state.log.slice(state.applied + 1, last)
+        state.applied = last

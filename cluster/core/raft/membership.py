@@ -38,16 +38,17 @@ class Membership(msgspec.Struct, frozen=True, array_like=True):
     goal: tuple[NodeId, ...] = ()
 
     @property
-    def joint(self) -> bool:
+    def is_joint(self) -> bool:
+        """Whether this is a joint consensus configuration, in which both the old and the new voters decide."""
         return bool(self.outgoing)
 
     @property
-    def settled(self) -> bool:
+    def is_settled(self) -> bool:
         """Whether the membership change is complete, with no further step to follow."""
         return not (self.outgoing or self.goal)
 
     @property
-    def halves(self) -> tuple[tuple[NodeId, ...], ...]:
+    def voter_sets(self) -> tuple[tuple[NodeId, ...], ...]:
         """The sets of voters that each need a majority: `voters`, and also `outgoing` during joint consensus."""
         return (self.voters, self.outgoing) if self.outgoing else (self.voters,)
 
@@ -112,7 +113,7 @@ class ConfigurationHistory:
         """Return the latest configuration at or before `index`."""
         return self._configurations[max(0, bisect_right(self._indexes, index) - 1)]
 
-    def may_have_vote(self, node: NodeId, commit: int) -> bool:
+    def may_be_voter(self, node: NodeId, commit: int) -> bool:
         """Return whether `node` is a voter in the configuration at index `commit` or in any later one."""
         return any(
             config.is_voter(node) for config in self._configurations[max(0, bisect_right(self._indexes, commit) - 1) :]

@@ -100,10 +100,10 @@ class Progress:
             self.next_index = match_index + 1
         return True
 
-    def record_rejected(self, prev_index: int, seek_index: int, seq: int) -> bool:
+    def record_rejected(self, prev_index: int, next_probe_index: int, seq: int) -> bool:
         """Record that the follower rejected `prev_index`. Return whether to probe again.
 
-        `seek_index` is the next index to try, which the leader derives from the follower's conflict hint.
+        `next_probe_index` is the next index to try, which the leader derives from the follower's conflict hint.
 
         In REPLICATE, any pipelined message or heartbeat above the match index can be rejected. In PROBE, only a
         rejection of the current probe counts.
@@ -114,11 +114,11 @@ class Progress:
             if seq <= self.acked_seq:
                 return False
             # The follower lost entries that it had acknowledged, so its disk was wiped. Lowering the index is safe.
-            self.match_index = max(0, min(prev_index, seek_index) - 1)
+            self.match_index = max(0, min(prev_index, next_probe_index) - 1)
         elif self.state == PROBE and prev_index != self.next_index - 1:
             return False
         # Never go past the rejected index, so that each rejection moves the probe closer to where the logs match.
-        self.next_index = max(self.match_index + 1, min(seek_index, prev_index))
+        self.next_index = max(self.match_index + 1, min(next_probe_index, prev_index))
         self.state = PROBE
         self._probed = False
         self._in_flight.clear()

@@ -1,7 +1,7 @@
 """Quorum arithmetic for votes and acknowledgements.
 
-A configuration is passed as its *halves*: one set of voters, or two during joint consensus (§6). A decision needs a
-majority in each half.
+A configuration is passed as `halves`: a sequence with one set of voters, or with the new and the old set during joint
+consensus (§6). Each set is called a *half*, and a decision needs a majority in every half.
 
 Invariants:
 - Any two majorities of the same voters intersect. All of Raft's safety properties depend on this.
@@ -16,7 +16,7 @@ from enum import Enum
 
 from cluster.core.types import NodeId
 
-Halves = Sequence[Sequence[NodeId]]
+VoterSets = Sequence[Sequence[NodeId]]
 
 
 class Outcome(Enum):
@@ -32,7 +32,7 @@ def majority(count: int) -> int:
     return count // 2 + 1
 
 
-def committed_index(halves: Halves, held: Mapping[NodeId, int]) -> int:
+def committed_index(halves: VoterSets, held: Mapping[NodeId, int]) -> int:
     """Return the highest value that a majority of every half has reached, or 0 if there are no voters.
 
     `held` maps voters to match indexes, broadcast numbers or response times. A missing voter counts as 0.
@@ -49,7 +49,7 @@ def held_by_majority(values: Iterable[int]) -> int:
     return ordered[(len(ordered) - 1) // 2]
 
 
-def vote_result(halves: Halves, votes: Mapping[NodeId, bool]) -> Outcome:
+def vote_result(halves: VoterSets, votes: Mapping[NodeId, bool]) -> Outcome:
     """Tally the `votes` received so far. An election is won if every half is won, and lost if any half is lost."""
     results = [_half_result(half, votes) for half in halves if half]
     if not results or Outcome.LOST in results:

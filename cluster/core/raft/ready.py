@@ -42,7 +42,7 @@ class Persisted(msgspec.Struct, frozen=True, gc=False):
 
 
 class Propose(msgspec.Struct, frozen=True, gc=False):
-    """Proposes a batch of commands. The result is in `Ready.accepted` or `Ready.refused`."""
+    """Proposes a batch of commands. The result is in `Ready.accepted` or `Ready.rejection`."""
 
     batch: tuple[bytes, ...]
 
@@ -66,7 +66,7 @@ class TransferLeadership(msgspec.Struct, frozen=True, gc=False):
 class ChangeMembership(msgspec.Struct, frozen=True, gc=False):
     """Requests a membership change: `add` voters, `remove` voters or learners, and make the nodes in `learn` learners.
 
-    The result is in `Ready.accepted` (the index and term of the first configuration entry) or `Ready.refused`.
+    The result is in `Ready.accepted` (the index and term of the first configuration entry) or `Ready.rejection`.
     """
 
     add: tuple[NodeId, ...] = ()
@@ -91,11 +91,12 @@ RaftInput = Tick | Received | Persisted | Propose | ReadIndex | TransferLeadersh
 
 
 class Persist(msgspec.Struct, frozen=True, gc=False):
-    """A disk write: store `hard`, store `snapshot`, truncate the log, then append `entries` at `first_index`.
+    """A disk write: store `hard` (term and vote) and `snapshot`, truncate the log, then append `entries`.
 
     Attributes:
         token: The value to pass back in `Persisted`.
         truncate_from: The first index to delete, if any.
+        first_index: The log index of `entries[0]`.
         installed: The snapshot came from the leader. Discard the existing log and start a new one after the snapshot.
         keep_from: With a snapshot, the first index that the log on disk must retain.
         commit: The commit index, or 0 if unknown. It need not be durable, but a stored value later proves which
@@ -221,6 +222,6 @@ class Ready(msgspec.Struct, gc=False):
     committed: Sequence[Entry] = ()
     leader_commit: int = 0  # the new commit index, if this node advanced it as the leader
     accepted: tuple[int, int] | None = None  # (first index, term) of an accepted proposal
-    refused: str = ""  # the reason why a proposal was rejected
+    rejection: str = ""  # the reason why a proposal was rejected
     reads: list[ReadReady | ReadRejected] = msgspec.field(default_factory=list)
     events: list[RaftEvent] = msgspec.field(default_factory=list)

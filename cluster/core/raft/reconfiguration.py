@@ -24,39 +24,39 @@ from cluster.core.raft.terms import become_follower
 from cluster.core.types import NODES_MAX, Micros, Role, sorted_by_number
 
 
-def on_change(s: RaftState, change: ChangeMembership, now: Micros) -> None:
+def on_change(state: RaftState, change: ChangeMembership, now: Micros) -> None:
     """Start a membership change, or reject it without appending anything."""
-    s.ready.refused = change_rejection_reason(s, change)
-    if not s.ready.refused:
-        s.ready.accepted = (s.log.last_index + 1, s.term)
-        _append_configuration(s, _first_configuration(s, change), now)
+    state.ready.rejection = change_rejection_reason(state, change)
+    if not state.ready.rejection:
+        state.ready.accepted = (state.log.last_index + 1, state.term)
+        _append_configuration(state, _first_configuration(state, change), now)
 
 
-def check_request(s: RaftState, request: ChangeMembership | TransferLeadership) -> None:
+def check_request(state: RaftState, request: ChangeMembership | TransferLeadership) -> None:
     """Raise `UsageError` if the request is invalid, or `TemporarilyUnavailable` if a retry may succeed."""
-    if s.role is not Role.LEADER:
+    if state.role is not Role.LEADER:
         raise TemporarilyUnavailable("not leader")
     if isinstance(request, ChangeMembership):
-        if reason := change_rejection_reason(s, request):
-            raise UsageError(reason) if invalid_change_reason(s.config, request) else TemporarilyUnavailable(reason)
-    elif not s.config.is_voter(request.target):
+        if reason := change_rejection_reason(state, request):
+            raise UsageError(reason) if invalid_change_reason(state.config, request) else TemporarilyUnavailable(reason)
+    elif not state.config.is_voter(request.target):
         raise UsageError(f"{request.target} is not a voter")
 
 
-def change_rejection_reason(s: RaftState, change: ChangeMembership) -> str:
+def change_rejection_reason(state: RaftState, change: ChangeMembership) -> str:
     """Return the reason why `change` cannot start at the moment, or "" if it can."""
-    if s.role is not Role.LEADER:
+    if state.role is not Role.LEADER:
         return "not leader"
-    if s.transfer is not None:
-        return f"leadership transfer to {s.transfer.target} in progress"
-    if reason := invalid_change_reason(s.config, change):
+    if state.transfer is not None:
+        return f"leadership transfer to {state.transfer.target} in progress"
+    if reason := invalid_change_reason(state.config, change):
         return reason
-    if s.policy.overlapping_changes:
+    if state.policy.overlapping_changes:
         return ""
-    if s.config.joint or s.commit < s.history.newest_index:
-        return f"another membership change is in progress: {s.config}"
-    if s.commit < s.noop_index:
-        return f"no entry of term {s.term} is committed yet"
+    if state.config.is_joint or state.commit < state.history.newest_index:
+        return f"another membership change is in progress: {state.config}"
+    if state.commit < state.noop_index:
+        return f"no entry of term {state.term} is committed yet"
     return ""
 
 
@@ -83,70 +83,70 @@ def target_membership(config: Membership, change: ChangeMembership) -> tuple[set
     return voters, learners
 
 
-def advance_change(s: RaftState, now: Micros) -> None:
+def advance_change(state: RaftState, now: Micros) -> None:
     """Take the next step of a membership change once the latest configuration is committed."""
-    config = s.config
-    if s.commit < max(s.history.newest_index, s.noop_index):
+    config = state.config
+    if state.commit < max(state.history.newest_index, state.noop_index):
         return
-    all_notified = notify_removed(s)
-    s.change_pending = not (config.settled and s.node in config.voters and all_notified)
-    if config.joint:
-        _append_configuration(s, Membership(config.voters, (), config.learners, config.goal), now)
+    all_notified = notify_removed(state)
+    state.change_pending = not (config.is_settled and state.node in config.voters and all_notified)
+    if config.is_joint:
+        _append_configuration(state, Membership(config.voters, (), config.learners, config.goal), now)
     elif config.goal:
-        _promote_learners(s, now)
-    elif s.node not in config.voters:
-        _step_down_after_removal(s, now)
+        _promote_learners(state, now)
+    elif state.node not in config.voters:
+        _step_down_after_removal(state, now)
 
 
-def _promote_learners(s: RaftState, now: Micros) -> None:
+def _promote_learners(state: RaftState, now: Micros) -> None:
     """Promote new nodes to voters together once they have caught up, without waiting for unresponsive ones."""
-    config = s.config
+    config = state.config
     new = [node for node in config.goal if node not in config.voters]
-    caught_up = [node for node in new if _caught_up(s, node)]
+    caught_up = [node for node in new if _is_caught_up(state, node)]
     if len(caught_up) == len(new):
-        _append_configuration(s, next_configuration(config, config.goal, config.learners), now)
-    elif caught_up and not any(_responded_recently(s, node) for node in new if node not in caught_up):
+        _append_configuration(state, next_configuration(config, config.goal, config.learners), now)
+    elif caught_up and not any(_responded_recently(state, node) for node in new if node not in caught_up):
         _append_configuration(
-            s, next_configuration(config, (*config.voters, *caught_up), config.learners, config.goal), now
+            state, next_configuration(config, (*config.voters, *caught_up), config.learners, config.goal), now
         )
 
 
-def _first_configuration(s: RaftState, change: ChangeMembership) -> Membership:
+def _first_configuration(state: RaftState, change: ChangeMembership) -> Membership:
     """Return the first configuration to append for `change`."""
-    config = s.config
+    config = state.config
     voters, learners = target_membership(config, change)
-    if s.policy.overlapping_changes:  # injected bug: go straight to the final configuration
+    if state.policy.overlapping_changes:  # injected bug: go straight to the final configuration
         return Membership(tuple(sorted_by_number(voters)), (), tuple(sorted_by_number(learners)))
-    if all(node in config.voters or _caught_up(s, node) for node in voters):
+    if all(node in config.voters or _is_caught_up(state, node) for node in voters):
         return next_configuration(config, voters, learners)
     # A replaced voter leaves when its replacement is promoted. A plain removal takes effect without waiting.
     leaving = set() if change.add else {*change.remove, *change.learn}
     return next_configuration(config, {*config.voters} - leaving or config.voters, learners, voters)
 
 
-def _caught_up(s: RaftState, node: str) -> bool:
+def _is_caught_up(state: RaftState, node: str) -> bool:
     """Return whether `node` has every entry that the leader had at its last heartbeat."""
-    progress = s.progress.get(node)
-    return node == s.node or (
-        progress is not None and progress.state == REPLICATE and progress.match_index >= s.broadcast_index
+    progress = state.progress.get(node)
+    return node == state.node or (
+        progress is not None and progress.state == REPLICATE and progress.match_index >= state.broadcast_index
     )
 
 
-def _responded_recently(s: RaftState, node: str) -> bool:
+def _responded_recently(state: RaftState, node: str) -> bool:
     """Return whether `node` responded, or was added, within the maximum election timeout."""
-    progress = s.progress.get(node)
-    return progress is not None and s.now - progress.acked_us < s.policy.election_max_us
+    progress = state.progress.get(node)
+    return progress is not None and state.now - progress.acked_us < state.policy.election_max_us
 
 
-def _append_configuration(s: RaftState, config: Membership, now: Micros) -> None:
-    s.append((Entry(s.term, EntryKind.CONFIG, encode_membership(config)),))
-    s.ready.events.append(MembershipChanged(s.history.newest_index, s.term, config, committed=False))
-    replicate(s, now)
+def _append_configuration(state: RaftState, config: Membership, now: Micros) -> None:
+    state.append((Entry(state.term, EntryKind.CONFIG, encode_membership(config)),))
+    state.ready.events.append(MembershipChanged(state.history.newest_index, state.term, config, committed=False))
+    replicate(state, now)
 
 
-def _step_down_after_removal(s: RaftState, now: Micros) -> None:
+def _step_down_after_removal(state: RaftState, now: Micros) -> None:
     """Step down after being removed. Send `TimeoutNow` to the most up-to-date voter to avoid an election timeout."""
-    successor = max(s.other_voters, key=lambda node: s.progress[node].match_index, default=None)
+    successor = max(state.other_voters, key=lambda node: state.progress[node].match_index, default=None)
     if successor is not None:
-        s.send(successor, TimeoutNow(s.term))
-    become_follower(s, RoleReason(RoleEvent.DEPARTED), now)
+        state.send(successor, TimeoutNow(state.term))
+    become_follower(state, RoleReason(RoleEvent.REMOVED), now)

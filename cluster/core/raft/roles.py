@@ -14,45 +14,45 @@ from cluster.core.types import Role
 class RoleEvent(StrEnum):
     """The events that change a role. The values are stored in recordings."""
 
-    SILENCE = "election_timeout"  # starts a PreVote
-    SILENCE_UNASKED = "election_timeout_without_pre_vote"  # starts an election directly
-    PRE_WON = "pre_vote_won"
-    WON = "election_won"
-    REFUSED = "election_lost"  # a majority rejected the vote or pre-vote request
-    LEADER_HEARD = "leader_discovered"
+    ELECTION_TIMEOUT = "election_timeout"  # starts a PreVote
+    TIMEOUT_WITHOUT_PRE_VOTE = "election_timeout_without_pre_vote"  # starts an election directly
+    PRE_VOTE_WON = "pre_vote_won"
+    ELECTION_WON = "election_won"
+    ELECTION_LOST = "election_lost"  # a majority rejected the vote or pre-vote request
+    LEADER_DISCOVERED = "leader_discovered"
     HIGHER_TERM = "higher_term"
-    HANDED_OVER = "leadership_transfer"  # the node received `TimeoutNow`
+    LEADERSHIP_TRANSFER = "leadership_transfer"  # the node received `TimeoutNow`
     QUORUM_LOST = "quorum_lost"
     STORAGE_STALLED = "storage_stalled"
-    DEPARTED = "removed"  # a membership change removed this leader from the voters
+    REMOVED = "removed"  # a membership change removed this leader from the voters
 
 
-F = Role.FOLLOWER
-P = Role.PRECANDIDATE
-C = Role.CANDIDATE
-L = Role.LEADER
+FOLLOWER = Role.FOLLOWER
+PRECANDIDATE = Role.PRECANDIDATE
+CANDIDATE = Role.CANDIDATE
+LEADER = Role.LEADER
 
 ROLE_TRANSITIONS: dict[tuple[Role, RoleEvent], Role] = {
-    (F, RoleEvent.SILENCE): P,
-    (F, RoleEvent.SILENCE_UNASKED): C,
-    (F, RoleEvent.HANDED_OVER): C,
-    (F, RoleEvent.LEADER_HEARD): F,
-    (F, RoleEvent.HIGHER_TERM): F,
-    (P, RoleEvent.SILENCE): P,
-    (P, RoleEvent.PRE_WON): C,
-    (P, RoleEvent.REFUSED): F,
-    (P, RoleEvent.LEADER_HEARD): F,
-    (P, RoleEvent.HIGHER_TERM): F,
-    (C, RoleEvent.SILENCE): P,
-    (C, RoleEvent.SILENCE_UNASKED): C,
-    (C, RoleEvent.WON): L,
-    (C, RoleEvent.REFUSED): F,
-    (C, RoleEvent.LEADER_HEARD): F,
-    (C, RoleEvent.HIGHER_TERM): F,
-    (L, RoleEvent.HIGHER_TERM): F,
-    (L, RoleEvent.QUORUM_LOST): F,
-    (L, RoleEvent.STORAGE_STALLED): F,
-    (L, RoleEvent.DEPARTED): F,
+    (FOLLOWER, RoleEvent.ELECTION_TIMEOUT): PRECANDIDATE,
+    (FOLLOWER, RoleEvent.TIMEOUT_WITHOUT_PRE_VOTE): CANDIDATE,
+    (FOLLOWER, RoleEvent.LEADERSHIP_TRANSFER): CANDIDATE,
+    (FOLLOWER, RoleEvent.LEADER_DISCOVERED): FOLLOWER,
+    (FOLLOWER, RoleEvent.HIGHER_TERM): FOLLOWER,
+    (PRECANDIDATE, RoleEvent.ELECTION_TIMEOUT): PRECANDIDATE,
+    (PRECANDIDATE, RoleEvent.PRE_VOTE_WON): CANDIDATE,
+    (PRECANDIDATE, RoleEvent.ELECTION_LOST): FOLLOWER,
+    (PRECANDIDATE, RoleEvent.LEADER_DISCOVERED): FOLLOWER,
+    (PRECANDIDATE, RoleEvent.HIGHER_TERM): FOLLOWER,
+    (CANDIDATE, RoleEvent.ELECTION_TIMEOUT): PRECANDIDATE,
+    (CANDIDATE, RoleEvent.TIMEOUT_WITHOUT_PRE_VOTE): CANDIDATE,
+    (CANDIDATE, RoleEvent.ELECTION_WON): LEADER,
+    (CANDIDATE, RoleEvent.ELECTION_LOST): FOLLOWER,
+    (CANDIDATE, RoleEvent.LEADER_DISCOVERED): FOLLOWER,
+    (CANDIDATE, RoleEvent.HIGHER_TERM): FOLLOWER,
+    (LEADER, RoleEvent.HIGHER_TERM): FOLLOWER,
+    (LEADER, RoleEvent.QUORUM_LOST): FOLLOWER,
+    (LEADER, RoleEvent.STORAGE_STALLED): FOLLOWER,
+    (LEADER, RoleEvent.REMOVED): FOLLOWER,
 }
 
 

@@ -13,20 +13,20 @@ from cluster.core.raft.state import RaftState
 from cluster.core.types import NodeId
 
 
-def request_snapshot_progress(s: RaftState, peer: NodeId, stream: SnapshotStream) -> None:
+def request_snapshot_progress(state: RaftState, peer: NodeId, stream: SnapshotStream) -> None:
     """Send an empty `InstallSnapshot`, which serves as a heartbeat and requests the follower's offset."""
-    stream.record_heartbeat(s.seq)
-    s.send(peer, _install_message(s, stream, stream.sent, b""))
+    stream.record_heartbeat(state.seq)
+    state.send(peer, _build_install_snapshot(state, stream, stream.sent_bytes, b""))
 
 
-def send_snapshot_chunks(s: RaftState, peer: NodeId, stream: SnapshotStream) -> None:
+def send_snapshot_chunks(state: RaftState, peer: NodeId, stream: SnapshotStream) -> None:
     """Send as many chunks as the flow control window allows."""
     while (chunk := stream.next_chunk()) is not None:
-        s.send(peer, _install_message(s, stream, *chunk))
+        state.send(peer, _build_install_snapshot(state, stream, *chunk))
 
 
-def _install_message(s: RaftState, stream: SnapshotStream, offset: int, data: bytes) -> InstallSnapshot:
+def _build_install_snapshot(state: RaftState, stream: SnapshotStream, offset: int, data: bytes) -> InstallSnapshot:
     snapshot = stream.snapshot
     return InstallSnapshot(
-        s.term, snapshot.index, snapshot.term, snapshot.membership, len(snapshot.data), offset, data, s.seq
+        state.term, snapshot.index, snapshot.term, snapshot.membership, len(snapshot.data), offset, data, state.seq
     )

@@ -19,64 +19,66 @@ from cluster.core.raft.terms import record_leader_contact
 from cluster.core.types import SNAPSHOT_BYTES_MAX, Micros, NodeId
 
 
-def on_compact(s: RaftState, input: Compact, now: Micros) -> None:
+def on_compact(state: RaftState, input: Compact, now: Micros) -> None:
     """Store a snapshot of the local state machine, and compact the log that it covers."""
     index = input.index
-    if not (s.snapshot.index if s.snapshot else 0) < index <= min(s.applied, s.commit):
+    if not (state.snapshot.index if state.snapshot else 0) < index <= min(state.applied, state.commit):
         raise InvariantViolation(
             "a snapshot covers what is applied",
-            f"invalid snapshot index {index} (commit index {s.commit}, applied index {s.applied})",
+            f"invalid snapshot index {index} (commit index {state.commit}, applied index {state.applied})",
         )
-    s.snapshot = s.unsaved_snapshot = Snapshot(index, s.log.term_at(index), s.history.at(index), input.data)
-    s.log.compact(index - s.policy.snapshot_trailing)
-    s.history.compact(index)
-    s.ready.events.append(SnapshotTaken(index, s.snapshot.term, len(input.data), s.log.first_index))
+    state.snapshot = state.unsaved_snapshot = Snapshot(
+        index, state.log.term_at(index), state.history.at(index), input.data
+    )
+    state.log.compact(index - state.policy.snapshot_trailing)
+    state.history.compact(index)
+    state.ready.events.append(SnapshotTaken(index, state.snapshot.term, len(input.data), state.log.first_index))
 
 
-def on_install_snapshot(s: RaftState, leader: NodeId, message: InstallSnapshot, now: Micros) -> None:
+def on_install_snapshot(state: RaftState, leader: NodeId, message: InstallSnapshot, now: Micros) -> None:
     """Handle a snapshot chunk or a progress request from the leader, and install the snapshot once it is complete."""
-    record_leader_contact(s, leader, now)
-    if message.index > s.commit and s.log.matches(message.index, message.last_term):
-        s.commit = message.index  # by log matching, the local log already has all of these committed entries
-    if message.index <= s.commit:
-        s.incoming = None
-        durable_commit = min(s.commit, s.storage.durable_index)
-        s.send(leader, AppendEntriesResponse(s.term, True, durable_commit, 0, 0, message.seq), durable_commit)
+    record_leader_contact(state, leader, now)
+    if message.index > state.commit and state.log.matches(message.index, message.last_term):
+        state.commit = message.index  # by log matching, the local log already has all of these committed entries
+    if message.index <= state.commit:
+        state.incoming = None
+        durable_commit = min(state.commit, state.storage.durable_index)
+        state.send(leader, AppendEntriesResponse(state.term, True, durable_commit, 0, 0, message.seq), durable_commit)
         return
-    incoming = _receive_buffer(s, message)
+    incoming = _receive_buffer(state, message)
     if message.data and message.offset == len(incoming.data):
         incoming.data += message.data
     if len(incoming.data) < message.total:
-        s.send(leader, InstallSnapshotResponse(s.term, message.index, len(incoming.data), message.seq))
+        state.send(leader, InstallSnapshotResponse(state.term, message.index, len(incoming.data), message.seq))
         return
-    _install_snapshot(s, leader, message, bytes(incoming.data))
-    s.send(leader, AppendEntriesResponse(s.term, True, message.index, 0, 0, message.seq), message.index)
+    _install_snapshot(state, leader, message, bytes(incoming.data))
+    state.send(leader, AppendEntriesResponse(state.term, True, message.index, 0, 0, message.seq), message.index)
 
 
-def _receive_buffer(s: RaftState, message: InstallSnapshot) -> IncomingSnapshot:
+def _receive_buffer(state: RaftState, message: InstallSnapshot) -> IncomingSnapshot:
     """Return the receive buffer for this snapshot, discarding the buffer of any other snapshot."""
     if message.total > SNAPSHOT_BYTES_MAX:
         raise InvariantViolation(
             "snapshots are bounded", f"snapshot of {message.total} bytes exceeds {SNAPSHOT_BYTES_MAX}"
         )
-    incoming = s.incoming
+    incoming = state.incoming
     if incoming is None or (incoming.index, incoming.term) != (message.index, message.last_term):
-        incoming = s.incoming = IncomingSnapshot(message.index, message.last_term, bytearray())
+        incoming = state.incoming = IncomingSnapshot(message.index, message.last_term, bytearray())
     return incoming
 
 
-def _install_snapshot(s: RaftState, leader: NodeId, message: InstallSnapshot, data: bytes) -> None:
+def _install_snapshot(state: RaftState, leader: NodeId, message: InstallSnapshot, data: bytes) -> None:
     """Replace the log and the state machine with a fully received snapshot."""
     index = message.index
     term = message.last_term
     snapshot = Snapshot(index, term, message.membership, data)
-    s.storage.record_truncation(s.commit + 1)
-    s.log.reset(index, term)
-    s.history = ConfigurationHistory(index, snapshot.membership)
-    s.use_configuration(snapshot.membership)
-    s.incoming = None
-    s.truncated_from = None
-    s.unsaved_from = None
-    s.snapshot = s.unsaved_snapshot = s.ready.snapshot = snapshot
-    s.commit = s.applied = index
-    s.ready.events.append(SnapshotInstalled(index, term, len(data), leader))
+    state.storage.record_truncation(state.commit + 1)
+    state.log.reset(index, term)
+    state.history = ConfigurationHistory(index, snapshot.membership)
+    state.use_configuration(snapshot.membership)
+    state.incoming = None
+    state.truncated_from = None
+    state.unsaved_from = None
+    state.snapshot = state.unsaved_snapshot = state.ready.snapshot = snapshot
+    state.commit = state.applied = index
+    state.ready.events.append(SnapshotInstalled(index, term, len(data), leader))

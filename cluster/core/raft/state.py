@@ -21,7 +21,7 @@ from cluster.core.raft.log import Log
 from cluster.core.raft.membership import ConfigurationHistory, Membership, decode_membership
 from cluster.core.raft.messages import Entry, EntryKind, HardState, RaftMessage, Snapshot
 from cluster.core.raft.progress import Progress
-from cluster.core.raft.quorum import Halves, committed_index, held_by_majority
+from cluster.core.raft.quorum import VoterSets, committed_index, held_by_majority
 from cluster.core.raft.read_index import ReadIndexQueue
 from cluster.core.raft.ready import Ready, RoleChanged
 from cluster.core.raft.reasons import RoleReason, VoteReason, VoteRule
@@ -29,10 +29,10 @@ from cluster.core.raft.roles import RoleEvent, role_after
 from cluster.core.raft.write_tracker import WriteTracker
 from cluster.core.types import MS, Micros, NodeId, Rng, Role, sorted_by_number
 
-_kind = attrgetter("kind")
-_match_index = attrgetter("match_index")
-_acked_seq = attrgetter("acked_seq")
-_acked_us = attrgetter("acked_us")
+_get_kind = attrgetter("kind")
+_get_match_index = attrgetter("match_index")
+_get_acked_seq = attrgetter("acked_seq")
+_get_acked_us = attrgetter("acked_us")
 # Send times are kept for this many broadcasts: more than a leader sends within one lease, even with ReadIndex rounds.
 BROADCAST_TIMES_MAX = 4_096
 _CONFIG = int(EntryKind.CONFIG)
@@ -52,7 +52,6 @@ class RaftState:
         "confirm_seq",
         "deferred",
         "election_due_us",
-        "halves",
         "heartbeat_due_us",
         "history",
         "incoming",
@@ -85,6 +84,7 @@ class RaftState:
         "unsaved_snapshot",
         "vote",
         "voter_progress",
+        "voter_sets",
         "votes",
     )
 
@@ -121,7 +121,7 @@ class RaftState:
             else ConfigurationHistory(snapshot.index, snapshot.membership)
         )
         self.config: Membership
-        self.halves: Halves  # the set of voters, or both sets during joint consensus
+        self.voter_sets: VoterSets  # the set of voters, or both sets during joint consensus
         self.peers: tuple[NodeId, ...]  # all other members, including learners
         self.other_voters: tuple[NodeId, ...]  # all other voters
         self.is_voter: bool  # whether this node is a voter
@@ -180,13 +180,16 @@ class RaftState:
         if changed:
             self.ready.events.append(RoleChanged(role, self.term, leader, describe_role_change(reason), reason))
 
-    def append(self, entries: Sequence[Entry], *, plain: bool = False) -> None:
-        """Append entries, to be persisted at the end of the step. Set `plain` if none of them is a configuration."""
+    def append(self, entries: Sequence[Entry], *, has_no_config: bool = False) -> None:
+        """Append entries, to be persisted at the end of the step.
+
+        A caller that knows that none of them is a configuration can set `has_no_config` to skip the search for one.
+        """
         first = self.log.last_index + 1
         if self.unsaved_from is None:
             self.unsaved_from = first
         self.log.append(entries)
-        if not plain and _CONFIG in map(_kind, entries):
+        if not has_no_config and _CONFIG in map(_get_kind, entries):
             self._record_configurations(entries, first)
             self.use_configuration(self.history.newest)
 
@@ -199,11 +202,11 @@ class RaftState:
     def use_configuration(self, config: Membership) -> None:
         """Make `config` the active configuration, and update the values derived from it."""
         self.config = config
-        self.halves = config.halves
+        self.voter_sets = config.voter_sets
         self.is_voter = config.is_voter(self.node)
         self.peers = tuple(node for node in config.members if node != self.node)
         self.other_voters = tuple(node for node in self.peers if config.is_voter(node))
-        self.change_pending = not config.settled or self.node not in config.voters
+        self.change_pending = not config.is_settled or self.node not in config.voters
         if self.role is Role.LEADER:
             # Keep replicating to a removed node until it has been notified that its removal is committed.
             self.change_pending |= any(peer not in self.peers for peer in self.progress)
@@ -231,29 +234,29 @@ class RaftState:
 
     def quorum_contact_us(self, now: Micros) -> Micros:
         """Return the latest time T such that a quorum has responded at or after T. This leader counts as `now`."""
-        return self._quorum_value(_acked_us, now)
+        return self._quorum_value(_get_acked_us, now)
 
     def quorum_seq(self) -> int:
         """Return the latest broadcast that a quorum, including this leader, has acknowledged."""
-        return self._quorum_value(_acked_seq, self.seq)
+        return self._quorum_value(_get_acked_seq, self.seq)
 
     def quorum_index(self) -> int:
         """Return the highest index that is durable on a quorum. The leader's own disk counts like any other."""
         return self._quorum_value(
-            _match_index, self.log.last_index if self.policy.ack_before_fsync else self.storage.durable_index
+            _get_match_index, self.log.last_index if self.policy.ack_before_fsync else self.storage.durable_index
         )
 
     def _quorum_value(self, value_of: Callable[[Progress], int], own: int) -> int:
         """Return the highest value of `value_of` that a quorum has attained. `own` is this node's value."""
         # Fast path for a non-joint configuration. This runs for every acknowledgement that advances a match index.
-        if len(self.halves) == 1 and self.voter_progress:
+        if len(self.voter_sets) == 1 and self.voter_progress:
             values = list(map(value_of, self.voter_progress))
             if self.is_voter:
                 values.append(own)
             return held_by_majority(values)
         values_by_voter = {peer: value_of(progress) for peer, progress in self.progress.items()}
         values_by_voter[self.node] = own
-        return committed_index(self.halves, values_by_voter)
+        return committed_index(self.voter_sets, values_by_voter)
 
     @property
     def may_campaign(self) -> bool:
@@ -263,10 +266,10 @@ class RaftState:
         (thesis §4.2.2).
         """
         return self.is_voter or (
-            self.commit < self.history.newest_index and self.history.may_have_vote(self.node, self.commit)
+            self.commit < self.history.newest_index and self.history.may_be_voter(self.node, self.commit)
         )
 
-    def lease_reason(self, now: Micros) -> VoteReason | None:
+    def leader_lease_reason(self, now: Micros) -> VoteReason | None:
         """Return the reason to reject candidates because a leader is presumed alive, or None (thesis §4.2.3).
 
         The presumption, or lease, lasts for the minimum election timeout after a message from the leader or a restart.

@@ -1,7 +1,7 @@
 """Raft's term checks, which precede message handling (Raft paper §5.1), and the transition to follower.
 
 A *leader lease* here is the rule that a node rejects candidates while it has had recent contact with a leader (see
-`RaftState.lease_reason`).
+`RaftState.leader_lease_reason`).
 
 Invariants:
 - A message with a higher term makes the node a follower in that term. The exceptions are PreVote requests and grants
@@ -30,102 +30,102 @@ from cluster.core.raft.wire_text import encode_step_down_error, encode_vote_reas
 from cluster.core.types import Micros, NodeId, Role
 
 
-def apply_term_rules(s: RaftState, sender: NodeId, message: RaftMessage, now: Micros) -> bool:
+def apply_term_rules(state: RaftState, sender: NodeId, message: RaftMessage, now: Micros) -> bool:
     """Apply the term rules to a message whose term differs from this node's.
 
     Return whether to handle the message: either the node has adopted its term, or it belongs to a PreVote.
     """
-    if message.term < s.term:
-        reject_stale_message(s, sender, message)
+    if message.term < state.term:
+        reject_stale_message(state, sender, message)
         return False
     if isinstance(message, RequestVote):
         if message.pre:
             return True
-        reason = find_blocking_lease(s, message, now)
+        reason = find_blocking_lease(state, message, now)
         if reason is not None:
-            reject_vote(s, sender, message, reason)
+            reject_vote(state, sender, message, reason)
             return False
     elif isinstance(message, RequestVoteResponse) and message.pre and message.granted:
         return True  # a granted PreVote carries the proposed term, which has not started yet
     leader = sender if isinstance(message, AppendEntries | InstallSnapshot) else None
     become_follower(
-        s, RoleReason(RoleEvent.HIGHER_TERM, (sender,), message.term), now, term=message.term, leader=leader
+        state, RoleReason(RoleEvent.HIGHER_TERM, (sender,), message.term), now, term=message.term, leader=leader
     )
     return True
 
 
-def reject_stale_message(s: RaftState, sender: NodeId, message: RaftMessage) -> None:
+def reject_stale_message(state: RaftState, sender: NodeId, message: RaftMessage) -> None:
     """Handle a message from an earlier term.
 
     Reject a request, with the current term in the response. Ignore a response, except that a candidate reports a vote
     rejection as an event.
     """
     if isinstance(message, AppendEntries):
-        s.send(sender, AppendEntriesResponse(s.term, False, message.prev_index, 0, 0, message.seq))
+        state.send(sender, AppendEntriesResponse(state.term, False, message.prev_index, 0, 0, message.seq))
     elif isinstance(message, InstallSnapshot):
-        s.send(sender, AppendEntriesResponse(s.term, False, message.index, 0, 0, message.seq))
+        state.send(sender, AppendEntriesResponse(state.term, False, message.index, 0, 0, message.seq))
     elif isinstance(message, RequestVote):
-        reject_vote(s, sender, message, VoteReason(VoteRule.STALE_TERM, term=s.term))
+        reject_vote(state, sender, message, VoteReason(VoteRule.STALE_TERM, term=state.term))
     elif (
         isinstance(message, RequestVoteResponse)
         and not message.granted
-        and s.role in (Role.PRECANDIDATE, Role.CANDIDATE)
+        and state.role in (Role.PRECANDIDATE, Role.CANDIDATE)
     ):
         # A lease rejection from a voter with a lower term looks like a delayed response. Report it but do not count it.
-        s.ready.events.append(VoteHeard(sender, message.term, message.pre, False, message.reason))
+        state.ready.events.append(VoteHeard(sender, message.term, message.pre, False, message.reason))
 
 
-def find_blocking_lease(s: RaftState, message: RequestVote, now: Micros) -> VoteReason | None:
+def find_blocking_lease(state: RaftState, message: RequestVote, now: Micros) -> VoteReason | None:
     """Return the reason to reject this candidate because of a leader lease, or None if no lease applies.
 
     A lease never blocks an election for a leadership transfer. It blocks pre-votes, but blocks real votes only if
     CheckQuorum is on. Otherwise a leader that has lost its quorum would not step down, and could block elections.
     """
-    if message.transfer or not (message.pre or s.policy.check_quorum):
+    if message.transfer or not (message.pre or state.policy.check_quorum):
         return None
-    return s.lease_reason(now)
+    return state.leader_lease_reason(now)
 
 
-def reject_vote(s: RaftState, candidate: NodeId, message: RequestVote, reason: VoteReason) -> None:
+def reject_vote(state: RaftState, candidate: NodeId, message: RequestVote, reason: VoteReason) -> None:
     """Send a vote rejection. A leader also starts replicating to a removed node that requests a pre-vote."""
-    s.ready.events.append(VoteDecided(candidate, message.term, message.pre, False, describe_vote(reason), reason))
-    s.send(candidate, RequestVoteResponse(s.term, False, message.pre, encode_vote_reason(reason)))
-    if s.role is Role.LEADER and message.pre and message.term - 1 <= s.term:
-        s.replicate_to_removed_node(candidate)
+    state.ready.events.append(VoteDecided(candidate, message.term, message.pre, False, describe_vote(reason), reason))
+    state.send(candidate, RequestVoteResponse(state.term, False, message.pre, encode_vote_reason(reason)))
+    if state.role is Role.LEADER and message.pre and message.term - 1 <= state.term:
+        state.replicate_to_removed_node(candidate)
 
 
 def become_follower(
-    s: RaftState, reason: RoleReason, now: Micros, *, term: int | None = None, leader: NodeId | None = None
+    state: RaftState, reason: RoleReason, now: Micros, *, term: int | None = None, leader: NodeId | None = None
 ) -> None:
     """Become a follower. If `term` is given, advance to it and clear the vote."""
     if term is not None:
-        if term <= s.term:
-            raise InvariantViolation("terms never fall", f"term would decrease from {s.term} to {term}")
-        s.term = term
-        s.vote = None
-        s.incoming = None
-    if s.role is Role.LEADER:
-        s.ready.reads.extend(s.reads.reject_all(encode_step_down_error(reason)))
-        s.progress = {}
-        s.transfer = None
-    if s.role is not Role.FOLLOWER or leader is not None:
-        s.reset_election_timer(now)
-    s.votes = {}
-    s.transition(reason, leader)
+        if term <= state.term:
+            raise InvariantViolation("terms never fall", f"term would decrease from {state.term} to {term}")
+        state.term = term
+        state.vote = None
+        state.incoming = None
+    if state.role is Role.LEADER:
+        state.ready.reads.extend(state.reads.reject_all(encode_step_down_error(reason)))
+        state.progress = {}
+        state.transfer = None
+    if state.role is not Role.FOLLOWER or leader is not None:
+        state.reset_election_timer(now)
+    state.votes = {}
+    state.transition(reason, leader)
 
 
-def record_leader_contact(s: RaftState, leader: NodeId, now: Micros) -> None:
+def record_leader_contact(state: RaftState, leader: NodeId, now: Micros) -> None:
     """Follow `leader` after a message from it in the current term, renew its lease and reset the election timer."""
-    if s.leader != leader or s.role is not Role.FOLLOWER:
-        _start_following(s, leader, now)
-    s.leader_contact_us = now
-    s.restarted = False
-    s.reset_election_timer(now)
+    if state.leader != leader or state.role is not Role.FOLLOWER:
+        _start_following(state, leader, now)
+    state.leader_contact_us = now
+    state.restarted = False
+    state.reset_election_timer(now)
 
 
-def _start_following(s: RaftState, leader: NodeId, now: Micros) -> None:
-    if s.role is Role.LEADER:
-        raise InvariantViolation("election safety", f"{leader} and {s.node} are both leader in term {s.term}")
-    if s.leader != leader and s.leader is not None:
-        raise InvariantViolation("election safety", f"{leader} and {s.leader} are both leader in term {s.term}")
-    become_follower(s, RoleReason(RoleEvent.LEADER_HEARD, (leader,), s.term), now, leader=leader)
+def _start_following(state: RaftState, leader: NodeId, now: Micros) -> None:
+    if state.role is Role.LEADER:
+        raise InvariantViolation("election safety", f"{leader} and {state.node} are both leader in term {state.term}")
+    if state.leader != leader and state.leader is not None:
+        raise InvariantViolation("election safety", f"{leader} and {state.leader} are both leader in term {state.term}")
+    become_follower(state, RoleReason(RoleEvent.LEADER_DISCOVERED, (leader,), state.term), now, leader=leader)

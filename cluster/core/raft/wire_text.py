@@ -31,7 +31,7 @@ STEP_DOWN_WIRE_TEXT: Final = {
     RoleEvent.HIGHER_TERM: "{nodes} is in term {term}",
     RoleEvent.QUORUM_LOST: "no majority answered for {ms} ms",
     RoleEvent.STORAGE_STALLED: "own disk has not finished a write for {ms} ms",
-    RoleEvent.DEPARTED: "it is no voter any more",
+    RoleEvent.REMOVED: "it is no voter any more",
 }
 
 

@@ -17,7 +17,7 @@ from cluster.core.raft.messages import HardState, RaftMessage
 from cluster.core.types import Micros, NodeId
 
 # Bounds memory when the disk hangs. Dropping a held message is equivalent to message loss, which Raft tolerates.
-HELD_MAX = 4_096
+HELD_MESSAGES_MAX = 4_096
 
 
 class WriteTracker:
@@ -42,7 +42,7 @@ class WriteTracker:
         self._hard_state_token = 0  # the latest write that includes the term and vote
         self._durable_token = 0  # this write and all earlier ones are durable
         self.writes: deque[PendingWrite] = deque()
-        self._held: deque[HeldMessage] = deque(maxlen=HELD_MAX)
+        self._held: deque[HeldMessage] = deque(maxlen=HELD_MESSAGES_MAX)
 
     def submit(self, hard: HardState | None, last_index: int, now: Micros) -> int:
         """Register a write that covers the log up to index `last_index`, and return its token."""
@@ -74,7 +74,7 @@ class WriteTracker:
         if len(released) == len(held):
             held.clear()
         elif released:
-            self._held = deque((message for message in held if message.token > token), HELD_MAX)
+            self._held = deque((message for message in held if message.token > token), HELD_MESSAGES_MAX)
         return released
 
     def hold_all(self, messages: list[tuple[NodeId, RaftMessage]]) -> None:
@@ -84,7 +84,7 @@ class WriteTracker:
     def hold(self, token: int, to: NodeId, message: RaftMessage) -> None:
         self._held.append(HeldMessage(token, to, message))
 
-    def token_for_durable(self, index: int) -> int:
+    def blocking_write_token(self, index: int) -> int:
         """Return the token of the write that makes entry `index`, the term and the vote durable; 0 if they are."""
         token = self._hard_state_token if self._hard_state_token > self._durable_token else 0
         if index <= self.durable_index:
@@ -98,10 +98,10 @@ class WriteTracker:
         """Return whether write `token` is still in flight."""
         return bool(self.writes) and self.writes[0].token <= token
 
-    def oldest_us(self) -> Micros | None:
+    def oldest_submission_us(self) -> Micros | None:
         """Return the submission time of the oldest write in flight, or None if there is none."""
-        return self.writes[0].since_us if self.writes else None
+        return self.writes[0].submitted_at_us if self.writes else None
 
     def is_stalled(self, now: Micros, limit_us: Micros) -> bool:
         """Return whether a write has been in flight for at least `limit_us`."""
-        return bool(self.writes) and now - self.writes[0].since_us >= limit_us
+        return bool(self.writes) and now - self.writes[0].submitted_at_us >= limit_us

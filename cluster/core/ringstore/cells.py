@@ -31,7 +31,7 @@ class Cell(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 # Maps columns to cells. A row is immutable once shared: merging creates a new one.
 Row = Mapping[str, Cell]
-EMPTY: Row = {}
+EMPTY_ROW: Row = {}
 
 
 def supersedes(cell: Cell, other: Cell) -> bool:

@@ -18,7 +18,7 @@ from cluster.core.ringstore.node_state import NodeState
 from cluster.core.ringstore.ready import Hint
 from cluster.core.types import MS, NodeId
 
-QUEUE_MAX = 10_000
+HINTS_PER_REPLICA_MAX = 10_000
 # Delay before the first replay after startup, long enough to learn which nodes are alive.
 FIRST_REPLAY_DELAY_US = 300 * MS
 # The values of `RingstorePolicy.hints`: keep hints in memory, write them to disk, or store none.
@@ -27,7 +27,7 @@ DURABLE = "durable"
 OFF = "off"
 
 
-class Hints:
+class HintedHandoff:
     """The hint queue of each replica. `recovered` holds the durable hints recovered from disk, by number."""
 
     def __init__(self, state: NodeState, recovered: dict[int, Hint]) -> None:
@@ -56,23 +56,23 @@ class Hints:
         queue = self._queues.setdefault(target, deque())
         if policy.hints == OFF:
             return
-        if state.now - state.dead.get(target, state.now) > policy.hint_window_us:
+        if state.now - state.suspected.get(target, state.now) > policy.hint_window_us:
             self._trace_dropped_hint(target, key, "window")
-        elif len(queue) >= QUEUE_MAX:
+        elif len(queue) >= HINTS_PER_REPLICA_MAX:
             self._trace_dropped_hint(target, key, "full")
         else:
             number = state.next_id()
-            hint = Hint(target, key, cells, state.wall)
+            hint = Hint(target, key, cells, state.wall_us)
             queue.append((number, hint))
             state.trace("hint.kept", target=target, key=key)
             if policy.hints == DURABLE:
                 state.persist(hints=((number, hint),))
 
-    def on_ack(self, id: int) -> bool:
-        """Return whether acknowledgement `id` belongs to a hint. If so, delete that hint and send the next."""
-        if id not in self._sent:
+    def on_ack(self, request_id: int) -> bool:
+        """Return whether acknowledgement `request_id` belongs to a hint. If so, delete that hint and send the next."""
+        if request_id not in self._sent:
             return False
-        target, number = self._sent.pop(id)
+        target, number = self._sent.pop(request_id)
         queue = self._queues.get(target)
         if queue and queue[0][0] == number:
             self._drop_first_hint(target)
@@ -88,25 +88,27 @@ class Hints:
     def _send_next_hint(self, target: NodeId) -> None:
         state = self._state
         queue = self._queues[target]
-        while queue and state.wall - queue[0][1].at_us > state.policy.gc_grace_us and not state.policy.hint_past_grace:
+        while (
+            queue and state.wall_us - queue[0][1].at_us > state.policy.gc_grace_us and not state.policy.hint_past_grace
+        ):
             self._trace_dropped_hint(target, queue[0][1].key, "expired")
             self._drop_first_hint(target)
         if queue:
             number, hint = queue[0]
-            id = state.next_id()
-            self._sent[id] = (target, number)
-            state.send(target, Mutate(id, hint.key, hint.cells, "hint"))
+            request_id = state.next_id()
+            self._sent[request_id] = (target, number)
+            state.send(target, Mutate(request_id, hint.key, hint.cells, "hint"))
             state.trace("hint.sent", target=target, key=hint.key)
-            state.call_later(state.policy.write_timeout_us, self._forget_sent_hint, id)
+            state.call_later(state.policy.write_timeout_us, self._forget_sent_hint, request_id)
 
-    def _forget_sent_hint(self, id: int) -> None:
+    def _forget_sent_hint(self, request_id: int) -> None:
         """Stop waiting for an acknowledgement. The hint stays at the head of its queue, to be sent again."""
-        self._sent.pop(id, None)
+        self._sent.pop(request_id, None)
 
     def _drop_first_hint(self, target: NodeId) -> None:
         number, _ = self._queues[target].popleft()
         if self._state.policy.hints == DURABLE:
-            self._state.persist(done=(number,))
+            self._state.persist(deleted_hints=(number,))
 
     def _trace_dropped_hint(self, target: NodeId, key: str, reason: str) -> None:
-        self._state.trace("hint.dropped", target=target, key=key, why=reason)
+        self._state.trace("hint.dropped", target=target, key=key, source=reason)

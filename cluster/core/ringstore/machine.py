@@ -3,7 +3,7 @@
 `RingStore.step` takes one input and returns effects. `ready` defines both.
 
 Invariants:
-- Timers use only the monotonic time `now`, and timestamps use only the wall clock time `wall`.
+- Timers use only the monotonic time `now`, and timestamps use only the wall clock time `wall_us`.
 - A replica acknowledges a write once it is durable. A client gets "ok" once its consistency level is met.
 - All queues are bounded, and reaching a bound produces an error reply or a trace event.
 """
@@ -16,7 +16,7 @@ from typing import Any
 from cluster.core.policy import RingstorePolicy
 from cluster.core.ringstore.cells import Row
 from cluster.core.ringstore.consistency import LEVELS
-from cluster.core.ringstore.hints import Hints
+from cluster.core.ringstore.hints import HintedHandoff
 from cluster.core.ringstore.messages import (
     Applied,
     DifferingRows,
@@ -39,7 +39,7 @@ from cluster.core.ringstore.messages import (
 )
 from cluster.core.ringstore.node_state import NodeState
 from cluster.core.ringstore.placement import Placement
-from cluster.core.ringstore.read_coordinator import NO_MEMBER, ReadCoordinator, build_fetch_response
+from cluster.core.ringstore.read_coordinator import NOT_A_MEMBER_ERROR, ReadCoordinator, build_fetch_response
 from cluster.core.ringstore.ready import (
     Hint,
     MessageReceived,
@@ -52,10 +52,10 @@ from cluster.core.ringstore.ready import (
     SuspicionsChanged,
     Tick,
 )
-from cluster.core.ringstore.repair import Repairs
+from cluster.core.ringstore.repair import AntiEntropy
 from cluster.core.ringstore.ring import Ring
-from cluster.core.ringstore.sampling import Sampling
-from cluster.core.ringstore.streaming import Streams
+from cluster.core.ringstore.sampling import InconsistencySampler
+from cluster.core.ringstore.streaming import RangeStreamer
 from cluster.core.ringstore.topology import Topology
 from cluster.core.ringstore.write_coordinator import WriteCoordinator
 from cluster.core.types import SECOND, Micros, NodeId, Rng
@@ -81,12 +81,12 @@ class RingStore:
         self._state = state = NodeState(node, ring, policy, rng, generation)
         for key, cells in rows:
             state.rows.merge(key, cells)
-        self._hints = Hints(state, dict(hints or {}))
+        self._hints = HintedHandoff(state, dict(hints or {}))
         self._writes = WriteCoordinator(state, self._hints)
         self._reads = ReadCoordinator(state)
-        self._repairs = Repairs(state)
-        self._sampling = Sampling(state)
-        self._streams = Streams(state)
+        self._repairs = AntiEntropy(state)
+        self._sampling = InconsistencySampler(state)
+        self._streams = RangeStreamer(state)
         self._topology = Topology(state, self._streams, self._drop_pending_work)
         self._has_started = False
 
@@ -94,16 +94,16 @@ class RingStore:
         """Return the time at which the next `Tick` is due, or 0 before the first input."""
         return self._state.due_us if self._has_started else 0
 
-    def step(self, input: StoreInput, now: Micros, wall: Micros) -> list[StoreEffect]:
+    def step(self, input: StoreInput, now: Micros, wall_us: Micros) -> list[StoreEffect]:
         """Process one input and return its effects, which the caller must perform in order."""
         state = self._state
         state.now = now
-        state.wall = wall
+        state.wall_us = wall_us
         if not self._has_started:
             self._start()
-        _INPUTS[type(input)](self, input)
-        while state.to_self:
-            self._on_message(MessageReceived(state.node, state.to_self.popleft()))
+        _INPUT_HANDLERS[type(input)](self, input)
+        while state.loopback_messages:
+            self._on_message(MessageReceived(state.node, state.loopback_messages.popleft()))
         effects = state.effects
         state.effects = []
         return effects
@@ -119,9 +119,9 @@ class RingStore:
         return self._state.rows.get(key)
 
     @property
-    def serves(self) -> bool:
+    def is_serving(self) -> bool:
         """Whether this node coordinates requests. It does not after its removal, or while it is joining."""
-        return self._topology.serves
+        return self._topology.is_serving
 
     @property
     def placement(self) -> Placement:
@@ -151,8 +151,8 @@ class RingStore:
             self._state.reply(input.token, Reply("ok", ring=dict(self._state.placement.ring)))
         elif reason := _validation_error(request):
             self._state.reply(input.token, Reply("fail", reason))
-        elif not self._topology.serves:
-            self._state.reply(input.token, Reply("fail", NO_MEMBER))
+        elif not self._topology.is_serving:
+            self._state.reply(input.token, Reply("fail", NOT_A_MEMBER_ERROR))
         elif isinstance(request, Write):
             self._writes.begin(input.token, request)
         else:
@@ -160,30 +160,30 @@ class RingStore:
 
     def _on_message(self, input: MessageReceived) -> None:
         """Dispatch a peer's message. Requests from a removed node are rejected, but its responses are accepted."""
-        if isinstance(input.message, _REQUESTS):
+        if isinstance(input.message, _MEMBER_ONLY_REQUESTS):
             rejection = self._topology.rejection_for(input.sender, input.message.id)
             if rejection is not None:
                 self._state.send(input.sender, rejection)
                 return
-        _MESSAGES[type(input.message)](self, input.sender, input.message)
+        _MESSAGE_HANDLERS[type(input.message)](self, input.sender, input.message)
 
     def _on_persisted(self, input: Persisted) -> None:
         self._state.on_persisted(input.token)
 
     def _on_suspicions(self, input: SuspicionsChanged) -> None:
         state = self._state
-        suspected = input.dead - state.dead.keys()
-        for node in sorted(suspected):
-            state.dead[node] = state.now
-        recovered = [node for node in state.dead if node not in input.dead]
+        newly_suspected = input.suspected - state.suspected.keys()
+        for node in sorted(newly_suspected):
+            state.suspected[node] = state.now
+        recovered = [node for node in state.suspected if node not in input.suspected]
         for node in recovered:
-            del state.dead[node]
+            del state.suspected[node]
         if recovered:
             self._sampling.sample_keys()
             if state.policy.repair_on_return:
                 self._repairs.start_round()
-        if suspected:
-            self._topology.on_suspected({*suspected})
+        if newly_suspected:
+            self._topology.on_suspected({*newly_suspected})
 
     def _on_ring_entries(self, input: RingUpdate) -> None:
         if self._state.update_ring(input.members):
@@ -202,7 +202,7 @@ class RingStore:
         """
         state = self._state
         replicas = state.placement.of(message.key)
-        if message.why == "write" and state.node not in (*replicas.natural, *replicas.pending):
+        if message.source == "write" and state.node not in (*replicas.natural, *replicas.pending):
             return
 
         def acknowledge() -> None:
@@ -235,9 +235,9 @@ class RingStore:
 
     def _purge_tombstones(self) -> None:
         state = self._state
-        expired = state.rows.tombstones(state.wall - state.policy.gc_grace_us)
+        expired = state.rows.tombstones(state.wall_us - state.policy.gc_grace_us)
         if expired:
-            state.persist(purged=expired)
+            state.persist(purged_tombstones=expired)
         state.call_later(PURGE_EVERY_US, self._purge_tombstones)
 
 
@@ -250,7 +250,7 @@ def _validation_error(request: Write | Read) -> str:
     return ""
 
 
-_INPUTS: dict[type[StoreInput], Callable[[RingStore, Any], None]] = {
+_INPUT_HANDLERS: dict[type[StoreInput], Callable[[RingStore, Any], None]] = {
     Tick: RingStore._on_tick,
     MessageReceived: RingStore._on_message,
     RequestReceived: RingStore._on_client_request,
@@ -259,7 +259,7 @@ _INPUTS: dict[type[StoreInput], Callable[[RingStore, Any], None]] = {
     RingUpdate: RingStore._on_ring_entries,
     RangesStreamed: RingStore._on_ranges_streamed,
 }
-_MESSAGES: dict[type[Message], Callable[[RingStore, NodeId, Any], None]] = {
+_MESSAGE_HANDLERS: dict[type[Message], Callable[[RingStore, NodeId, Any], None]] = {
     Mutate: RingStore._on_mutate,
     Applied: RingStore._on_applied,
     Fetch: RingStore._on_fetch,
@@ -276,4 +276,4 @@ _MESSAGES: dict[type[Message], Callable[[RingStore, NodeId, Any], None]] = {
 }
 # Requests that are rejected if their sender was removed. Stream requests are exempt, because a rejoining node streams
 # its ranges before every peer has learned that it is rejoining.
-_REQUESTS = (Mutate, Fetch, LeafHashes, Sample)
+_MEMBER_ONLY_REQUESTS = (Mutate, Fetch, LeafHashes, Sample)

@@ -20,12 +20,12 @@ MutationSource = Literal["write", "hint", "repair"]
 
 
 class Mutate(msgspec.Struct, frozen=True, array_like=True, tag="m"):
-    """A request to merge `cells` into a row. `why` is the source: a client write, a hint or a repair."""
+    """A request to merge `cells` into a row. It results from a client write, a hint or a repair (`source`)."""
 
     id: int
     key: str
     cells: dict[str, Cell]
-    why: MutationSource = "write"
+    source: MutationSource = "write"
 
 
 class Applied(msgspec.Struct, frozen=True, array_like=True, tag="a"):
@@ -76,10 +76,10 @@ class Sample(msgspec.Struct, frozen=True, array_like=True, tag="s"):
 
 
 class Sampled(msgspec.Struct, frozen=True, array_like=True, tag="t"):
-    """The response to `Sample`. `same` is whether the digests match."""
+    """The response to `Sample`. `is_match` is true if the two digests are equal."""
 
     id: int
-    same: bool
+    is_match: bool
 
 
 class StreamRequest(msgspec.Struct, frozen=True, array_like=True, tag="S"):

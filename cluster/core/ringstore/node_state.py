@@ -1,7 +1,7 @@
 """The state that a ring store node's components share: rows, ring, suspected nodes, timers and pending effects.
 
-A *row* maps a key's columns to timestamped values, called *cells*. Token ranges are identified by their `number` in the
-current `Placement`.
+A *row* maps a key's columns to timestamped values, called *cells*. A token range is identified by its index in
+the current `Placement`.
 
 Invariants:
 - `rows` mirrors the disk. Cells are merged only once they are durable, so no read returns data that a crash could lose.
@@ -16,7 +16,7 @@ from heapq import heappop, heappush
 from typing import Any
 
 from cluster.core.policy import RingstorePolicy
-from cluster.core.ringstore.cells import EMPTY, Cell, Row, digest, merge_rows, newer_cells
+from cluster.core.ringstore.cells import EMPTY_ROW, Cell, Row, digest, merge_rows, newer_cells
 from cluster.core.ringstore.messages import Message, Reply
 from cluster.core.ringstore.placement import Placement, token_of
 from cluster.core.ringstore.ready import Hint, Persist, Send, SendReply, StoreEffect, Trace
@@ -25,26 +25,26 @@ from cluster.core.ringstore.timestamps import WALL, TimestampGenerator
 from cluster.core.types import Micros, NodeId, Rng
 
 NEVER_US: Micros = 1 << 62
-LEAVES = 16
+LEAVES_PER_RANGE = 16
 
 
 class Rows:
     """The local rows by key, with incrementally maintained hashes for anti-entropy.
 
-    Each token range is split into `LEAVES` buckets, like the leaves of a Merkle tree. A leaf's hash is the XOR of the
-    digests of its rows.
+    Each token range is split into `LEAVES_PER_RANGE` buckets, called *leaves* as in a Merkle tree. A leaf's hash is the
+    XOR of the digests of its rows.
     """
 
     def __init__(self, placement: Placement) -> None:
         self._rows: dict[str, Row] = {}
         self._hashes: dict[str, int] = {}
-        self.compute_leaves(placement)
+        self.rebuild_leaf_hashes(placement)
 
     def __len__(self) -> int:
         return len(self._rows)
 
     def get(self, key: str) -> Row:
-        return self._rows.get(key, EMPTY)
+        return self._rows.get(key, EMPTY_ROW)
 
     def keys(self) -> list[str]:
         return list(self._rows)
@@ -74,7 +74,7 @@ class Rows:
     def clear(self) -> None:
         self._rows.clear()
         self._hashes.clear()
-        self.compute_leaves(self._placement)
+        self.rebuild_leaf_hashes(self._placement)
 
     def purge(self, key: str, column: str, stamp: int) -> None:
         """Remove a tombstone, unless it has since been overwritten."""
@@ -97,41 +97,41 @@ class Rows:
             (key, column, cell.stamp) for key, column, cell in cells if cell.value is None and cell.stamp < before
         )
 
-    def leaves(self, number: int) -> tuple[int, ...]:
-        """Return the leaf hashes of range `number`."""
-        return tuple(self._leaves[number])
+    def leaf_hashes(self, range_index: int) -> tuple[int, ...]:
+        """Return the hash of each leaf of a token range."""
+        return tuple(self._leaves[range_index])
 
-    def rows_in_leaves(self, number: int, leaves: tuple[int, ...]) -> dict[str, dict[str, Cell]]:
-        """Return the rows in the given leaves of range `number`."""
+    def rows_in_leaves(self, range_index: int, leaves: tuple[int, ...]) -> dict[str, dict[str, Cell]]:
+        """Return the rows of a token range that are in the leaves with the indexes `leaves`."""
         return {
             key: dict(row)
             for key, row in self._rows.items()
-            if leaf_of(key) in leaves and self._placement.range_of(key) == number
+            if leaf_of(key) in leaves and self._placement.range_of(key) == range_index
         }
 
-    def compute_leaves(self, placement: Placement) -> None:
+    def rebuild_leaf_hashes(self, placement: Placement) -> None:
         """Rebuild the leaf hashes for the ranges of a new placement."""
         self._placement = placement
-        self._leaves = [[0] * LEAVES for _ in placement.ranges]
+        self._leaves = [[0] * LEAVES_PER_RANGE for _ in placement.ranges]
         for key, value in self._hashes.items():
             self._leaves[placement.range_of(key)][leaf_of(key)] ^= value
 
 
 def leaf_of(key: str) -> int:
     """Return the index of the leaf that holds `key` within its token range."""
-    return token_of(key) % LEAVES
+    return token_of(key) % LEAVES_PER_RANGE
 
 
 class NodeState:
     """The shared state of one node. `generation` increases on every restart, which keeps `next_id` unique.
 
     Attributes:
-        stamps: The source of write timestamps.
-        dead: The suspected nodes, each with the time at which it was marked down.
+        timestamps: The source of write timestamps.
+        suspected: The suspected nodes, each with the time at which it was marked down.
         now: The monotonic time of the current step.
-        wall: The wall clock time of the current step.
+        wall_us: The wall clock time of the current step.
         effects: The effects that the current step will return.
-        to_self: The messages that this node has sent to itself and not handled yet.
+        loopback_messages: The messages that this node has sent to itself and not handled yet.
     """
 
     def __init__(self, node: NodeId, ring: Ring, policy: RingstorePolicy, rng: Rng, generation: int) -> None:
@@ -139,14 +139,14 @@ class NodeState:
         self.policy = policy
         self.rng = rng
         self.own_dc = ring[node].dc
-        self.stamps = TimestampGenerator(WALL)
+        self.timestamps = TimestampGenerator(WALL)
         self.placement = Placement(ring, dict(policy.factors))
         self.rows = Rows(self.placement)
-        self.dead: dict[NodeId, Micros] = {}  # suspected node -> time at which it was marked down
+        self.suspected: dict[NodeId, Micros] = {}  # suspected node -> time at which it was marked down
         self.now: Micros = 0
-        self.wall: Micros = 0
+        self.wall_us: Micros = 0
         self.effects: list[StoreEffect] = []
-        self.to_self: deque[Message] = deque()
+        self.loopback_messages: deque[Message] = deque()
         self._ids = generation << 32
         self._timers: list[tuple[Micros, int, Callable[..., None], tuple[Any, ...]]] = []
         self._persisting: dict[int, tuple[Persist, Callable[[], None] | None]] = {}
@@ -176,12 +176,12 @@ class NodeState:
 
     def alive(self, node: NodeId) -> bool:
         """Return whether to send requests to `node`: it is neither suspected nor being removed."""
-        return node not in self.dead and self.placement.ring[node].standing is not MemberStatus.REMOVING
+        return node not in self.suspected and self.placement.ring[node].standing is not MemberStatus.REMOVING
 
     def send(self, to: NodeId, message: Message) -> None:
         """Send a message. One addressed to this node is queued and handled within the same step."""
         if to == self.node:
-            self.to_self.append(message)
+            self.loopback_messages.append(message)
         else:
             self.effects.append(Send(to, message))
 
@@ -199,7 +199,7 @@ class NodeState:
             return False
         self.persist(ring=tuple((node, member) for node, member in ring.items() if before.get(node) != member))
         self.placement = Placement(ring, dict(self.policy.factors))
-        self.rows.compute_leaves(self.placement)
+        self.rows.rebuild_leaf_hashes(self.placement)
         return True
 
     # ---- the disk ---------------------------------------------------------------------------------------------------
@@ -210,14 +210,14 @@ class NodeState:
         *,
         rows: tuple[tuple[str, dict[str, Cell]], ...] = (),
         hints: tuple[tuple[int, Hint], ...] = (),
-        done: tuple[int, ...] = (),
-        purged: tuple[tuple[str, str, int], ...] = (),
+        deleted_hints: tuple[int, ...] = (),
+        purged_tombstones: tuple[tuple[str, str, int], ...] = (),
         removed: tuple[tuple[NodeId, int], ...] = (),
         wipe: bool = False,
         ring: tuple[tuple[NodeId, Member], ...] = (),
     ) -> None:
         """Emit a `Persist` effect with the keyword arguments as its fields, and call `callback` once it is durable."""
-        write = Persist(self.next_id(), rows, hints, done, purged, removed, wipe, ring)
+        write = Persist(self.next_id(), rows, hints, deleted_hints, purged_tombstones, removed, wipe, ring)
         self._persisting[write.token] = (write, callback)
         self.effects.append(write)
 
@@ -228,7 +228,7 @@ class NodeState:
             self.rows.clear()
         for key, cells in write.rows:
             self._merge_durable_cells(key, cells)
-        for key, column, stamp in write.purged:
+        for key, column, stamp in write.purged_tombstones:
             self.rows.purge(key, column, stamp)
         if callback is not None:
             callback()

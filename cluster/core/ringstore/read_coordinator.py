@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import msgspec
 
-from cluster.core.ringstore.cells import EMPTY, Cell, Row, digest, merge_rows, newer_cells
+from cluster.core.ringstore.cells import EMPTY_ROW, Cell, Row, digest, merge_rows, newer_cells
 from cluster.core.ringstore.consistency import EACH_QUORUM, LOCAL_QUORUM, ONE, RequiredResponses, required_responses
 from cluster.core.ringstore.messages import Fetch, Fetched, Mutate, Read, Reply
 from cluster.core.ringstore.node_state import NodeState
@@ -25,7 +25,8 @@ from cluster.core.types import NodeId
 
 IN_FLIGHT_MAX = 4_096
 NO_CLIENT = 0  # the token of a background read; client tokens start at 1
-NO_MEMBER = "this node is not a member of the ring"
+NOT_A_MEMBER_ERROR = "this node is not a member of the ring"
+# The values of `RingstorePolicy.read_repair`.
 BLOCKING = "blocking"
 BACKGROUND = "background"
 OFF = "off"
@@ -38,10 +39,10 @@ class PendingRead(msgspec.Struct):
     read: Read
     required: RequiredResponses
     contacted: list[NodeId]  # the replicas that were queried first
-    reserve: list[NodeId]  # the replicas held in reserve for a speculative retry
+    spare_replicas: list[NodeId]  # the replicas held in reserve for a speculative retry
     digests: dict[NodeId, int] = {}  # from every replica that has responded, in order
     rows: dict[NodeId, Row] = {}  # from the replicas that sent their cells
-    deciding: tuple[NodeId, ...] = ()  # the first responders that satisfied the consistency level
+    quorum_replicas: tuple[NodeId, ...] = ()  # the first responders that satisfied the consistency level
     result: Row = {}  # the result, once it is known
     repairs: dict[int, NodeId] = {}  # unacknowledged read repairs: message id -> replica
 
@@ -72,12 +73,12 @@ class ReadCoordinator:
             )
             return
         needed = next(n for n in range(1, len(order) + 1) if required.is_met_by(map(state.placement.dc_of, order[:n])))
-        id = state.next_id()
-        self._pending_reads[id] = PendingRead(token, read, required, order[:needed], order[needed:])
+        request_id = state.next_id()
+        self._pending_reads[request_id] = PendingRead(token, read, required, order[:needed], order[needed:])
         for number, node in enumerate(order[:needed]):
-            state.send(node, Fetch(id, read.key, digest_only=number > 0))
-        state.call_later(state.policy.speculate_us, self._speculate, id)
-        state.call_later(state.policy.read_timeout_us, self._on_timeout, id)
+            state.send(node, Fetch(request_id, read.key, digest_only=number > 0))
+        state.call_later(state.policy.speculate_us, self._speculate, request_id)
+        state.call_later(state.policy.read_timeout_us, self._on_timeout, request_id)
         if state.policy.read_repair_cross_dc:
             self._compare_across_data_centres(read, order)
 
@@ -87,13 +88,13 @@ class ReadCoordinator:
         local = next((node for node in live if dc_of(node) == self._state.own_dc), None)
         remote = next((node for node in live if dc_of(node) != self._state.own_dc), None)
         if local is not None and remote is not None:
-            id = self._state.next_id()
-            self._pending_reads[id] = PendingRead(
+            request_id = self._state.next_id()
+            self._pending_reads[request_id] = PendingRead(
                 NO_CLIENT, read, RequiredResponses({dc_of(local): 1, dc_of(remote): 1}), [local, remote], []
             )
             for node in (local, remote):
-                self._state.send(node, Fetch(id, read.key))
-            self._state.call_later(self._state.policy.read_timeout_us, self._on_timeout, id)
+                self._state.send(node, Fetch(request_id, read.key))
+            self._state.call_later(self._state.policy.read_timeout_us, self._on_timeout, request_id)
 
     def _replicas_by_preference(self, live: list[NodeId]) -> list[NodeId]:
         """Order replicas: this node, then its data centre, then the rest, randomly within each group."""
@@ -117,69 +118,73 @@ class ReadCoordinator:
         """Fail all pending reads after this node's removal. They may have counted it as a replica."""
         for pending_read in self._pending_reads.values():
             if pending_read.token != NO_CLIENT:
-                self._state.reply(pending_read.token, Reply("fail", NO_MEMBER))
+                self._state.reply(pending_read.token, Reply("fail", NOT_A_MEMBER_ERROR))
         self._pending_reads.clear()
         self._repairs.clear()
 
-    def on_ack(self, id: int) -> bool:
+    def on_ack(self, request_id: int) -> bool:
         """Count an acknowledgement, and return whether it belongs to a read repair."""
-        read_id = self._repairs.pop(id, None)
+        read_id = self._repairs.pop(request_id, None)
         if read_id is None:
             return False
         pending_read = self._pending_reads.get(read_id)
         if pending_read is not None:
-            pending_read.repairs.pop(id, None)
+            pending_read.repairs.pop(request_id, None)
             if not pending_read.repairs:
                 self._finish(read_id, pending_read)
         return True
 
     # ---- resolving responses ----------------------------------------------------------------------------------------
 
-    def _resolve_if_level_met(self, id: int, pending_read: PendingRead) -> None:
+    def _resolve_if_level_met(self, request_id: int, pending_read: PendingRead) -> None:
         """Resolve the read once the consistency level is met: use the row if the digests match, or else merge rows."""
         if pending_read.result or pending_read.repairs:
             return
-        if not pending_read.deciding:
+        if not pending_read.quorum_replicas:
             responders = tuple(pending_read.digests)
             if not pending_read.required.is_met_by(map(self._state.placement.dc_of, responders)):
                 return
-            pending_read.deciding = responders
-        if len({pending_read.digests[node] for node in pending_read.deciding}) > 1:
-            self._merge(id, pending_read)
+            pending_read.quorum_replicas = responders
+        if len({pending_read.digests[node] for node in pending_read.quorum_replicas}) > 1:
+            self._merge(request_id, pending_read)
         elif row := next(
-            (pending_read.rows[node] for node in pending_read.deciding if node in pending_read.rows), None
+            (pending_read.rows[node] for node in pending_read.quorum_replicas if node in pending_read.rows), None
         ):
-            self._set_result(id, pending_read, row)
-        elif not any(pending_read.digests[node] for node in pending_read.deciding):
-            self._finish(id, pending_read)  # no replica has the row
+            self._set_result(request_id, pending_read, row)
+        elif not any(pending_read.digests[node] for node in pending_read.quorum_replicas):
+            self._finish(request_id, pending_read)  # no replica has the row
         else:
-            self._request_cells(id, pending_read, pending_read.deciding[:1])
+            self._request_cells(request_id, pending_read, pending_read.quorum_replicas[:1])
 
-    def _merge(self, id: int, pending_read: PendingRead) -> None:
-        missing = [node for node in pending_read.deciding if node not in pending_read.rows]
+    def _merge(self, request_id: int, pending_read: PendingRead) -> None:
+        missing = [node for node in pending_read.quorum_replicas if node not in pending_read.rows]
         if missing:
-            self._request_cells(id, pending_read, missing)
+            self._request_cells(request_id, pending_read, missing)
             return
-        self._set_result(id, pending_read, merge_rows(pending_read.rows[node] for node in pending_read.deciding))
+        self._set_result(
+            request_id, pending_read, merge_rows(pending_read.rows[node] for node in pending_read.quorum_replicas)
+        )
 
-    def _set_result(self, id: int, pending_read: PendingRead, result: Row) -> None:
+    def _set_result(self, request_id: int, pending_read: PendingRead, result: Row) -> None:
         """Set the result and start read repair. Reply immediately unless a blocking repair is outstanding."""
         pending_read.result = result
         if self._state.policy.read_repair != OFF:
-            self._repair(id, pending_read)
+            self._repair(request_id, pending_read)
         if not pending_read.repairs:
-            self._finish(id, pending_read)
+            self._finish(request_id, pending_read)
 
-    def _request_cells(self, id: int, pending_read: PendingRead, nodes: tuple[NodeId, ...] | list[NodeId]) -> None:
+    def _request_cells(
+        self, request_id: int, pending_read: PendingRead, nodes: tuple[NodeId, ...] | list[NodeId]
+    ) -> None:
         for node in nodes:
-            self._state.send(node, Fetch(id, pending_read.read.key))
+            self._state.send(node, Fetch(request_id, pending_read.read.key))
 
-    def _repair(self, id: int, pending_read: PendingRead) -> None:
-        """Send the deciding replicas the cells that they lack, and pending replicas the whole row. Store no hints."""
+    def _repair(self, request_id: int, pending_read: PendingRead) -> None:
+        """Send the quorum's replicas the cells that they lack, and pending replicas the whole row. Store no hints."""
         state = self._state
         # A replica that sent only a digest already has the result.
-        rows_by_node = {node: pending_read.rows.get(node, pending_read.result) for node in pending_read.deciding}
-        rows_by_node |= dict.fromkeys(self._pending_replicas_to_repair(pending_read.read), EMPTY)
+        rows_by_node = {node: pending_read.rows.get(node, pending_read.result) for node in pending_read.quorum_replicas}
+        rows_by_node |= dict.fromkeys(self._pending_replicas_to_repair(pending_read.read), EMPTY_ROW)
         for node, row in rows_by_node.items():
             if missing := newer_cells(row, pending_read.result):
                 repair = state.next_id()
@@ -187,7 +192,7 @@ class ReadCoordinator:
                 state.trace("read.repair", key=pending_read.read.key, to=node)
                 if state.policy.read_repair == BLOCKING:
                     pending_read.repairs[repair] = node
-                    self._repairs[repair] = id
+                    self._repairs[repair] = request_id
 
     def _pending_replicas_to_repair(self, read: Read) -> list[NodeId]:
         """Return the live pending replicas that later reads at this level may use. Level ONE needs none."""
@@ -198,30 +203,30 @@ class ReadCoordinator:
             return [node for node in live if placement.dc_of(node) == own_dc]
         return [] if read.level == ONE else live
 
-    def _finish(self, id: int, pending_read: PendingRead) -> None:
-        del self._pending_reads[id]
+    def _finish(self, request_id: int, pending_read: PendingRead) -> None:
+        del self._pending_reads[request_id]
         columns = pending_read.read.columns
         cells: dict[str, Cell] = {
             name: cell for name, cell in pending_read.result.items() if not columns or name in columns
         }
         if pending_read.token != NO_CLIENT:
-            self._state.reply(pending_read.token, Reply("ok", cells=cells, nodes=pending_read.deciding))
-            self._state.trace("read", key=pending_read.read.key, responders=list(pending_read.deciding))
+            self._state.reply(pending_read.token, Reply("ok", cells=cells, nodes=pending_read.quorum_replicas))
+            self._state.trace("read", key=pending_read.read.key, responders=list(pending_read.quorum_replicas))
 
     # ---- time -------------------------------------------------------------------------------------------------------
 
-    def _speculate(self, id: int) -> None:
+    def _speculate(self, request_id: int) -> None:
         """Query the remaining replicas if the first ones have not met the consistency level yet."""
-        pending_read = self._pending_reads.get(id)
-        if pending_read is None or pending_read.deciding:
+        pending_read = self._pending_reads.get(request_id)
+        if pending_read is None or pending_read.quorum_replicas:
             return
-        for node in pending_read.reserve:
-            self._state.send(node, Fetch(id, pending_read.read.key))
-        pending_read.reserve = []
+        for node in pending_read.spare_replicas:
+            self._state.send(node, Fetch(request_id, pending_read.read.key))
+        pending_read.spare_replicas = []
 
-    def _on_timeout(self, id: int) -> None:
+    def _on_timeout(self, request_id: int) -> None:
         """Fail the read if it is still pending."""
-        pending_read = self._pending_reads.pop(id, None)
+        pending_read = self._pending_reads.pop(request_id, None)
         if pending_read is None:
             return
         for repair in pending_read.repairs:

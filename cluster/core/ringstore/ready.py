@@ -46,7 +46,7 @@ class Persisted(msgspec.Struct, frozen=True):
 class SuspicionsChanged(msgspec.Struct, frozen=True):
     """The complete set of nodes that the failure detector currently suspects."""
 
-    dead: frozenset[NodeId]
+    suspected: frozenset[NodeId]
 
 
 class RingUpdate(msgspec.Struct, frozen=True):
@@ -92,8 +92,8 @@ class Persist(msgspec.Struct, frozen=True):
     Attributes:
         rows: Cells to merge, by key.
         hints: Hints to store, with their numbers.
-        done: The numbers of hints to delete.
-        purged: Tombstones to remove unless they were overwritten, as (key, column, timestamp).
+        deleted_hints: The numbers of hints to delete.
+        purged_tombstones: Tombstones to remove unless they were overwritten, as (key, column, timestamp).
         removed: Removals that this node decided, as (node, epoch).
         wipe: Delete all rows and hints first.
         ring: Updated ring entries, which may include this node's own.
@@ -102,8 +102,8 @@ class Persist(msgspec.Struct, frozen=True):
     token: int
     rows: tuple[tuple[str, dict[str, Cell]], ...] = ()
     hints: tuple[tuple[int, Hint], ...] = ()
-    done: tuple[int, ...] = ()
-    purged: tuple[tuple[str, str, int], ...] = ()
+    deleted_hints: tuple[int, ...] = ()
+    purged_tombstones: tuple[tuple[str, str, int], ...] = ()
     removed: tuple[tuple[NodeId, int], ...] = ()
     wipe: bool = False
     ring: tuple[tuple[NodeId, Member], ...] = ()
@@ -121,7 +121,7 @@ class Trace(msgspec.Struct, frozen=True):
     fields: dict[str, Any]
 
 
-class GaveUp(msgspec.Struct, frozen=True):
+class SeedsUnreachable(msgspec.Struct, frozen=True):
     """The node could not reach any seed, so its process must exit."""
 
     seeds: tuple[NodeId, ...]

@@ -18,25 +18,25 @@ import msgspec
 
 from cluster.core.ringstore.cells import Cell, Row, merge_rows, newer_cells, newest_stamp
 from cluster.core.ringstore.messages import DifferingRows, LeafHashes, Mutate
-from cluster.core.ringstore.node_state import LEAVES, NodeState, leaf_of
+from cluster.core.ringstore.node_state import LEAVES_PER_RANGE, NodeState, leaf_of
 from cluster.core.types import MS, Micros, NodeId
 
 SESSIONS_MAX = 4  # concurrent sessions; the other ranges wait
 RESPONSE_TIMEOUT_US: Micros = 1_000 * MS
 # Row limit per response. At least one leaf is always sent, and the remaining leaves wait for the next round.
-ROWS_MAX = 2_000
+RESPONSE_ROWS_MAX = 2_000
 
 
 class RangeComparison(msgspec.Struct):
-    """A repair session for one range. `responded` holds the responses received so far."""
+    """A repair session for one range. `responses` holds the responses received so far."""
 
-    range: int
+    range_index: int
     peers: tuple[NodeId, ...]
     hashes: tuple[int, ...]
-    responded: dict[NodeId, DifferingRows] = {}
+    responses: dict[NodeId, DifferingRows] = {}
 
 
-class Repairs:
+class AntiEntropy:
     """Coordinates the repair of ranges, and responds to other replicas' repair requests."""
 
     def __init__(self, state: NodeState) -> None:
@@ -75,23 +75,23 @@ class Repairs:
             peers = tuple(
                 node for node in state.placement.replicas(number).natural if node != state.node and state.alive(node)
             )
-            id = state.next_id()
-            self._sessions[id] = session = RangeComparison(number, peers, state.rows.leaves(number))
+            request_id = state.next_id()
+            self._sessions[request_id] = session = RangeComparison(number, peers, state.rows.leaf_hashes(number))
             for peer in peers:
-                state.send(peer, LeafHashes(id, *state.placement.span(number), session.hashes))
-            state.call_later(RESPONSE_TIMEOUT_US, self._repair_differences, id)
+                state.send(peer, LeafHashes(request_id, *state.placement.span(number), session.hashes))
+            state.call_later(RESPONSE_TIMEOUT_US, self._repair_differences, request_id)
 
     def on_request(self, sender: NodeId, request: LeafHashes) -> None:
         """Compare a peer's leaf hashes with the local ones, and respond with the rows in the leaves that differ."""
         state = self._state
         number = state.placement.range_with_span(request.after, request.end)
-        if number is None or len(request.hashes) != LEAVES:
+        if number is None or len(request.hashes) != LEAVES_PER_RANGE:
             return  # the peer has a different view of the ring; a later round will repair this range
-        local = state.rows.leaves(number)
+        local = state.rows.leaf_hashes(number)
         leaves: tuple[int, ...] = ()
         rows: dict[str, dict[str, Cell]] = {}
-        for leaf in range(LEAVES):
-            if local[leaf] != request.hashes[leaf] and len(rows) < ROWS_MAX:
+        for leaf in range(LEAVES_PER_RANGE):
+            if local[leaf] != request.hashes[leaf] and len(rows) < RESPONSE_ROWS_MAX:
                 leaves += (leaf,)
                 rows |= state.rows.rows_in_leaves(number, (leaf,))
         state.send(sender, DifferingRows(request.id, leaves, rows))
@@ -100,38 +100,42 @@ class Repairs:
         """Record a peer's differing rows, and repair the range once all peers have responded."""
         session = self._sessions.get(response.id)
         if session is not None and sender in session.peers:
-            session.responded[sender] = response
-            if len(session.responded) == len(session.peers):
+            session.responses[sender] = response
+            if len(session.responses) == len(session.peers):
                 self._repair_differences(response.id)
 
-    def _repair_differences(self, id: int) -> None:
+    def _repair_differences(self, request_id: int) -> None:
         """End a session: merge the differing rows, and send each replica the cells that it lacks."""
-        session = self._sessions.pop(id, None)
+        session = self._sessions.pop(request_id, None)
         if session is None:
             return
         state = self._state
-        leaves = tuple(sorted({leaf for response in session.responded.values() for leaf in response.leaves}))
-        local = state.rows.rows_in_leaves(session.range, leaves) if session.range < len(state.placement.ranges) else {}
+        leaves = tuple(sorted({leaf for response in session.responses.values() for leaf in response.leaves}))
+        local = (
+            state.rows.rows_in_leaves(session.range_index, leaves)
+            if session.range_index < len(state.placement.ranges)
+            else {}
+        )
         sent = 0
-        for key in sorted({*local, *(key for response in session.responded.values() for key in response.rows)}):
+        for key in sorted({*local, *(key for response in session.responses.values() for key in response.rows)}):
             rows_by_node = {
                 state.node: local.get(key, {}),
-                **{node: _row_held_by_peer(response, key, local) for node, response in session.responded.items()},
+                **{node: _row_held_by_peer(response, key, local) for node, response in session.responses.items()},
             }
             merged_row = self._maybe_restamp(merge_rows(rows_by_node.values()))
             for node, row in rows_by_node.items():
                 if missing := newer_cells(row, merged_row):
                     state.send(node, Mutate(state.next_id(), key, missing, "repair"))
                     sent += 1
-        unresponsive = [peer for peer in session.peers if peer not in session.responded]
-        state.trace("repair", range=session.range, leaves=len(leaves), rows=sent, silent=unresponsive)
+        unresponsive = [peer for peer in session.peers if peer not in session.responses]
+        state.trace("repair", range=session.range_index, leaves=len(leaves), rows=sent, silent=unresponsive)
         self._start_next_comparisons()
 
     def _maybe_restamp(self, row: Row) -> Row:
         """Return `row`, with new timestamps if the injected bug `repair_with_new_stamps` is enabled."""
         if not self._state.policy.repair_with_new_stamps:
             return row
-        stamp = self._state.stamps.next(self._state.wall, newest_stamp(row))
+        stamp = self._state.timestamps.next(self._state.wall_us, newest_stamp(row))
         return {column: Cell(stamp, cell.value) for column, cell in row.items()}
 
 

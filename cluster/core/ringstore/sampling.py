@@ -13,7 +13,7 @@ SAMPLE_INTERVAL_US: Micros = 500 * MS
 KEYS_PER_SAMPLE = 100  # sample one key in this many, and at least one
 
 
-class Sampling:
+class InconsistencySampler:
     """Sends digest comparisons if the `inconsistency_metric` setting is enabled, and always responds to them."""
 
     def __init__(self, state: NodeState) -> None:
@@ -41,11 +41,11 @@ class Sampling:
                 if state.placement.dc_of(node) != state.own_dc and state.alive(node)
             ]
             if remote:
-                id = state.next_id()
+                request_id = state.next_id()
                 node = remote[state.rng.randrange(len(remote))]
-                self._pending_samples[id] = key, node
-                state.send(node, Sample(id, key, state.rows.digest(key)))
-                state.call_later(SAMPLE_INTERVAL_US, self._forget_sample, id)
+                self._pending_samples[request_id] = key, node
+                state.send(node, Sample(request_id, key, state.rows.digest(key)))
+                state.call_later(SAMPLE_INTERVAL_US, self._forget_sample, request_id)
 
     def on_request(self, sender: NodeId, sample: Sample) -> None:
         """Reply whether the local row has the sampled digest."""
@@ -53,8 +53,8 @@ class Sampling:
 
     def on_response(self, sampled: Sampled) -> None:
         key, node = self._pending_samples.pop(sampled.id, ("", ""))
-        if node and not sampled.same:
+        if node and not sampled.is_match:
             self._state.trace("mismatch", key=key, other=node)
 
-    def _forget_sample(self, id: int) -> None:
-        self._pending_samples.pop(id, None)
+    def _forget_sample(self, request_id: int) -> None:
+        self._pending_samples.pop(request_id, None)

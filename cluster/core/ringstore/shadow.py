@@ -20,13 +20,13 @@ from collections.abc import Iterable
 
 from cluster.core.policy import RingstorePolicy
 from cluster.core.ringstore.messages import Message, ShadowRequest, ShadowResponse
-from cluster.core.ringstore.ready import GaveUp, Send, Trace
+from cluster.core.ringstore.ready import SeedsUnreachable, Send, Trace
 from cluster.core.ringstore.ring import MemberStatus, Ring
 from cluster.core.types import MS, Micros, NodeId
 
 REQUEST_INTERVAL_US: Micros = 200 * MS
 NEVER_US: Micros = 1 << 62
-EXIT = "exit"
+EXIT = "exit"  # the value of `RingstorePolicy.on_no_seed` that makes a node exit if no seed responds
 
 
 class ShadowRound:
@@ -61,9 +61,9 @@ class ShadowRound:
             return self._next_request_us
         return min(self._next_request_us, self._ends_us)
 
-    def tick(self, now: Micros) -> list[Send | Trace | GaveUp]:
+    def tick(self, now: Micros) -> list[Send | Trace | SeedsUnreachable]:
         """Send shadow requests if they are due, and check whether the round is over."""
-        effects: list[Send | Trace | GaveUp] = []
+        effects: list[Send | Trace | SeedsUnreachable] = []
         if self._is_finished:
             return effects
         if self._next_request_us == 0:
@@ -76,7 +76,7 @@ class ShadowRound:
             effects += [Send(other, ShadowRequest()) for other in self._targets]
         return effects + self._check_exit_conditions(now)
 
-    def on_seeds(self, seeds: Iterable[NodeId], now: Micros) -> list[Send | Trace | GaveUp]:
+    def on_seeds(self, seeds: Iterable[NodeId], now: Micros) -> list[Send | Trace | SeedsUnreachable]:
         """Replace the seeds with those from a registry, and contact them immediately."""
         if self._is_finished:
             return []
@@ -84,9 +84,9 @@ class ShadowRound:
         self._next_request_us = min(self._next_request_us, now)
         return self.tick(now)
 
-    def on_message(self, sender: NodeId, message: Message, now: Micros) -> list[Send | Trace | GaveUp]:
+    def on_message(self, sender: NodeId, message: Message, now: Micros) -> list[Send | Trace | SeedsUnreachable]:
         """Handle a shadow request or response. Ignore all other messages, because this node is not serving."""
-        effects: list[Send | Trace | GaveUp] = []
+        effects: list[Send | Trace | SeedsUnreachable] = []
         if self._is_finished:
             return effects
         if isinstance(message, ShadowResponse) and message.live:
@@ -105,7 +105,7 @@ class ShadowRound:
         self._other_seeds = tuple(seed for seed in self._seeds if seed != self._node)
         self._targets = tuple(dict.fromkeys((*self._other_seeds, *(self._members if self._policy.saved_peers else ()))))
 
-    def _check_exit_conditions(self, now: Micros) -> list[Send | Trace | GaveUp]:
+    def _check_exit_conditions(self, now: Micros) -> list[Send | Trace | SeedsUnreachable]:
         """Check the conditions that end the round without a response from a serving node."""
         timed_out = self._ends_us is not None and now >= self._ends_us
         if self._is_seed and self._waiting.issuperset(self._other_seeds):
@@ -120,8 +120,8 @@ class ShadowRound:
         if self._policy.on_no_seed != EXIT:
             return [Trace("no_seeds", {"seeds": list(self._seeds)})]
         self._is_finished = True
-        return [Trace("gave_up", {"seeds": list(self._seeds)}), GaveUp(self._seeds)]
+        return [Trace("gave_up", {"seeds": list(self._seeds)}), SeedsUnreachable(self._seeds)]
 
-    def _start_serving(self, reason: str) -> list[Send | Trace | GaveUp]:
+    def _start_serving(self, reason: str) -> list[Send | Trace | SeedsUnreachable]:
         self.may_serve = self._is_finished = True
         return [Trace("up", {"why": reason})]

@@ -17,7 +17,7 @@ from cluster.core.ringstore.node_state import NodeState
 from cluster.core.ringstore.ring import MemberStatus
 from cluster.core.types import MS, Micros, NodeId
 
-PAGE_ROWS = 256
+ROWS_PER_PAGE = 256
 RETRY_INTERVAL_US: Micros = 500 * MS
 
 
@@ -28,79 +28,81 @@ class RangeTransfer(msgspec.Struct):
         span: The token bounds of the range: start (exclusive) and end (inclusive).
         replicas_required: The minimum number of replicas that must finish.
         on_complete: The completion callback.
-        after: For each source replica, the last key received.
-        done: The replicas that have sent their last page.
-        rows: The number of rows received.
+        last_keys: For each source replica, the last key received.
+        finished_replicas: The replicas that have sent their last page.
+        row_count: The number of rows received.
     """
 
     span: tuple[int, int]
     replicas_required: int
     on_complete: Callable[[], None]
-    after: dict[NodeId, str]
-    done: set[NodeId] = set()
-    rows: int = 0
+    last_keys: dict[NodeId, str]
+    finished_replicas: set[NodeId] = set()
+    row_count: int = 0
 
 
-class Streams:
+class RangeStreamer:
     """Fetches ranges from other replicas, and serves their stream requests."""
 
     def __init__(self, state: NodeState) -> None:
         self._state = state
         self._transfers: dict[int, RangeTransfer] = {}
 
-    def fetch(self, number: int, on_complete: Callable[[], None]) -> None:
-        """Start streaming range `number`, and call `on_complete` once all of its rows are durable."""
+    def fetch(self, range_index: int, on_complete: Callable[[], None]) -> None:
+        """Start streaming a token range, and call `on_complete` once all of its rows are durable."""
         state = self._state
-        natural = state.placement.replicas(number).natural
+        natural = state.placement.replicas(range_index).natural
         removed = [node for node in natural if state.placement.ring[node].standing is MemberStatus.REMOVING]
         sources = [node for node in natural if node != state.node and node not in removed]
-        id = state.next_id()
+        request_id = state.next_id()
         min_sources = min(len(sources), len(natural) - (len(natural) // 2 + 1) + 1)
-        self._transfers[id] = RangeTransfer(
-            state.placement.span(number), min_sources, on_complete, dict.fromkeys(sources, "")
+        self._transfers[request_id] = RangeTransfer(
+            state.placement.span(range_index), min_sources, on_complete, dict.fromkeys(sources, "")
         )
-        self._request_pages(id)
+        self._request_pages(request_id)
 
-    def _request_pages(self, id: int) -> None:
+    def _request_pages(self, request_id: int) -> None:
         """Request the next page from every unfinished live replica, and schedule a retry."""
-        transfer = self._transfers.get(id)
+        transfer = self._transfers.get(request_id)
         if transfer is None:
             return
-        for node, after_key in transfer.after.items():
-            if node not in transfer.done and self._state.alive(node):
-                self._state.send(node, StreamRequest(id, *transfer.span, after_key))
-        self._state.call_later(RETRY_INTERVAL_US, self._request_pages, id)
-        self._finish_if_complete(id, transfer)
+        for node, after_key in transfer.last_keys.items():
+            if node not in transfer.finished_replicas and self._state.alive(node):
+                self._state.send(node, StreamRequest(request_id, *transfer.span, after_key))
+        self._state.call_later(RETRY_INTERVAL_US, self._request_pages, request_id)
+        self._finish_if_complete(request_id, transfer)
 
     def on_request(self, sender: NodeId, request: StreamRequest) -> None:
         """Send the requested page of local rows."""
         state = self._state
         keys = sorted(key for key in state.rows.keys_in_range(request.after, request.end) if key > request.after_key)
-        page = {key: dict(state.rows.get(key)) for key in keys[:PAGE_ROWS]}
-        state.send(sender, StreamPage(request.id, page, keys[PAGE_ROWS - 1] if len(keys) > PAGE_ROWS else ""))
+        page = {key: dict(state.rows.get(key)) for key in keys[:ROWS_PER_PAGE]}
+        state.send(sender, StreamPage(request.id, page, keys[ROWS_PER_PAGE - 1] if len(keys) > ROWS_PER_PAGE else ""))
 
     def on_page(self, sender: NodeId, page: StreamPage) -> None:
         """Persist a page of rows, then request the next page or mark its sender as finished."""
         transfer = self._transfers.get(page.id)
-        if transfer is None or sender not in transfer.after or sender in transfer.done:
+        if transfer is None or sender not in transfer.last_keys or sender in transfer.finished_replicas:
             return
-        transfer.rows += len(page.rows)
+        transfer.row_count += len(page.rows)
         self._state.persist(rows=tuple(page.rows.items()))
         if page.next_key:
-            transfer.after[sender] = page.next_key
+            transfer.last_keys[sender] = page.next_key
             self._state.send(sender, StreamRequest(page.id, *transfer.span, page.next_key))
             return
-        transfer.done.add(sender)
+        transfer.finished_replicas.add(sender)
         self._finish_if_complete(page.id, transfer)
 
-    def _finish_if_complete(self, id: int, transfer: RangeTransfer) -> None:
+    def _finish_if_complete(self, request_id: int, transfer: RangeTransfer) -> None:
         """Finish the transfer if all live replicas, and at least the minimum number, have sent their last page."""
-        waiting = [node for node in transfer.after if node not in transfer.done and self._state.alive(node)]
+        waiting = [
+            node for node in transfer.last_keys if node not in transfer.finished_replicas and self._state.alive(node)
+        ]
         if (
             not waiting
-            and len(transfer.done) >= transfer.replicas_required
-            and self._transfers.pop(id, None) is not None
+            and len(transfer.finished_replicas) >= transfer.replicas_required
+            and self._transfers.pop(request_id, None) is not None
         ):
-            self._state.trace("streamed", rows=transfer.rows)
+            self._state.trace("streamed", rows=transfer.row_count)
             # Disk writes complete in order, so this empty write completes after all the rows.
             self._state.persist(transfer.on_complete)

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from cluster.core.types import SECOND, Micros
 
+# The kinds of clock from which a generator can take its timestamps.
 WALL = "wall"
 NTP = "ntp"
 HYBRID = "hlc"
@@ -32,17 +33,17 @@ class TimestampGenerator:
         self.offset_us: Micros = 0
         self.ignored_count = 0
 
-    def next(self, wall: Micros, after: int = 0) -> int:
+    def next(self, wall_us: Micros, after: int = 0) -> int:
         """Return a timestamp greater than all earlier ones and than `after`."""
-        now = wall - self.offset_us if self._clock == NTP else wall
+        now = wall_us - self.offset_us if self._clock == NTP else wall_us
         self._last = max(self._last + 1, now, after + 1)
         return self._last
 
-    def observe(self, stamp: int, wall: Micros) -> None:
+    def observe(self, stamp: int, wall_us: Micros) -> None:
         """Advance a hybrid clock to a timestamp from a cell or reply. Other clocks ignore it."""
         if self._clock != HYBRID:
             return
-        if stamp > wall + AHEAD_MAX_US:
+        if stamp > wall_us + AHEAD_MAX_US:
             self.ignored_count += 1
         else:
             self._last = max(self._last, stamp)

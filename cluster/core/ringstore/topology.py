@@ -38,7 +38,7 @@ from cluster.core.ringstore.messages import Rejected
 from cluster.core.ringstore.node_state import NodeState
 from cluster.core.ringstore.ready import Publish
 from cluster.core.ringstore.ring import Member, MemberStatus
-from cluster.core.ringstore.streaming import Streams
+from cluster.core.ringstore.streaming import RangeStreamer
 from cluster.core.types import MS, Micros, NodeId
 
 # Delay before deciding a removal. A partitioned node convicts its peers one by one, and would still see a majority if
@@ -46,7 +46,7 @@ from cluster.core.types import MS, Micros, NodeId
 REMOVAL_DELAY_US: Micros = 150 * MS
 
 # Time allowed for a ring change to reach every live coordinator.
-SETTLE_US: Micros = 300 * MS
+PROPAGATION_DELAY_US: Micros = 300 * MS
 # Gossip keys. The *author* of a key is the node that publishes it.
 RING_KEY = "ring"  # the author's own ring entry
 REMOVAL_KEY = "gone"  # "gone/<node>": that node is being removed or has left
@@ -57,7 +57,7 @@ _CHANGING_STATUSES = (MemberStatus.JOINING, MemberStatus.FILLED, MemberStatus.RE
 class Topology:
     """Drives this node's part in ring changes. It calls `on_wipe` when the node wipes its data to rejoin."""
 
-    def __init__(self, state: NodeState, streams: Streams, on_wipe: Callable[[], None]) -> None:
+    def __init__(self, state: NodeState, streams: RangeStreamer, on_wipe: Callable[[], None]) -> None:
         self._state = state
         self._streams = streams
         self._on_wipe = on_wipe
@@ -66,7 +66,7 @@ class Topology:
         self._removals_seen: set[tuple[NodeId, int]] = set()
 
     @property
-    def serves(self) -> bool:
+    def is_serving(self) -> bool:
         """Whether this node coordinates requests. It does not after its removal, or while it is joining."""
         return self._own_member.standing in (MemberStatus.FILLED, MemberStatus.NORMAL, MemberStatus.LEAVING)
 
@@ -88,37 +88,39 @@ class Topology:
 
     # ---- removal ------------------------------------------------------------------------------------------------
 
-    def on_suspected(self, dead: set[NodeId]) -> None:
+    def on_suspected(self, suspected: set[NodeId]) -> None:
         """Recheck removals that waited for newly suspected nodes. With `removal_on_suspicion`, remove those nodes."""
         for node, epoch in tuple(self._streamed_by):
             self._end_removal_if_complete(node, epoch)
         if self._state.policy.removal_on_suspicion:
-            self._schedule_removal_decision(dead)
+            self._schedule_removal_decision(suspected)
 
-    def _schedule_removal_decision(self, dead: set[NodeId]) -> None:
-        self._state.call_later(REMOVAL_DELAY_US, self._decide_removal, dead, self._state.now + REMOVAL_DELAY_US)
+    def _schedule_removal_decision(self, suspected: set[NodeId]) -> None:
+        self._state.call_later(REMOVAL_DELAY_US, self._decide_removal, suspected, self._state.now + REMOVAL_DELAY_US)
 
-    def _decide_removal(self, dead: set[NodeId], due_us: Micros) -> None:
+    def _decide_removal(self, suspected: set[NodeId], due_us: Micros) -> None:
         """Remove one suspected node if this is the first live member and it sees a live majority.
 
         Postpone the decision during another ring change, or if the timer fired late because this node was paused.
         """
         state = self._state
         ring = state.placement.ring
-        suspects = [node for node in sorted(dead) if node in state.dead and ring[node].standing is MemberStatus.NORMAL]
+        suspects = [
+            node for node in sorted(suspected) if node in state.suspected and ring[node].standing is MemberStatus.NORMAL
+        ]
         if not suspects:
             return
         if state.now > due_us + REMOVAL_DELAY_US or any(
             member.standing in _CHANGING_STATUSES for member in ring.values()
         ):
-            self._schedule_removal_decision(dead)
+            self._schedule_removal_decision(suspected)
             return
         members = [node for node, member in ring.items() if member.standing is not MemberStatus.LEFT]
         live = [node for node in members if state.alive(node) and ring[node].standing is MemberStatus.NORMAL]
         majority = 2 * len(live) > len(members) or state.policy.removal_without_majority
         if majority and live[:1] == [state.node]:
             self.remove(suspects[0])
-            self._schedule_removal_decision(dead)
+            self._schedule_removal_decision(suspected)
 
     def remove(self, node: NodeId) -> None:
         """Persist the decision to remove `node`, then announce it."""
@@ -143,7 +145,7 @@ class Topology:
                 and (node, member.epoch) not in self._removals_seen
             ):
                 self._removals_seen.add((node, member.epoch))
-                self._state.call_later(SETTLE_US, self._fetch_gained_ranges, node, member.epoch)
+                self._state.call_later(PROPAGATION_DELAY_US, self._fetch_gained_ranges, node, member.epoch)
 
     def _fetch_gained_ranges(self, node: NodeId, epoch: int) -> None:
         """Stream the ranges that this node gains from the removal of `node`, then announce completion."""
@@ -186,12 +188,12 @@ class Topology:
 
     # ---- rejoining ----------------------------------------------------------------------------------------------
 
-    def rejection_for(self, sender: NodeId, id: int) -> Rejected | None:
-        """Return the rejection for request `id` if `sender` was removed, otherwise None."""
+    def rejection_for(self, sender: NodeId, request_id: int) -> Rejected | None:
+        """Return the rejection for request `request_id` if `sender` was removed, otherwise None."""
         member = self._state.placement.ring.get(sender)
         if member is None or member.standing not in (MemberStatus.REMOVING, MemberStatus.LEFT):
             return None
-        return Rejected(id, member)
+        return Rejected(request_id, member)
 
     def on_rejected(self, member: Member) -> None:
         """Adopt the removal of this node that a peer's rejection reports, unless it is from another epoch."""
@@ -213,7 +215,7 @@ class Topology:
     def _announce_joining(self, joining: Member) -> None:
         state = self._state
         state.effects.append(Publish(RING_KEY, joining))
-        state.call_later(SETTLE_US, self._stream_pending_ranges, joining)
+        state.call_later(PROPAGATION_DELAY_US, self._stream_pending_ranges, joining)
 
     def _stream_pending_ranges(self, joining: Member) -> None:
         """Stream this node's pending ranges. Repeat if the ring changed meanwhile, because it may have gained more."""
@@ -228,7 +230,7 @@ class Topology:
         def fetched(number: int) -> None:
             waiting.discard(number)
             if not waiting and state.placement.ring != ring:
-                state.call_later(SETTLE_US, self._stream_pending_ranges, joining)
+                state.call_later(PROPAGATION_DELAY_US, self._stream_pending_ranges, joining)
             elif not waiting:
                 filled = msgspec.structs.replace(joining, standing=MemberStatus.FILLED)
                 state.update_ring(((state.node, filled),))
@@ -242,7 +244,7 @@ class Topology:
         state = self._state
         state.effects.append(Publish(RING_KEY, filled))
         state.trace("joined", epoch=filled.epoch, rows=len(state.rows))
-        state.call_later(SETTLE_US, self._become_normal, filled)
+        state.call_later(PROPAGATION_DELAY_US, self._become_normal, filled)
 
     def _become_normal(self, filled: Member) -> None:
         """Complete the join. All coordinators read from this node, so displaced replicas no longer need writes."""

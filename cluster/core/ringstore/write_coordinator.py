@@ -15,7 +15,7 @@ import msgspec
 
 from cluster.core.ringstore.cells import Cell
 from cluster.core.ringstore.consistency import RequiredResponses, required_responses
-from cluster.core.ringstore.hints import Hints
+from cluster.core.ringstore.hints import HintedHandoff
 from cluster.core.ringstore.messages import Mutate, Reply, Write
 from cluster.core.ringstore.node_state import NodeState
 from cluster.core.ringstore.placement import Replicas
@@ -30,8 +30,8 @@ class PendingWrite(msgspec.Struct):
     Attributes:
         token: The number that routes the reply to the client.
         required: The acknowledgements that the consistency level requires.
-        awaited: The replicas that have not responded yet.
-        responded: The replicas that have acknowledged the write, in order.
+        awaited_replicas: The replicas that have not responded yet.
+        acked_by: The replicas that have acknowledged the write, in order.
         has_replied: Whether the client has been sent a reply.
     """
 
@@ -40,15 +40,15 @@ class PendingWrite(msgspec.Struct):
     cells: dict[str, Cell]
     stamp: int
     required: RequiredResponses
-    awaited: list[NodeId]
-    responded: list[NodeId] = []
+    awaited_replicas: list[NodeId]
+    acked_by: list[NodeId] = []
     has_replied: bool = False
 
 
 class WriteCoordinator:
     """Tracks the writes that this node coordinates."""
 
-    def __init__(self, state: NodeState, hints: Hints) -> None:
+    def __init__(self, state: NodeState, hints: HintedHandoff) -> None:
         self._state = state
         self._hints = hints
         self._pending_writes: dict[int, PendingWrite] = {}
@@ -68,44 +68,44 @@ class WriteCoordinator:
                 token, Reply("fail", f"unavailable: {len(targets)} of {len(replicas.natural)} replicas are alive")
             )
             return
-        stamp = (0 if state.policy.coordinator_stamps else write.stamp) or state.stamps.next(state.wall)
+        stamp = (0 if state.policy.coordinator_stamps else write.stamp) or state.timestamps.next(state.wall_us)
         cells = {column: Cell(stamp, value, write.over.get(column, 0)) for column, value in write.values.items()}
-        id = state.next_id()
-        self._pending_writes[id] = PendingWrite(token, write.key, cells, stamp, required, targets)
+        request_id = state.next_id()
+        self._pending_writes[request_id] = PendingWrite(token, write.key, cells, stamp, required, targets)
         for node in targets:
-            state.send(node, Mutate(id, write.key, cells))
+            state.send(node, Mutate(request_id, write.key, cells))
         for node in replicas.natural:
             if not state.alive(node):
                 self._hints.store(node, write.key, cells)
-        state.call_later(state.policy.write_timeout_us, self._on_timeout, id)
+        state.call_later(state.policy.write_timeout_us, self._on_timeout, request_id)
 
-    def on_ack(self, sender: NodeId, id: int) -> bool:
+    def on_ack(self, sender: NodeId, request_id: int) -> bool:
         """Count an acknowledgement, and return whether it belongs to a pending write."""
-        pending_write = self._pending_writes.get(id)
+        pending_write = self._pending_writes.get(request_id)
         if pending_write is None:
             return False
-        if sender in pending_write.awaited:
-            pending_write.awaited.remove(sender)
-            pending_write.responded.append(sender)
+        if sender in pending_write.awaited_replicas:
+            pending_write.awaited_replicas.remove(sender)
+            pending_write.acked_by.append(sender)
         if not pending_write.has_replied and pending_write.required.is_met_by(
-            map(self._state.placement.dc_of, pending_write.responded)
+            map(self._state.placement.dc_of, pending_write.acked_by)
         ):
             self._reply_to_client(
-                pending_write, Reply("ok", "", pending_write.stamp, nodes=tuple(pending_write.responded))
+                pending_write, Reply("ok", "", pending_write.stamp, nodes=tuple(pending_write.acked_by))
             )
-        if not pending_write.awaited:
-            del self._pending_writes[id]
+        if not pending_write.awaited_replicas:
+            del self._pending_writes[request_id]
         return True
 
-    def on_rejected(self, sender: NodeId, id: int) -> None:
+    def on_rejected(self, sender: NodeId, request_id: int) -> None:
         """Record a rejection. It counts as a response, so no hint is stored for that replica."""
-        pending_write = self._pending_writes.get(id)
-        if pending_write is not None and sender in pending_write.awaited:
-            pending_write.awaited.remove(sender)
+        pending_write = self._pending_writes.get(request_id)
+        if pending_write is not None and sender in pending_write.awaited_replicas:
+            pending_write.awaited_replicas.remove(sender)
 
-    def _on_timeout(self, id: int) -> None:
+    def _on_timeout(self, request_id: int) -> None:
         """Reply "unknown" if the client is still waiting, and store hints for the replicas that did not respond."""
-        pending_write = self._pending_writes.pop(id, None)
+        pending_write = self._pending_writes.pop(request_id, None)
         if pending_write is None:
             return
         if not pending_write.has_replied:
@@ -115,10 +115,10 @@ class WriteCoordinator:
                     "unknown",
                     "timed out waiting for enough replicas to respond",
                     pending_write.stamp,
-                    nodes=tuple(pending_write.responded),
+                    nodes=tuple(pending_write.acked_by),
                 ),
             )
-        for node in pending_write.awaited:
+        for node in pending_write.awaited_replicas:
             self._hints.store(node, pending_write.key, pending_write.cells)
 
     def _reply_to_client(self, pending_write: PendingWrite, reply: Reply) -> None:

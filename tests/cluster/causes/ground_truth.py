@@ -215,7 +215,7 @@ class GroundTruth:
             run = SteppedRun(setup)
             self._observe_world(run.world)
             self._step = 1
-            while not run.over:
+            while not run.is_finished:
                 run.advance(10_000)
             if self._turn.step > run.world.steps:  # the violation occurred while the faults were healed
                 self._observe_world(run.world)
@@ -278,7 +278,7 @@ class GroundTruth:
 
     def _run(self, original, world, steps):
         for _ in range(steps):
-            at_us, number, action, _ = world.heap[0]
+            at_us, number, action, _ = world.event_queue[0]
             self.times.append(at_us)
             self._observe_world(world)  # faults are healed between two steps, and that counts as the later one
             link = getattr(action, "__self__", None)
@@ -324,10 +324,10 @@ class GroundTruth:
 
     def _send(self, original, link, payload):
         world = link._world
-        first = world.order + 1
+        first = world.last_event_id + 1
         original(link, payload)
-        queued = {event[1] for event in world.heap}
-        for number in range(first, world.order + 1):
+        queued = {event[1] for event in world.event_queue}
+        for number in range(first, world.last_event_id + 1):
             message = self.messages[number] = RealMessage(
                 number, link.source.node, link.target.node, payload, self._turn
             )

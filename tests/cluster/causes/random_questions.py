@@ -289,7 +289,7 @@ def quorum_situations(claim, step, truth):
         if quorum.missed:
             require(truth.setup.mistakes, f"a correct commit is accused: {claim}")
             yield "commit without a quorum"
-        if newest_configuration(truth, claim.node, step)[1].halves != tuple(each.voters for each in quorum.sets):
+        if newest_configuration(truth, claim.node, step)[1].voter_sets != tuple(each.voters for each in quorum.sets):
             yield "membership changed since the commit"
 
 

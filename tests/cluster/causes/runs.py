@@ -21,7 +21,7 @@ PARTITIONED = Setup(
 def traced_run(setup: Setup) -> tuple[RunTrace, SteppedRun]:
     trace = RunTrace(PROTOCOLS)
     course = SteppedRun(setup, turn_recorder=TurnRecorder(trace.add))
-    while not course.over:
+    while not course.is_finished:
         course.advance(10_000)
     return trace, course
 

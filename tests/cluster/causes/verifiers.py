@@ -348,7 +348,7 @@ def check_role_change(claimed, turn):
             and claimed.cause.nodes == (getattr(turn.input, "sender", None),),
             RoleEvent.QUORUM_LOST: isinstance(turn.input, Tick) and after.term == before.term,
             RoleEvent.STORAGE_STALLED: isinstance(turn.input, Tick) and after.term == before.term,
-            RoleEvent.DEPARTED: turn.node not in after.config.voters,
+            RoleEvent.REMOVED: turn.node not in after.config.voters,
         }
         require(applies.get(claimed.cause.code), f"the leader did not step down for {claimed.cause}")
 
@@ -531,7 +531,7 @@ def check_quorum(quorum, leader, config, index, term, step, facts, *, ever):
         require(facts.has_gap(), "the trace shows the quorum")
         return
     require_equal(quorum.leader, leader, "the leader")
-    require_equal(tuple(each.voters for each in quorum.sets), config.halves, "the configuration")
+    require_equal(tuple(each.voters for each in quorum.sets), config.voter_sets, "the configuration")
     for each in quorum.sets:
         require_equal(each.needed, len(each.voters) // 2 + 1, "the majority")
         require({*each.synced, *each.unknown} <= {*each.voters}, "a node that is no voter was counted")

@@ -26,9 +26,9 @@ from cluster.core.effects import (
 )
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.kv.ops import Cas, Delete, Get, Operation, Put, Reply, Scan, encode_write
-from cluster.core.kv.store import MARK_EVERY
+from cluster.core.kv.store import DIGEST_INTERVAL_ENTRIES
 from cluster.core.policy import Policy, RaftPolicy
-from cluster.core.raft.machine import APPLY_MAX
+from cluster.core.raft.machine import APPLY_ENTRIES_MAX
 from cluster.core.raft.messages import AppendEntries, Entry, EntryKind, HardState, RaftMessage
 from cluster.core.raft.ready import Froze, Persist, Persisted, RoleChanged, Tick
 from cluster.core.replica import Replica
@@ -239,7 +239,7 @@ def test_a_committed_write_is_answered_once_although_leadership_is_lost_later(la
 
 
 def test_a_restarted_replica_replays_its_log_to_the_same_digest(lab: Lab) -> None:
-    for number in range(3 * MARK_EVERY):
+    for number in range(3 * DIGEST_INTERVAL_ENTRIES):
         lab.asked(lab.leader, Put("x", str(number)))
     lab.run(200 * MS)
     node = follower(lab)
@@ -256,7 +256,7 @@ def test_every_replica_marks_the_same_indexes_with_the_same_digests(lab: Lab) ->
     lab.run(200 * MS)
     marks = [lab.said(name, AppliedDigest) for name in lab.names]
     assert marks[0] == marks[1] == marks[2]
-    assert [mark.index for mark in marks[0]] == [MARK_EVERY, 2 * MARK_EVERY]  # type: ignore[union-attr]
+    assert [mark.index for mark in marks[0]] == [DIGEST_INTERVAL_ENTRIES, 2 * DIGEST_INTERVAL_ENTRIES]  # type: ignore[union-attr]
 
 
 def test_a_leader_reports_its_commits_and_followers_do_not(lab: Lab) -> None:
@@ -362,7 +362,9 @@ def test_skipped_write_is_never_acknowledged_after_early_apply() -> None:
 
 def test_read_waits_until_its_read_index_is_applied() -> None:
     lab = Lab(1, 1)
-    lab.entries["n1"] = [Entry(1, 1, encode_write(Put("x", str(number)))) for number in range(2 * APPLY_MAX + 5)]
+    lab.entries["n1"] = [
+        Entry(1, 1, encode_write(Put("x", str(number)))) for number in range(2 * APPLY_ENTRIES_MAX + 5)
+    ]
     lab.hard["n1"] = HardState(1, "n1")
     lab.start("n1")
     node = lab.replicas["n1"]
@@ -374,4 +376,4 @@ def test_read_waits_until_its_read_index_is_applied() -> None:
             token = lab.ask("n1", Get("x"))
             assert token not in lab.answers, "a portion of the log is still to be applied"
         lab.handle("n1", Tick())
-    assert lab.answers[token].value == str(2 * APPLY_MAX + 4)
+    assert lab.answers[token].value == str(2 * APPLY_ENTRIES_MAX + 4)

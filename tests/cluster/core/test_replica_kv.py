@@ -10,7 +10,6 @@ from cluster.core.kv.ops import (
     NO_SESSION,
     SERIALIZABLE,
     Acknowledge,
-    Branch,
     Cas,
     Changes,
     Compare,
@@ -19,14 +18,15 @@ from cluster.core.kv.ops import (
     InSession,
     KeepAlive,
     KeyValue,
-    Leased,
-    Opened,
+    LeaseInfo,
     OpenSession,
     Page,
     Put,
     Range,
+    SessionOpened,
     TimeToLive,
     Txn,
+    TxnResponse,
     Unwatch,
     Watch,
 )
@@ -44,13 +44,13 @@ def lab() -> Lab:
 
 def granted(lab: Lab, ttl_us: int) -> int:
     body = lab.asked(lab.leader, Grant(ttl_us)).body
-    assert isinstance(body, Leased)
+    assert isinstance(body, LeaseInfo)
     return body.lease
 
 
 def opened(lab: Lab) -> int:
     body = lab.asked(lab.leader, OpenSession()).body
-    assert isinstance(body, Opened)
+    assert isinstance(body, SessionOpened)
     return body.session
 
 
@@ -119,8 +119,8 @@ def test_renewed_lease_does_not_expire(lab: Lab) -> None:
         lab.run(800 * MS)
         assert lab.asked(lab.leader, KeepAlive(lease)).outcome == "ok"
     body = lab.asked(lab.leader, TimeToLive(lease)).body
-    assert isinstance(body, Leased)
-    assert body.left_us == 1 * SECOND
+    assert isinstance(body, LeaseInfo)
+    assert body.remaining_us == 1 * SECOND
 
 
 def test_no_timestamp_is_proposed_while_nothing_is_due(lab: Lab) -> None:
@@ -239,5 +239,5 @@ def test_invalid_operation_is_rejected_before_proposal(lab: Lab) -> None:
 
 def test_a_transaction_answers_with_its_branch(lab: Lab) -> None:
     body = lab.asked(lab.leader, Txn((Compare("k", "version", "=", 0),), (Put("k", "1"),), (Range("k"),))).body
-    assert isinstance(body, Branch)
+    assert isinstance(body, TxnResponse)
     assert body.succeeded

@@ -57,7 +57,7 @@ def test_stream_can_be_split_anywhere(bodies: list[bytes], data: st.DataObject) 
         found += splitter.feed(stream[at : at + step])
         at += step
     assert found == bodies
-    assert splitter.waiting_bytes == 0
+    assert splitter.buffered_bytes == 0
 
 
 def test_oversized_frame_is_rejected_at_its_header() -> None:

@@ -29,8 +29,8 @@ ENTRIES = tuple(
 
 def small_segments(patch: pytest.MonkeyPatch) -> None:
     """Reduce the segment size so that a short log has several segments."""
-    patch.setattr(segment_files, "SEGMENT_BYTES_FIRST", wal.LENGTH_UNIT)
-    patch.setattr(segment_files, "SEGMENT_BYTES_MAX", wal.LENGTH_UNIT)
+    patch.setattr(segment_files, "SEGMENT_BYTES_FIRST", wal.LENGTH_UNIT_BYTES)
+    patch.setattr(segment_files, "SEGMENT_BYTES_MAX", wal.LENGTH_UNIT_BYTES)
 
 
 def write(directory: Path, *, snapshot_at: int = 0, count: int = COUNT) -> None:

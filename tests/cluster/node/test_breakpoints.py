@@ -13,7 +13,7 @@ from cluster.core.raft.messages import AppendEntries, RequestVote
 from cluster.core.raft.ready import Persisted
 from cluster.node.breakpoints import BreakpointHit, BreakpointInbox
 from cluster.node.inbox import Inbox
-from cluster.node.recorder import StepRecorder
+from cluster.node.recorder import NodeTurnRecorder
 
 BEAT, ASKS = AppendEntries(1, 0, 0, (), 0, 1), RequestVote(2, 0, 0)
 
@@ -24,9 +24,9 @@ class Bench:
     def __init__(self, *texts: str) -> None:
         self.lost: list[tuple[Any, ...]] = []
         replica = SimpleNamespace(node="n1", leader_hint="n2")
-        recorder = SimpleNamespace(replica=replica, recent_steps=[], record_drop=lambda *told: self.lost.append(told))
+        recorder = SimpleNamespace(replica=replica, recent_turns=[], record_drop=lambda *told: self.lost.append(told))
         self.inbox = Inbox(lambda: None)
-        self.traps = BreakpointInbox(self.inbox, cast(StepRecorder, recorder))
+        self.traps = BreakpointInbox(self.inbox, cast(NodeTurnRecorder, recorder))
         self.traps.patterns, self.traps.version = parse_breakpoints(texts), 3
 
     def taken(self) -> list[Any]:

@@ -91,7 +91,7 @@ class FakeEnvironment:
     def queue_event(self, event: object) -> None:
         self.done.append(event)
 
-    def queue_evidence(self, event: object) -> None:
+    def queue_checker_event(self, event: object) -> None:
         self.done.append(("evidence", event))
 
     def queue_state(self, state: object) -> None:

@@ -46,7 +46,7 @@ def test_partition_drops_and_counts_in_both_directions() -> None:
     assert edge.out == [("n3", b"b")], "a cut has a direction"
     assert not edge.shim.admits("n3")
     assert edge.shim.admits("n2")
-    assert edge.shim.drops(["n1", "n2", "n3"]) == (("n2", 1), ("n3", 1))
+    assert edge.shim.drop_counts(["n1", "n2", "n3"]) == (("n2", 1), ("n3", 1))
 
 
 def test_delay_holds_messages_until_due() -> None:
@@ -74,7 +74,7 @@ def test_partition_drops_messages_in_flight() -> None:
     edge.plan(LinkFault("n1", "n2", cut=True, delay_us=80 * MS))
     edge.shim.release(SECOND)
     assert edge.arrived == []
-    assert edge.shim.drops(["n2"]) == (("n2", 1),)
+    assert edge.shim.drop_counts(["n2"]) == (("n2", 1),)
 
 
 def test_healing_releases_messages_immediately_in_order() -> None:

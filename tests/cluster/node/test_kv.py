@@ -8,7 +8,7 @@ import random
 from collections.abc import AsyncIterator
 
 from cluster.core.kv import span
-from cluster.core.kv.ops import Branch, Cas, Compare, Get, KeyValue, Page, Put, Range, Txn
+from cluster.core.kv.ops import Cas, Compare, Get, KeyValue, Page, Put, Range, Txn, TxnResponse
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import MS, SECOND
 from cluster.workload.kv_client import KeyValueClient
@@ -36,8 +36,8 @@ async def test_transaction_and_range_read_at_its_revision(trio: Nodes, superviso
     async with program(trio) as client:
         transfer = Txn((Compare("a", "version", "=", 0),), (Put("a", "1"), Put("b", "2")), (Range("a"),))
         first, again = await client.request(transfer), await client.request(transfer)
-        assert isinstance(first.body, Branch)
-        assert isinstance(again.body, Branch)
+        assert isinstance(first.body, TxnResponse)
+        assert isinstance(again.body, TxnResponse)
         assert (first.body.succeeded, again.body.succeeded) == (True, False)
         await client.request(Put("a", "9"))
         past = await client.request(Range("a", None, revision=first.revision))

@@ -13,7 +13,7 @@ from cluster.core.replica import Replica
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.net.wire import PEER
 from cluster.node.fault_shim import FaultShim
-from cluster.node.recorder import StepRecorder
+from cluster.node.recorder import NodeTurnRecorder
 from cluster.node.transport import Transport
 from cluster.telemetry.gossip_trace import SNAPSHOT_ROUNDS
 from cluster.telemetry.turn_reports import TurnReport, decode_turn_reports
@@ -28,7 +28,7 @@ def new_replica():
 
 async def test_whole_state_is_repeated_so_that_a_reader_recovers_from_dropped_reports():
     batches = []
-    recorder = StepRecorder(new_replica(), cast(Transport, None), batches.append, 0, RECORD)
+    recorder = NodeTurnRecorder(new_replica(), cast(Transport, None), batches.append, 0, RECORD)
     for round_number in range(1, 2 * SNAPSHOT_ROUNDS + 1):
         recorder.handle(Tick(), round_number * Policy().gossip.interval_us)
     recorder.flush()
@@ -43,7 +43,7 @@ async def test_duplicated_message_is_recorded_twice() -> None:
     effects = [SendPeer("n2", ANSWER), SendPeer("n3", ANSWER)]
     replica = new_replica()
     replica.handle = lambda input, now: effects
-    recorder = StepRecorder(replica, cast(Transport, None), batches.append, 0, RECORD)
+    recorder = NodeTurnRecorder(replica, cast(Transport, None), batches.append, 0, RECORD)
     shim = FaultShim("n1", random.Random(1))
     shim.on_duplicate = recorder.record_duplicate
     shim.apply(FaultPlan(1, (LinkFault("n1", "n2", duplicate=1.0),)), 0)

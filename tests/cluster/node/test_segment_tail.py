@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from cluster.node.segment_tail import BLOCK, SegmentTail
+from cluster.node.segment_tail import BLOCK_BYTES, SegmentTail
 
 HEAD = b"head of a segment"
-SIZE = 40 * BLOCK
+SIZE = 40 * BLOCK_BYTES
 
 
 @pytest.fixture(params=["direct", "cached"])
@@ -23,7 +23,10 @@ def path(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
     return path
 
 
-@pytest.mark.parametrize("length", [1, 511, BLOCK - len(HEAD), BLOCK - len(HEAD) + 1, BLOCK, 3 * BLOCK + 7, 20 * BLOCK])
+@pytest.mark.parametrize(
+    "length",
+    [1, 511, BLOCK_BYTES - len(HEAD), BLOCK_BYTES - len(HEAD) + 1, BLOCK_BYTES, 3 * BLOCK_BYTES + 7, 20 * BLOCK_BYTES],
+)
 def test_appends_are_contiguous_and_followed_by_zeros(path: Path, length: int) -> None:
     tail = SegmentTail(path, 1, SIZE, len(HEAD))
     wanted = HEAD
@@ -41,7 +44,7 @@ def test_reopened_tail_continues_at_the_previous_end(path: Path) -> None:
     wanted = HEAD
     for number in range(5):
         tail = SegmentTail(path, 1, SIZE, len(wanted))
-        data = bytes([65 + number]) * (BLOCK // 2 + number)
+        data = bytes([65 + number]) * (BLOCK_BYTES // 2 + number)
         tail.append(data)
         tail.close()
         wanted += data

@@ -321,6 +321,6 @@ def test_log_without_its_snapshot_is_rejected(tmp_path: Path) -> None:
 
 def test_snapshot_is_not_written_on_the_event_loop(tmp_path: Path) -> None:
     log = SegmentedLog(tmp_path)
-    assert log.fits([entry(1)])
-    assert not log.fits([entry(1), taken(1, keep_from=1)])
+    assert log.fits_current_segment([entry(1)])
+    assert not log.fits_current_segment([entry(1), taken(1, keep_from=1)])
     log.close()

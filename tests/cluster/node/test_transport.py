@@ -211,13 +211,13 @@ async def test_first_messages_to_an_unreached_peer_are_queued_and_the_rest_dropp
     ports: Ports,
 ) -> None:
     one = await ports.start("n1")
-    for term in range(send_queue.FIRST_MESSAGES_MAX + 2):
+    for term in range(send_queue.PRECONNECT_MESSAGES_MAX + 2):
         one.transport.send_peer("n2", TimeoutNow(term), 0)
         one.transport.flush()
     assert one.transport.dropped_count() == 2
     two = await ports.start("n2")
-    await two.until(lambda: len(two.heard) == send_queue.FIRST_MESSAGES_MAX)
-    assert two.heard == [FromPeer("n1", TimeoutNow(term)) for term in range(send_queue.FIRST_MESSAGES_MAX)]
+    await two.until(lambda: len(two.heard) == send_queue.PRECONNECT_MESSAGES_MAX)
+    assert two.heard == [FromPeer("n1", TimeoutNow(term)) for term in range(send_queue.PRECONNECT_MESSAGES_MAX)]
 
 
 async def test_nothing_is_queued_for_a_lost_peer(ports: Ports) -> None:

@@ -8,7 +8,7 @@ from cluster.core.kv.ops import Reply, Scan
 from cluster.core.kv.store import Store
 from cluster.core.types import MS
 from cluster.sim.auditor import CHECK_NAME, Auditor
-from cluster.sim.clients import SLOTS
+from cluster.sim.clients import SLOTS_PER_CLIENT
 from cluster.sim.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
@@ -25,7 +25,7 @@ def start_auditor(clients: int) -> tuple[World, Auditor, list[object]]:
     events: list[object] = []
     world = World(Setup(seed=0, clients=clients), events.append)
     for client in world.clients:
-        client.acked_slots = {f"{SLOT_PREFIX}c{client.number}/{slot}": 5 for slot in range(SLOTS)}
+        client.acked_slots = {f"{SLOT_PREFIX}c{client.number}/{slot}": 5 for slot in range(SLOTS_PER_CLIENT)}
     return world, Auditor(world), events
 
 
@@ -60,10 +60,10 @@ def test_store_that_loses_a_write_fails_the_run(monkeypatch: pytest.MonkeyPatch,
 @pytest.mark.parametrize(("clients", "limit"), [(1, 1_024), (64, 1_024), (65, 1_040), (200, 3_200)])
 def test_scan_covers_every_slot_and_is_unchanged_up_to_64_clients(clients: int, limit: int) -> None:
     world, auditor, events = start_auditor(clients)
-    scan = auditor._choose()
+    scan = auditor._choose_operation()
     assert scan == Scan(SLOT_PREFIX, limit)
     respond(auditor, scan, stored_slots(world))
-    assert events[-1] == AckedCounted(0, clients * SLOTS, 0, ())
+    assert events[-1] == AckedCounted(0, clients * SLOTS_PER_CLIENT, 0, ())
     assert auditor.violation is None
 
 
@@ -71,28 +71,28 @@ def test_loss_of_the_last_slot_is_found_above_64_clients() -> None:
     world, auditor, _ = start_auditor(100)
     stored = stored_slots(world)
     del stored[(last := max(stored))]
-    respond(auditor, auditor._choose(), stored)
+    respond(auditor, auditor._choose_operation(), stored)
     assert (auditor.violation.detail.key, auditor.violation.detail.lost) == (last, 1)
 
 
 def test_write_acknowledged_during_the_scan_is_not_lost() -> None:
     world, auditor, _ = start_auditor(1)
     stored = stored_slots(world)
-    scan = auditor._choose()
-    world.clients[0].acked_slots[FIRST_SLOT] += SLOTS
+    scan = auditor._choose_operation()
+    world.clients[0].acked_slots[FIRST_SLOT] += SLOTS_PER_CLIENT
     respond(auditor, scan, stored)
     assert auditor.violation is None
 
 
 def test_slot_that_a_user_key_pushes_out_of_the_scan_is_not_lost() -> None:
     world, auditor, events = start_auditor(64)
-    respond(auditor, auditor._choose(), {**stored_slots(world), f"{SLOT_PREFIX}a": "text"})
-    assert events[-1] == AckedCounted(0, 64 * SLOTS - 1, 0, ())
+    respond(auditor, auditor._choose_operation(), {**stored_slots(world), f"{SLOT_PREFIX}a": "text"})
+    assert events[-1] == AckedCounted(0, 64 * SLOTS_PER_CLIENT - 1, 0, ())
 
 
 @pytest.mark.parametrize("value", ["0", "text"])
 def test_slot_that_a_script_overwrites_is_not_lost(value: str) -> None:
-    puts = (f"at 0.7 put {SLOT_PREFIX}c1/{slot} {value}" for slot in range(SLOTS))
+    puts = (f"at 0.7 put {SLOT_PREFIX}c1/{slot} {value}" for slot in range(SLOTS_PER_CLIENT))
     script = ("at 0.5 workload off", *puts)
     outcome = run(Setup(seed=0, nodes=3, steps=100, faults=(), calm=True, clients=1, think_us=2 * MS, script=script))
-    assert (outcome.violation, outcome.refused) == (None, ())
+    assert (outcome.violation, outcome.rejected_lines) == (None, ())

@@ -14,7 +14,7 @@ from cluster.sim.blame import find_culprit_step
 from cluster.sim.debugger import Debugger
 from cluster.sim.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import run
-from cluster.sim.script_run import checked_script_lines
+from cluster.sim.script_run import compile_script
 from cluster.sim.setup import STEPS_MAX, Setup, check_setup, uses_live_gossip_rate, without_bugs
 from cluster.sim.stepped_run import SteppedRun
 from cluster.telemetry import gossip_invariants as names
@@ -27,7 +27,7 @@ GOSSIP_BUGS = ("reuse_generation", "purge_tombstones_early", "count_stale_heartb
 
 
 def scripted(text, **changes):
-    return replace(CALM, script=checked_script_lines(text, "script", CALM.members), **changes)
+    return replace(CALM, script=compile_script(text, "script", CALM.members), **changes)
 
 
 def events_of(setup, kind):
@@ -88,7 +88,7 @@ def test_tuning_prevents_a_suspicion_until_it_is_undone():
 def test_restarted_paused_and_healed_nodes_keep_the_tuning():
     script = "at 0.5 crash n1 for 5s\nat 0.5 pause n2 5s\nat 1 tune threshold 12 fanout 1\nat 1.5 heal"
     simulation = SteppedRun(scripted(script))
-    while not simulation.over:
+    while not simulation.is_finished:
         simulation.advance(STEPS_MAX)
     replicas = [host.replica for host in simulation.world.hosts.values()]
     assert [(replica.detector.policy.threshold, replica.gossip.policy.fanout) for replica in replicas] == [(12, 1)] * 3
@@ -99,7 +99,7 @@ def test_undo_reverts_faults_and_tunings_newest_first():
     script += "".join(f"at {at} undo\n" for at in (0.4, 0.5, 0.6))
     tuned, undone = events_of(scripted(script), TuningChanged)
     assert (undone.cause, undone.tuning.fanout, undone.at_us - tuned.at_us) == ("undo", 3, 300 * MS)
-    assert run(scripted(script)).refused == ()
+    assert run(scripted(script)).rejected_lines == ()
 
 
 @pytest.mark.parametrize("seed", range(3))

@@ -30,14 +30,14 @@ def test_history_is_compacted_on_every_node() -> None:
     for host in world.hosts.values():
         assert host.replica is not None
         store = host.replica.store
-        assert 0 < store.history.compacted <= store.revision
+        assert 0 < store.history.compacted_revision <= store.revision
 
 
 def test_history_is_not_compacted_before_the_first_round() -> None:
     world = world_after(HOUSEKEEPING_INTERVAL_US - SECOND)
     for host in world.hosts.values():
         assert host.replica is not None
-        assert host.replica.store.history.compacted == 0
+        assert host.replica.store.history.compacted_revision == 0
 
 
 @pytest.mark.parametrize("interval_s", exhaustive_except((2, 10), (2,)))
@@ -49,7 +49,7 @@ def test_old_keys_are_deleted_and_checked_keys_are_kept(interval_s: int, monkeyp
     world.begin()
     assert world.run_until(lambda: world.housekeeper._removed_before > 0, busy.steps)
     world.run(2_000)  # let the followers apply the deletion
-    assert world.housekeeper._removed_before < world.keys.key_generation - GENERATIONS_KEPT
+    assert world.housekeeper._removed_before < world.hot_keys.key_generation - GENERATIONS_KEPT
     for host in world.hosts.values():
         assert host.replica is not None
         held = [key for key in host.replica.store.keys("", None) if not key.startswith(SLOT_PREFIX)]

@@ -80,7 +80,7 @@ def test_every_injected_bug_has_a_setup() -> None:
 def test_bug_is_found_minimized_and_reproduced(mistake: str) -> None:
     hunt = msgspec.structs.replace(SETUPS[mistake], mistakes=(mistake,))
     (failure,) = sweep(hunt, hunt.seed, hunt.seed + TRIES, stop_after=1, shrink_runs=12).failures
-    found, smallest = failure.outcome, failure.smallest
+    found, smallest = failure.outcome, failure.minimized
     assert found.violation is not None
     assert smallest.violation is not None
     assert found.violation.check_name == smallest.violation.check_name
@@ -106,7 +106,7 @@ def test_lease_expires_before_a_successor_writes(last_seed: int) -> None:
 @pytest.mark.timeout(3_600)
 @pytest.mark.parametrize("mistake", SETUPS)
 def test_every_bug_is_found_within_2000_seeds(mistake: str) -> None:
-    assert sweep(Setup(seed=0, mistakes=(mistake,)), 0, 1_999, stop_after=1, shrink_runs=0).violating == 1
+    assert sweep(Setup(seed=0, mistakes=(mistake,)), 0, 1_999, stop_after=1, shrink_runs=0).violating_seeds == 1
 
 
 @pytest.mark.slow

@@ -128,7 +128,7 @@ def test_sweep_totals_are_independent_of_the_process_count() -> None:
 
 def test_sweep_stops_at_the_failure_limit() -> None:
     totals = sweep(FAILING, 0, 40, stop_after=2)
-    assert totals.violating == 2
+    assert totals.violating_seeds == 2
     assert totals.seeds < 40
     assert totals.verdict == "violated"
 
@@ -147,8 +147,8 @@ def test_interrupted_sweep_keeps_its_failures() -> None:
     totals = sweep(FAILING, 0, 99, engine)
     assert totals.interrupted
     assert totals.seeds == SEEDS_PER_CHUNK
-    assert totals.violating == len(totals.failures) > 0
-    assert all(failure.smallest == failure.outcome for failure in totals.failures)  # there was no time to shrink
+    assert totals.violating_seeds == len(totals.failures) > 0
+    assert all(failure.minimized == failure.outcome for failure in totals.failures)  # there was no time to shrink
     assert build_report(totals, {})["interrupted"] is True
 
 
@@ -159,7 +159,7 @@ def test_interrupt_during_minimization_keeps_the_failures(monkeypatch: pytest.Mo
     monkeypatch.setattr("cluster.sweep.seeds.shrink", shrink)
     totals = sweep(FAILING, 0, 3)
     assert totals.interrupted
-    assert totals.violating == len(totals.failures) > 0
+    assert totals.violating_seeds == len(totals.failures) > 0
 
 
 def test_sweep_report_has_the_documented_fields() -> None:
@@ -200,7 +200,7 @@ def test_lost_worker_keeps_earlier_failures() -> None:
 
     totals = sweep(FAILING, 0, 99, engine)
     assert (totals.interrupted, totals.error_message, totals.seeds) == (True, "a process was ended", SEEDS_PER_CHUNK)
-    assert totals.violating == len(totals.failures) > 0
+    assert totals.violating_seeds == len(totals.failures) > 0
 
 
 def test_engine_failure_before_any_result_is_raised() -> None:

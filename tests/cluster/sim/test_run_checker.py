@@ -46,7 +46,7 @@ def test_key_with_an_open_operation_is_kept_and_checked() -> None:
     use_generations(checker, 1, 2 * HOT_KEYS_KEPT)
     assert "0/k0" in checker._checker._keys
     with pytest.raises(ViolationFound):
-        checker.history(HistoryLine(7, "ok", "read", "0/k0", ("nonsense",), 9_000, "n1"))
+        checker.check_history_line(HistoryLine(7, "ok", "read", "0/k0", ("nonsense",), 9_000, "n1"))
 
 
 def test_deferred_violation_is_found_when_its_key_is_retired(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -72,5 +72,5 @@ def test_long_run_with_faults_tracks_only_recent_keys() -> None:
     world.begin()
     world.run(200_000)
     assert world.checker.counters.unknown > 20, "some keys must have indeterminate writes"
-    assert world.keys.key_generation > 20
+    assert world.hot_keys.key_generation > 20
     assert world.checker._checker.key_count <= HOT_KEYS_KEPT

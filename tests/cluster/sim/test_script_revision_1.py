@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.sim.run import run
-from cluster.sim.script_run import checked_script_lines
+from cluster.sim.script_run import compile_script
 from cluster.sim.setup import Setup
 
 SETUP = Setup(seed=4, nodes=3, steps=1, faults=(), calm=True, clients=1, think_us=400_000)
@@ -26,6 +26,6 @@ RELEASED_RUNS = [
 
 @pytest.mark.parametrize(("script", "steps", "trace_hash"), RELEASED_RUNS)
 def test_revision_1_repeats_the_released_run(script, steps, trace_hash):
-    setup = replace(SETUP, script=checked_script_lines(script, "script", SETUP.members), script_revision=1)
+    setup = replace(SETUP, script=compile_script(script, "script", SETUP.members), script_revision=1)
     outcome = run(setup)
     assert (outcome.steps, outcome.trace_hash) == (steps, trace_hash)

@@ -12,7 +12,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
 from cluster.sim.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import Outcome, run
-from cluster.sim.script_run import checked_script_lines
+from cluster.sim.script_run import compile_script
 from cluster.sim.setup import Setup
 from cluster.sweep.seeds import process_pool_engine, sweep
 from tests.marks import exhaustive_except
@@ -23,13 +23,13 @@ CALM = Setup(seed=3, faults=(), steps=1, calm=True)
 
 
 def run_script(text: str, setup: Setup = CALM) -> Outcome:
-    return run(msgspec.structs.replace(setup, script=checked_script_lines(text, "drill", setup.members)))
+    return run(msgspec.structs.replace(setup, script=compile_script(text, "drill", setup.members)))
 
 
 def test_every_line_runs_and_the_run_continues_afterwards() -> None:
     outcome = run_script("at 1 crash leader\nat 3 restart all\nat 9 cut leader | rest for 1s")
     done = outcome.exercised
-    assert (outcome.violation, outcome.refused) == (None, ())
+    assert (outcome.violation, outcome.rejected_lines) == (None, ())
     assert (done.crashes, done.cuts) == (1, 1)
     assert done.leader_changes >= 3
     assert 12 * SECOND < outcome.virtual_us < 16 * SECOND
@@ -47,8 +47,8 @@ def test_resume_ends_the_pause_of_one_node() -> None:
     outcome = run_script(
         "at 1 pause n1,n2 30s\nat 2 resume n1\nat 2 expect n1 up within 1s\nat 2 expect n2 paused for 1s"
     )
-    assert (outcome.violation, outcome.refused) == (None, ())
-    assert len(run_script("at 1 resume n1").refused) == 1
+    assert (outcome.violation, outcome.rejected_lines) == (None, ())
+    assert len(run_script("at 1 resume n1").rejected_lines) == 1
 
 
 def test_aliases_give_the_same_trace_as_released_verbs() -> None:
@@ -65,11 +65,11 @@ def test_put_waits_for_a_new_leader_and_times_out_without_a_quorum() -> None:
     assert (
         run_script(
             "at 1 crash leader for 2s\nat 1 put colour dark blue\nat 2 get colour lease\nat 2 rumour the tea is ready"
-        ).refused
+        ).rejected_lines
         == ()
     )
     lonely = run_script("at 1 crash n1,n2,n3 for 9s\nat 2 put colour blue")
-    assert lonely.refused == ("at 2.000000 put colour blue: no response within 4 s",)
+    assert lonely.rejected_lines == ("at 2.000000 put colour blue: no response within 4 s",)
 
 
 def test_repeated_command_resolves_roles_each_time() -> None:
@@ -140,12 +140,12 @@ def test_repro_contains_the_script() -> None:
 @pytest.mark.parametrize("last_seed", exhaustive_except((2, 5), (2,)))
 def test_scripted_sweep_is_independent_of_the_process_count(last_seed: int) -> None:
     setup = msgspec.structs.replace(
-        CALM, script=checked_script_lines("at 1 crash leader for 1s\nat 2 heal #9", "drill", CALM.members)
+        CALM, script=compile_script("at 1 crash leader for 1s\nat 2 heal #9", "drill", CALM.members)
     )
     alone, together = sweep(setup, 0, last_seed), sweep(setup, 0, last_seed, process_pool_engine(2))
     assert alone.trace_hash == together.trace_hash
-    assert alone.refused == together.refused
-    assert any(reason.startswith("at 2.000000 heal 9: ") for reason in alone.refused)
+    assert alone.rejected_lines == together.rejected_lines
+    assert any(reason.startswith("at 2.000000 heal 9: ") for reason in alone.rejected_lines)
 
 
 @pytest.mark.parametrize(
@@ -158,7 +158,7 @@ def test_scripted_sweep_is_independent_of_the_process_count(last_seed: int) -> N
 )
 def test_unsupported_command_is_rejected_with_line_and_reason(line: str, said: str) -> None:
     with pytest.raises(UsageError) as refused:
-        checked_script_lines(f"at 1 crash leader\n\n{line}  # a note\n", "drill.txt", CALM.members)
+        compile_script(f"at 1 crash leader\n\n{line}  # a note\n", "drill.txt", CALM.members)
     assert str(refused.value) == f"drill.txt:3:1: {said}"
 
 

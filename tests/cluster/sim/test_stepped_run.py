@@ -19,7 +19,7 @@ SETUPS = [*(Setup(seed=seed, steps=2_000) for seed in range(12)), SCRIPTED, OVER
 
 def run_in_batches(setup: Setup, batch_steps: int, turn_recorder: TurnRecorder | None = None) -> Outcome:
     stepped = SteppedRun(setup, turn_recorder=turn_recorder)
-    while not stepped.over:
+    while not stepped.is_finished:
         stepped.advance(batch_steps)
     return build_outcome(stepped)
 
@@ -53,11 +53,11 @@ def test_advance_stops_at_the_requested_step_or_the_end() -> None:
     assert stepped.world.steps == 0
     assert all(host.replica is not None for host in stepped.world.hosts.values())
     stepped.advance(123)
-    assert (stepped.world.steps, stepped.over) == (123, False)
+    assert (stepped.world.steps, stepped.is_finished) == (123, False)
     stepped.advance(1_000_000)
     end = stepped.world.steps
     stepped.advance(5)
-    assert (stepped.world.steps, stepped.over) == (end, True)
+    assert (stepped.world.steps, stepped.is_finished) == (end, True)
 
 
 def test_faults_are_healed_only_when_advancing_past_the_last_step() -> None:

@@ -282,20 +282,20 @@ def test_commit_index_is_persisted() -> None:
 
 def test_earlier_releases_read_the_current_format() -> None:
     """Earlier releases skip, but checksum, two header bytes and three record bytes that they wrote as zero."""
-    made = wal.SegmentHeader(3, 9, SALT, 4 * wal.LENGTH_UNIT, followed=True)
+    made = wal.SegmentHeader(3, 9, SALT, 4 * wal.LENGTH_UNIT_BYTES, followed=True)
     head = made.encode()
     assert wal.decode_header(head, "wal") == made
     assert struct.unpack(">8sHxxQQII", head) == (wal.MAGIC, 2, 3, 9, SALT, zlib.crc32(head[:-4]))
     record = WalWriter(SALT).encode_persist(msgspec.structs.replace(persist(1, 1, b"a", hard=False), commit=1))
-    marker, kind, length, sequence, synced, crc = struct.unpack_from(">4sBxxxIQQI", record)
-    assert (marker, kind, length, sequence, synced) == (
+    marker, kind, length, sequence, synced_sequence, crc = struct.unpack_from(">4sBxxxIQQI", record)
+    assert (marker, kind, length, sequence, synced_sequence) == (
         wal.MARKER,
         wal.Kind.ENTRIES,
         len(record) - wal.RECORD_HEADER_BYTES,
         1,
         0,
     )
-    assert crc == zlib.crc32(record[wal.RECORD_HEADER_BYTES :], zlib.crc32(record[: wal.CRC_AT], SALT))
+    assert crc == zlib.crc32(record[wal.RECORD_HEADER_BYTES :], zlib.crc32(record[: wal.CRC_OFFSET], SALT))
 
 
 def test_unknown_version_is_rejected() -> None:

@@ -20,7 +20,10 @@ def _has_voters(view: ClusterView, *voters: str) -> bool:
     """Return whether the committed configuration has exactly these voters."""
     group = view.group
     return (
-        group is not None and group.committed and group.membership.settled and set(group.membership.voters) == {*voters}
+        group is not None
+        and group.committed
+        and group.membership.is_settled
+        and set(group.membership.voters) == {*voters}
     )
 
 

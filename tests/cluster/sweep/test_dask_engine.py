@@ -20,7 +20,7 @@ from distributed import Client
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.sim.setup import Setup
 from cluster.sweep.dask_engine import SCHEME, cluster_engine
-from cluster.sweep.seeds import Totals, sweep
+from cluster.sweep.seeds import SweepTotals, sweep
 from tests.architecture.source import CHECKOUT
 from tests.e2e.cli_process import faultline
 
@@ -90,11 +90,11 @@ def farm(folder: Path, *workers: str) -> Iterator[Farm]:
         yield it
 
 
-def make_worker_killer(here: Farm, after_seeds: int) -> tuple[Callable[[Totals], None], list[int]]:
+def make_worker_killer(here: Farm, after_seeds: int) -> tuple[Callable[[SweepTotals], None], list[int]]:
     """Return a progress callback that kills a busy worker, and a list that receives the worker's chunk count."""
     had: list[int] = []
 
-    def progress(totals: Totals) -> None:
+    def progress(totals: SweepTotals) -> None:
         if had or totals.seeds < after_seeds:
             return
         with Client(here.tcp, set_as_default=False) as client:

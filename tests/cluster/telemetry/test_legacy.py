@@ -15,16 +15,26 @@ from cluster.telemetry.legacy import upgrade_event, upgrade_report
 from cluster.telemetry.violations import ViolationDetail
 
 ROLE_CHANGES = [
-    ("precandidate", 0, "first election", RoleReason(RoleEvent.SILENCE)),
-    ("candidate", 1, "first election", RoleReason(RoleEvent.SILENCE_UNASKED)),
-    ("precandidate", 4, "no leader for 150 ms or more", RoleReason(RoleEvent.SILENCE, term=4, duration_ms=150)),
-    ("candidate", 5, "no leader for 150 ms or more", RoleReason(RoleEvent.SILENCE_UNASKED, term=4, duration_ms=150)),
-    ("candidate", 5, "would get the votes of n1 n12", RoleReason(RoleEvent.PRE_WON, ("n1", "n12"))),
-    ("leader", 5, "votes of n1 n2 n5", RoleReason(RoleEvent.WON, ("n1", "n2", "n5"))),
-    ("follower", 5, "a majority refused: n2 n3", RoleReason(RoleEvent.REFUSED, ("n2", "n3"))),
-    ("follower", 5, "n2 leads term 5", RoleReason(RoleEvent.LEADER_HEARD, ("n2",), 5)),
+    ("precandidate", 0, "first election", RoleReason(RoleEvent.ELECTION_TIMEOUT)),
+    ("candidate", 1, "first election", RoleReason(RoleEvent.TIMEOUT_WITHOUT_PRE_VOTE)),
+    (
+        "precandidate",
+        4,
+        "no leader for 150 ms or more",
+        RoleReason(RoleEvent.ELECTION_TIMEOUT, term=4, duration_ms=150),
+    ),
+    (
+        "candidate",
+        5,
+        "no leader for 150 ms or more",
+        RoleReason(RoleEvent.TIMEOUT_WITHOUT_PRE_VOTE, term=4, duration_ms=150),
+    ),
+    ("candidate", 5, "would get the votes of n1 n12", RoleReason(RoleEvent.PRE_VOTE_WON, ("n1", "n12"))),
+    ("leader", 5, "votes of n1 n2 n5", RoleReason(RoleEvent.ELECTION_WON, ("n1", "n2", "n5"))),
+    ("follower", 5, "a majority refused: n2 n3", RoleReason(RoleEvent.ELECTION_LOST, ("n2", "n3"))),
+    ("follower", 5, "n2 leads term 5", RoleReason(RoleEvent.LEADER_DISCOVERED, ("n2",), 5)),
     ("follower", 6, "n2 is in term 6", RoleReason(RoleEvent.HIGHER_TERM, ("n2",), 6)),
-    ("candidate", 6, "n2 hands over", RoleReason(RoleEvent.HANDED_OVER, ("n2",))),
+    ("candidate", 6, "n2 hands over", RoleReason(RoleEvent.LEADERSHIP_TRANSFER, ("n2",))),
     ("follower", 6, "no majority answered for 307 ms", RoleReason(RoleEvent.QUORUM_LOST, duration_ms=307)),
     (
         "follower",
@@ -32,7 +42,7 @@ ROLE_CHANGES = [
         "own disk has not finished a write for 900 ms",
         RoleReason(RoleEvent.STORAGE_STALLED, duration_ms=900),
     ),
-    ("follower", 6, "it is no voter any more", RoleReason(RoleEvent.DEPARTED)),
+    ("follower", 6, "it is no voter any more", RoleReason(RoleEvent.REMOVED)),
 ]
 VOTES = [
     (
@@ -96,7 +106,9 @@ def test_violation_gets_its_detail(evidence, expected):
 
 
 def test_recorded_cause_takes_precedence_over_the_text():
-    event = RoleReported("n1", 0, "candidate", 2, None, "n2 hands over", RoleReason(RoleEvent.PRE_WON, ("n1", "n3")))
+    event = RoleReported(
+        "n1", 0, "candidate", 2, None, "n2 hands over", RoleReason(RoleEvent.PRE_VOTE_WON, ("n1", "n3"))
+    )
     assert upgrade_event(event) == event
 
 
@@ -109,7 +121,7 @@ def test_reader_fills_in_every_cause_of_a_released_recording(tmp_path):
     recording = Recording(shutil.copy(sample, tmp_path))
     events = [event for event in recording.events(0, recording.count) if isinstance(event, RoleReported | VoteReported)]
     recording.close()
-    assert {RoleEvent.WON, VoteRule.LOG_UP_TO_DATE} <= {event.cause.code for event in events}
+    assert {RoleEvent.ELECTION_WON, VoteRule.LOG_UP_TO_DATE} <= {event.cause.code for event in events}
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from typing import Any, cast
 
 import pytest
 
-from cluster.core.kv.ops import Cas, Get, InSession, Opened, OpenSession, Operation, Put, Reply, Scan
+from cluster.core.kv.ops import Cas, Get, InSession, OpenSession, Operation, Put, Reply, Scan, SessionOpened
 from cluster.core.types import KEY_BYTES_MAX, SECOND, Micros
 from cluster.telemetry.control import (
     NOT_SWAPPED,
@@ -61,7 +61,7 @@ class FakeRouter:
     async def request(self, operation: Operation, timeout_us: Micros) -> tuple[Reply, str]:
         self.asked.append(operation)
         if isinstance(operation, OpenSession):
-            return Reply("ok", body=Opened(7)), "n2"
+            return Reply("ok", body=SessionOpened(7)), "n2"
         return (self.replies.pop(0) if len(self.replies) > 1 else self.replies[0]), "n2"
 
 

@@ -18,12 +18,12 @@ from cluster.core.kv.ops import (
     InSession,
     KeepAlive,
     KeyValue,
-    Leased,
-    Opened,
+    LeaseInfo,
     OpenSession,
     Operation,
     Put,
     Reply,
+    SessionOpened,
     Unwatch,
     Watch,
 )
@@ -63,7 +63,7 @@ def writing(route: Router, policy: ClientPolicy) -> asyncio.Task[tuple[Reply, st
     return asyncio.create_task(KeyValueClient(route, policy, 10 * SECOND).write(PUT))
 
 
-OPENED = Reply("ok", body=Opened(7))
+OPENED = Reply("ok", body=SessionOpened(7))
 
 
 async def test_write_is_sent_once_without_a_session_by_default(shop: FakeNode, route: Router) -> None:
@@ -106,7 +106,7 @@ async def test_store_rejection_is_not_retried(shop: FakeNode, route: Router) -> 
 async def test_expired_session_is_replaced_before_the_retry(shop: FakeNode, route: Router) -> None:
     asked = writing(route, SAFE)
     gone = Reply("unknown", error=NO_SESSION)
-    heard = await play(shop, asked, OPENED, gone, Reply("ok", body=Opened(9)), Reply("ok", revision=5))
+    heard = await play(shop, asked, OPENED, gone, Reply("ok", body=SessionOpened(9)), Reply("ok", revision=5))
     assert heard[-1] == InSession(9, 1, 1, PUT)
     assert (await asked)[0].outcome == "ok"
 
@@ -137,9 +137,9 @@ async def test_lease_is_renewed_until_the_store_forgets_it(shop: FakeNode, route
     granting = asyncio.create_task(client.grant(1_200 * MS))
     ((token, operation),) = await shop.requests(1)
     assert operation == Grant(1_200 * MS)
-    shop.answer(token, Reply("ok", revision=1, body=Leased(4, 1_200 * MS, 1_200 * MS)))
+    shop.answer(token, Reply("ok", revision=1, body=LeaseInfo(4, 1_200 * MS, 1_200 * MS)))
     lease = await granting
-    assert 0 < lease.left_us <= 1_200 * MS
+    assert 0 < lease.remaining_us <= 1_200 * MS
     keeping = asyncio.create_task(lease.keep_alive())
     for reply in (Reply("ok", revision=1), Reply("fail", revision=1, error=NO_LEASE)):
         ((token, operation),) = await shop.requests(1)
@@ -153,11 +153,11 @@ async def test_unrenewed_lease_expires_at_its_holder_first(shop: FakeNode, route
     client = KeyValueClient(route, timeout_us=50 * MS)
     granting = asyncio.create_task(client.grant(150 * MS))
     ((token, _),) = await shop.requests(1)
-    shop.answer(token, Reply("ok", body=Leased(4, 150 * MS, 150 * MS)))
+    shop.answer(token, Reply("ok", body=LeaseInfo(4, 150 * MS, 150 * MS)))
     lease = await granting
     with pytest.raises(LeaseLost):
         await lease.keep_alive()
-    assert lease.left_us == 0
+    assert lease.remaining_us == 0
 
 
 async def test_rejected_lease_is_reported(shop: FakeNode, route: Router) -> None:

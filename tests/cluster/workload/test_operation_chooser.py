@@ -13,9 +13,9 @@ from cluster.core.kv.ops import Cas, Get, Put
 from cluster.core.types import SECOND
 from cluster.telemetry.control import SLOT_PREFIX
 from cluster.workload.operation_chooser import (
-    HOT_KEYS,
+    HOT_KEY_COUNT,
     OPERATIONS_PER_KEY,
-    SLOTS,
+    SLOTS_PER_CLIENT,
     ChosenOperation,
     OperationChooser,
     key_generation,
@@ -92,7 +92,7 @@ def test_slots_have_one_writer_and_increasing_numbers() -> None:
             assert isinstance(one.operation, Put)
             assert one.operation == Put(chooser.slot_key(one.slot), str(one.number))
             written.setdefault(one.slot, []).append(one.number)
-    assert max(written) == SLOTS - 1
+    assert max(written) == SLOTS_PER_CLIENT - 1
     assert any(len(numbers) > 1 for numbers in written.values())
     assert all(older < newer for numbers in written.values() for older, newer in pairwise(numbers))
 
@@ -113,7 +113,7 @@ def test_read_cache_is_bounded() -> None:
     chooser = _chooser()
     for number in range(10_000):
         chooser.record_read(f"k{number}", "v")
-    assert len(chooser._last_read_values) == 4 * HOT_KEYS
+    assert len(chooser._last_read_values) == 4 * HOT_KEY_COUNT
 
 
 def test_clients_share_the_hot_keys() -> None:
@@ -122,7 +122,7 @@ def test_clients_share_the_hot_keys() -> None:
         for client, seed in (("c1", 1), ("c2", 2))
     ]
     assert keys[0] == keys[1]
-    assert len(keys[0]) == HOT_KEYS
+    assert len(keys[0]) == HOT_KEY_COUNT
 
 
 # ---- eras ---------------------------------------------------------------------------------------------------------
@@ -141,4 +141,4 @@ def test_current_era_contains_the_current_time(now: int, rate: float) -> None:
     began = key_generation(now, rate)
     assert 0 <= now - began * SECOND < 32 * SECOND
     assert key_generation(began * SECOND, rate) == began
-    assert (now - began * SECOND) / SECOND * rate <= max(32 * rate, 2 * HOT_KEYS * OPERATIONS_PER_KEY + rate)
+    assert (now - began * SECOND) / SECOND * rate <= max(32 * rate, 2 * HOT_KEY_COUNT * OPERATIONS_PER_KEY + rate)

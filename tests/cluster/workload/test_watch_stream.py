@@ -8,7 +8,7 @@ import pytest
 
 from cluster.core.errors import ProtocolError
 from cluster.core.kv.ops import SLOW_WATCHER, Acknowledge, Changes, Get, KeyValue, Operation, Reply, Unwatch, Watch
-from cluster.core.kv.watch import CREDIT
+from cluster.core.kv.watch import INITIAL_CREDIT
 from cluster.core.types import MS, SECOND
 from cluster.workload.connection import Connection
 from cluster.workload.watch_stream import WatchStream
@@ -126,7 +126,7 @@ async def test_messages_for_an_unknown_watch_are_ignored(shop: FakeNode, client:
 
 async def test_node_that_exceeds_the_window_is_rejected() -> None:
     stream = WatchStream(1, lambda operation: None)
-    for _ in range(CREDIT + 1):  # the first one confirms that the watch is established
+    for _ in range(INITIAL_CREDIT + 1):  # the first one confirms that the watch is established
         stream.feed(batch("v"))
     with pytest.raises(ProtocolError):
         stream.feed(batch("v"))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.runtime import native
-from cluster.sweep.seeds import Totals
+from cluster.sweep.seeds import SweepTotals
 from tui.cli import sim
 
 
@@ -18,7 +18,7 @@ def test_long_sweep_suggests_compiling(
 ) -> None:
     monkeypatch.setattr(native, "STATE", state)
     progress = sim._Progress(seeds)
-    totals = Totals()
+    totals = SweepTotals()
     totals.seeds, totals.wall_s = 100, 10.0
     for _ in range(3):
         progress._shown_s = float("-inf")

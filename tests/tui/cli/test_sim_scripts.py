@@ -19,7 +19,7 @@ SAMPLE = sample(30)
 @pytest.fixture
 def sim(tmp_path, capsys, monkeypatch):
     """Run a script, and return the exit code with the JSON report, or with the text if `text` is set."""
-    monkeypatch.setattr(sweep, "SHRUNK_PER_MONITOR", 0)
+    monkeypatch.setattr(sweep, "SHRUNK_FAILURES_PER_CHECKER", 0)
 
     def run_script(script, *options, seeds="1", text=False):
         path = tmp_path / "script.txt"

@@ -24,9 +24,9 @@ def test_hints_and_purges(tmp_path: Path) -> None:
     file = RowFile(str(tmp_path / "n.db"))
     hint = Hint("n2", "k", {"v": Cell(1, "a")}, 5)
     file.write([Persist(1, rows=(("k", {"v": Cell(3, None), "w": Cell(3, "x")}),), hints=((7, hint), (8, hint)))])
-    file.write([Persist(2, done=(7,), purged=(("k", "v", 2), ("k", "w", 3)))])
+    file.write([Persist(2, deleted_hints=(7,), purged_tombstones=(("k", "v", 2), ("k", "w", 3)))])
     assert file.hints() == {8: hint}
     assert set(dict(file.rows())["k"]) == {"v", "w"}
-    file.write([Persist(3, purged=(("k", "v", 3),))])
+    file.write([Persist(3, purged_tombstones=(("k", "v", 3),))])
     assert set(dict(file.rows())["k"]) == {"w"}
     file.close()

@@ -275,7 +275,7 @@ HARMLESS: dict[str, list[Event | HistoryLine]] = {
         cut("n3", 100, 33, 33, 4),
     ],
     "a candidate to which the leader handed over": [
-        role("n3", 100, "candidate", 7, RoleReason(RoleEvent.HANDED_OVER, ("n2",))),
+        role("n3", 100, "candidate", 7, RoleReason(RoleEvent.LEADERSHIP_TRANSFER, ("n2",))),
         *(
             state(node, 120, 2, 32, 33, vote=vote, runs=((1, 1), (17, 2)))
             for node, vote in (("n1", None), ("n2", "n2"))

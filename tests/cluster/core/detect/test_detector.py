@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from cluster.core.detect.detector import NEVER_US, START_TIMEOUTS, FailureDetector
+from cluster.core.detect.detector import NEVER_US, STARTUP_GRACE_FACTOR, FailureDetector
 from cluster.core.detect.events import DetectEvent, VerdictChanged
 from cluster.core.detect.phi import DETECTORS, silence_limit_us
 from cluster.core.policy import DetectPolicy
@@ -132,7 +132,7 @@ def test_new_node_gets_a_bounded_startup_grace_period() -> None:
     assert detector.check(began) == []
     (opinion,) = detector.assessments(began + SECOND)
     assert (opinion.phi_tenths, opinion.alive) == (-1, True)
-    start = began + START_TIMEOUTS * POLICY.timeout_us
+    start = began + STARTUP_GRACE_FACTOR * POLICY.timeout_us
     told = [at for at, event in run_until(detector, began, began + 60 * SECOND) if isinstance(event, VerdictChanged)]
     assert len(told) == 1
     assert start < told[0] < start + SECOND
@@ -227,7 +227,7 @@ def test_waking_at_deadlines_misses_nothing_and_beliefs_agree_with_verdicts(
 def test_subject_added_later_gets_the_full_grace_period() -> None:
     detector, now = beating()
     detector.watch(("n3", "n2"), now)
-    patience = START_TIMEOUTS * POLICY.timeout_us
+    patience = STARTUP_GRACE_FACTOR * POLICY.timeout_us
     convicted = {}
     while now < 10 * patience and "n3" not in convicted:
         now += 50_000

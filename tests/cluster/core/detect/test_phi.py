@@ -16,7 +16,7 @@ from cluster.core.detect.phi import (
     cassandra,
     normal,
     phi_tenths,
-    score_at,
+    score_for_threshold,
     silence_limit_us,
 )
 
@@ -68,7 +68,7 @@ def test_the_exact_tail_is_smooth_where_its_series_takes_over() -> None:
 @pytest.mark.parametrize("form", sorted(PHI_FUNCTIONS))
 @pytest.mark.parametrize("threshold", [0.5, 1.0, 5.0, 8.0, 12.0, 16.0])
 def test_a_score_is_the_first_that_reaches_its_threshold(form: str, threshold: float) -> None:
-    score = score_at(form, threshold)
+    score = score_for_threshold(form, threshold)
     assert PHI_FUNCTIONS[form](score / SCORE_UNIT) >= threshold > PHI_FUNCTIONS[form]((score - 1) / SCORE_UNIT)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.core.detect.detector import START_TIMEOUTS, FailureDetector
+from cluster.core.detect.detector import STARTUP_GRACE_FACTOR, FailureDetector
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.types import MS, SECOND
 from tests.cluster.core.detect.test_detector import POLICY, beating
@@ -72,4 +72,4 @@ def test_snapshot_shows_the_startup_grace_period():
     detector.check(0)
     (snapshot,) = detector.inspect_all(SECOND)
     assert (snapshot.heartbeat_age_us, snapshot.phi_tenths, snapshot.silence_us) == (-1, -1, 0)
-    assert snapshot.grace_us == START_TIMEOUTS * POLICY.timeout_us - SECOND
+    assert snapshot.grace_us == STARTUP_GRACE_FACTOR * POLICY.timeout_us - SECOND

@@ -32,7 +32,7 @@ def test_outlier_interval_is_dropped_and_counted(absurd: int) -> None:
     window = ArrivalWindow(10, 1_000)
     before = (window.mean_us, window.std_us, len(window))
     window.add(absurd)
-    assert (window.mean_us, window.std_us, len(window), window.dropped) == (*before, 1)
+    assert (window.mean_us, window.std_us, len(window), window.outlier_count) == (*before, 1)
 
 
 def test_equal_intervals_leave_no_deviation_however_many() -> None:

@@ -47,7 +47,7 @@ def test_another_hash_seed_changes_nothing() -> None:
 
 def test_random_workload_covers_every_operation() -> None:
     store, _ = run(SEED, COUNT)
-    assert min(store.history.compacted, len(store.leases), len(store.sessions), len(store)) > 0
+    assert min(store.history.compacted_revision, len(store.leases), len(store.sessions), len(store)) > 0
     assert any(held.replies for _, held in store.sessions.items())
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.core.kv import keyspace
-from cluster.core.kv.history import CHANGE_CHARS
+from cluster.core.kv.history import CHANGE_OVERHEAD_CHARS
 from cluster.core.kv.ops import COMPACTED, NO_SPACE, Compact, Delete, DeleteRange, Get, Page, Put, Range, Reply, Txn
 from cluster.core.kv.store import Store
 from cluster.core.types import VALUE_BYTES_MAX
@@ -58,7 +58,7 @@ def test_automatic_compaction_bounds_memory() -> None:
     for number in range(100_000):
         store.apply(number + 1, 1, 1, HOT)
         most = max(most, len(store.history.changes))
-    assert most <= keyspace.HISTORY_CHARS_MAX // CHANGE_CHARS
+    assert most <= keyspace.HISTORY_CHARS_MAX // CHANGE_OVERHEAD_CHARS
     assert len(store.history.changes) > most // 4
     assert store.read(Get("hot", revision=1)).error == COMPACTED
 
@@ -67,7 +67,7 @@ HOT = b"\x94\xa3put\xa3hot\xa1v\x00"
 
 
 def test_full_store_rejects_writes_until_a_delete() -> None:
-    store = Store(chars_max=10 * CHANGE_CHARS)
+    store = Store(chars_max=10 * CHANGE_OVERHEAD_CHARS)
     done(store, *(Put(f"k{number}", "") for number in range(11)))
     (refused,) = apply(store, Put("more", ""))
     assert refused == Reply("fail", revision=11, error=NO_SPACE)
@@ -78,6 +78,6 @@ def test_full_store_rejects_writes_until_a_delete() -> None:
 
 
 def test_full_store_compacts_history_instead_of_rejecting() -> None:
-    store = Store(chars_max=10 * CHANGE_CHARS)
+    store = Store(chars_max=10 * CHANGE_OVERHEAD_CHARS)
     done(store, *(Put("k", str(number)) for number in range(100)))
     assert store.get("k").value == "99"

@@ -41,7 +41,9 @@ def test_time_without_a_leader_does_not_count() -> None:
 
 
 def test_time_dependent_writes_are_stamped() -> None:
-    assert decode_write(LeaseClock().stamp(Grant(SECOND), 5, TimedStore(9))) == Stamped(9, Grant(SECOND))
+    assert decode_write(LeaseClock().encode_with_timestamp(Grant(SECOND), 5, TimedStore(9))) == Stamped(
+        9, Grant(SECOND)
+    )
 
 
 def test_timestamp_is_proposed_once_when_an_expiry_is_due() -> None:

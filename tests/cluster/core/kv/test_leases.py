@@ -10,7 +10,7 @@ from cluster.core.kv.ops import (
     Get,
     Grant,
     KeepAlive,
-    Leased,
+    LeaseInfo,
     Put,
     Revoke,
     Stamped,
@@ -23,7 +23,7 @@ from tests.cluster.core.kv.entries import apply, done
 
 def granted(store: Store, at_s: int, ttl_s: int) -> int:
     (reply,) = done(store, Stamped(at_s * SECOND, Grant(ttl_s * SECOND)))
-    assert isinstance(reply.body, Leased)
+    assert isinstance(reply.body, LeaseInfo)
     return reply.body.lease
 
 
@@ -44,7 +44,7 @@ def test_keep_alive_resets_the_ttl() -> None:
     store = Store()
     lease = granted(store, 0, 5)
     done(store, Stamped(4 * SECOND, KeepAlive(lease)), Stamped(8 * SECOND))
-    assert store.read(TimeToLive(lease), 8 * SECOND).body == Leased(lease, 5 * SECOND, 1 * SECOND)
+    assert store.read(TimeToLive(lease), 8 * SECOND).body == LeaseInfo(lease, 5 * SECOND, 1 * SECOND)
     (late,) = apply(store, Stamped(9 * SECOND, KeepAlive(lease)))
     assert (late.outcome, late.error) == ("fail", NO_LEASE)
 
@@ -104,12 +104,12 @@ def test_number_of_leases_is_bounded() -> None:
 
 def test_next_deadline_is_exact_once_its_lower_bound_is_reached() -> None:
     leases = Leases()
-    leases.put(1, SECOND, 1 * SECOND)
-    leases.put(2, SECOND, 3 * SECOND)
+    leases.add(1, SECOND, 1 * SECOND)
+    leases.add(2, SECOND, 3 * SECOND)
     leases.renew(1, 9 * SECOND)
-    assert leases.earliest_us(0) == 1 * SECOND  # too early is allowed, as long as nothing is due before it
-    assert leases.earliest_us(1 * SECOND) == 3 * SECOND
-    assert leases.due(2 * SECOND) == []
-    leases.end(2)
-    leases.end(1)
-    assert leases.earliest_us(99 * SECOND) is None
+    assert leases.next_expiry_us(0) == 1 * SECOND  # too early is allowed, as long as nothing is due before it
+    assert leases.next_expiry_us(1 * SECOND) == 3 * SECOND
+    assert leases.expired_ids(2 * SECOND) == []
+    leases.remove(2)
+    leases.remove(1)
+    assert leases.next_expiry_us(99 * SECOND) is None

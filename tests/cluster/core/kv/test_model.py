@@ -9,9 +9,8 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 from cluster.core.kv.history import estimate_size
 from cluster.core.kv.ops import (
     COMPACTED,
-    FUTURE,
+    FUTURE_REVISION,
     NO_LEASE,
-    Branch,
     Cas,
     Compact,
     Compare,
@@ -22,7 +21,7 @@ from cluster.core.kv.ops import (
     Grant,
     KeepAlive,
     KeyValue,
-    Leased,
+    LeaseInfo,
     Page,
     Put,
     Range,
@@ -31,6 +30,7 @@ from cluster.core.kv.ops import (
     Stamped,
     TimeToLive,
     Txn,
+    TxnResponse,
     TxnStep,
     Write,
     encode_write,
@@ -100,7 +100,7 @@ class Model:
 
     def at(self, revision: int) -> State | str:
         if revision > self.revision:
-            return FUTURE
+            return FUTURE_REVISION
         if 0 < revision < self.compacted:
             return COMPACTED
         return self.states[revision] if revision else self.now
@@ -212,7 +212,7 @@ class StoreMachine(RuleBasedStateMachine):
             assert reply.outcome == "fail"
             return
         replies = self.model.change(branch)
-        assert reply == Reply("ok", revision=self.model.revision, body=Branch(holds, tuple(replies)))
+        assert reply == Reply("ok", revision=self.model.revision, body=TxnResponse(holds, tuple(replies)))
 
     def writes_twice(self, steps: list[TxnStep]) -> bool:
         keys = [step.key for step in steps if isinstance(step, (Put, Delete))]
@@ -232,7 +232,7 @@ class StoreMachine(RuleBasedStateMachine):
         reply = self.apply(Stamped(at_us, Grant(ttl * SECOND)))
         self.model.advance(at_us)
         self.model.leases[self.store.applied] = [ttl * SECOND, at_us + ttl * SECOND]
-        assert reply.body == Leased(self.store.applied, ttl * SECOND, ttl * SECOND)
+        assert reply.body == LeaseInfo(self.store.applied, ttl * SECOND, ttl * SECOND)
 
     @rule(lease=LEASES, later=st.integers(0, 3))
     def keep_alive(self, lease: int, later: int) -> None:
@@ -267,7 +267,7 @@ class StoreMachine(RuleBasedStateMachine):
         if revision <= self.model.compacted:
             assert reply.error == COMPACTED
         elif revision > self.model.revision:
-            assert reply.error == FUTURE
+            assert reply.error == FUTURE_REVISION
         else:
             assert reply.outcome == "ok"
             self.model.compacted = revision
@@ -311,7 +311,7 @@ class StoreMachine(RuleBasedStateMachine):
         assert len(self.store.leases) == len(self.model.leases)
         for lease, (ttl_us, deadline_us) in self.model.leases.items():
             keys = tuple(sorted(key for key, held in self.model.now.items() if held.lease == lease))
-            expected = Leased(lease, ttl_us, deadline_us - self.model.time_us, keys)
+            expected = LeaseInfo(lease, ttl_us, deadline_us - self.model.time_us, keys)
             assert self.store.read(TimeToLive(lease), self.model.time_us).body == expected
         earliest = min((deadline for _, deadline in self.model.leases.values()), default=None)
         if earliest is not None:
@@ -320,7 +320,7 @@ class StoreMachine(RuleBasedStateMachine):
 
     @invariant()
     def memory_is_accounted_for(self) -> None:
-        held = [*self.store.base(), *self.store.history.changes]
+        held = [*self.store.keys_at_compaction(), *self.store.history.changes]
         assert self.store._size_chars == estimate_size(held)
         assert len(self.store.history.changes) == len(self.store.history.replaced)
 

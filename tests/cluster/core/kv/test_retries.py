@@ -8,7 +8,7 @@ import pytest
 
 from cluster.check.linearizability import check
 from cluster.check.violation import OK, VIOLATED
-from cluster.core.kv.ops import Cas, Get, InSession, Opened, OpenSession, Put, Reply, encode_write
+from cluster.core.kv.ops import Cas, Get, InSession, OpenSession, Put, Reply, SessionOpened, encode_write
 from cluster.core.kv.retries import NumberedWrite, RetrySession
 from cluster.core.kv.store import Store
 from cluster.core.policy import ClientPolicy
@@ -132,7 +132,7 @@ def test_retries_reduce_unknown_outcomes() -> None:
 def test_sequence_numbers_are_stable_and_never_reused() -> None:
     retries = RetrySession(SAFE)
     assert retries.needs_session
-    assert retries.handle_open_reply(Reply("ok", body=Opened(9)))
+    assert retries.handle_open_reply(Reply("ok", body=SessionOpened(9)))
     first, second = retries.begin(Put("a", "1")), retries.begin(Put("b", "1"))
     assert retries.build_request(first) == retries.build_request(first) == InSession(9, 1, 1, Put("a", "1"))
     retries.finish(second)
@@ -145,12 +145,12 @@ def test_sequence_numbers_are_stable_and_never_reused() -> None:
 def test_rejected_or_expired_session_is_reopened() -> None:
     retries = RetrySession(SAFE)
     assert not retries.handle_open_reply(Reply("fail", error="not leader"))
-    retries.handle_open_reply(Reply("ok", body=Opened(9)))
+    retries.handle_open_reply(Reply("ok", body=SessionOpened(9)))
     assert not retries.needs_session
     old = retries.begin(Put("a", "1"))
     retries.mark_expired(old)
     assert retries.needs_session
-    retries.handle_open_reply(Reply("ok", body=Opened(12)))
+    retries.handle_open_reply(Reply("ok", body=SessionOpened(12)))
     new = retries.begin(Put("b", "1"))
     retries.finish(old)
     retries.mark_expired(old)  # a late report about a previous session

@@ -7,19 +7,19 @@ import pytest
 from cluster.core.kv import sessions
 from cluster.core.kv.ops import (
     NO_SESSION,
-    Branch,
     Cas,
     CloseSession,
     Grant,
     InSession,
     KeepSession,
-    Opened,
     OpenSession,
     Put,
     Range,
     Reply,
+    SessionOpened,
     Stamped,
     Txn,
+    TxnResponse,
 )
 from cluster.core.kv.sessions import SESSION_TTL_US, SESSIONS_MAX
 from cluster.core.kv.store import Store
@@ -29,12 +29,12 @@ from tests.cluster.core.kv.entries import apply, done
 
 def opened(store: Store, at_us: int = 0) -> int:
     (reply,) = done(store, Stamped(at_us, OpenSession()))
-    assert isinstance(reply.body, Opened)
+    assert isinstance(reply.body, SessionOpened)
     return reply.body.session
 
 
-def once(store: Store, session: int, sequence: int, write: Put | Cas | Txn | Grant, unanswered: int = 1) -> Reply:
-    (reply,) = apply(store, InSession(session, sequence, unanswered, write))
+def once(store: Store, session: int, sequence: int, write: Put | Cas | Txn | Grant, first_pending: int = 1) -> Reply:
+    (reply,) = apply(store, InSession(session, sequence, first_pending, write))
     return reply
 
 
@@ -76,10 +76,10 @@ def test_acknowledged_replies_are_dropped_and_then_unknown() -> None:
     store = Store()
     session = opened(store)
     for number in (1, 2, 3):
-        once(store, session, number, Put("k", str(number)), unanswered=number)
+        once(store, session, number, Put("k", str(number)), first_pending=number)
     ((_, held),) = store.sessions.items()
     assert list(held.replies) == [3]
-    late = once(store, session, 2, Put("k", "2"), unanswered=2)
+    late = once(store, session, 2, Put("k", "2"), first_pending=2)
     assert late.outcome == "unknown"
     assert store.get("k").value == "3"
 
@@ -121,12 +121,12 @@ def test_session_limit_evicts_the_least_recently_used() -> None:
 
 
 def test_large_replies_evict_the_least_recently_used_session(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sessions, "REPLIES_CHARS_MAX", 50_000)
+    monkeypatch.setattr(sessions, "REPLY_CACHE_CHARS_MAX", 50_000)
     store = Store()
     silent, busy = opened(store), opened(store)
     done(store, Put("k", "v" * 20_000))
     for session, number in ((silent, 1), (busy, 1), (busy, 2)):
         reply = once(store, session, number, Txn((), (Range("k"),)))
-        assert isinstance(reply.body, Branch)
+        assert isinstance(reply.body, TxnResponse)
     assert [session for session, _ in store.sessions.items()] == [busy]
     assert Store.load(store.dump()).dump() == store.dump()

@@ -25,7 +25,7 @@ def test_a_key_range_holds_only_the_key(key: str, other: str) -> None:
 @given(st.lists(TEXTS, unique=True), TEXTS, st.none() | TEXTS)
 def test_slice_matches_the_keys_in_the_range(keys: list[str], first: str, end: str | None) -> None:
     ordered = sorted(keys)
-    start, stop = span.slice_of(ordered, first, end)
+    start, stop = span.slice_bounds(ordered, first, end)
     assert ordered[start:stop] == [key for key in ordered if span.contains(first, end, key)]
 
 

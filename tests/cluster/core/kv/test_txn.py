@@ -6,9 +6,8 @@ import pytest
 
 from cluster.core.kv.ops import (
     COMPACTED,
-    FUTURE,
+    FUTURE_REVISION,
     NO_LEASE,
-    Branch,
     Compact,
     Compare,
     Delete,
@@ -20,6 +19,7 @@ from cluster.core.kv.ops import (
     Range,
     Reply,
     Txn,
+    TxnResponse,
     TxnStep,
 )
 from cluster.core.kv.store import Store
@@ -33,8 +33,8 @@ def store_with(*pairs: tuple[str, str]) -> Store:
     return store
 
 
-def branch(reply: Reply) -> Branch:
-    assert isinstance(reply.body, Branch)
+def branch(reply: Reply) -> TxnResponse:
+    assert isinstance(reply.body, TxnResponse)
     return reply.body
 
 
@@ -65,7 +65,11 @@ def test_a_transaction_that_changes_nothing_costs_no_revision() -> None:
 
 @pytest.mark.parametrize(
     ("step", "reason"),
-    [(Put("a", "2", lease=99), NO_LEASE), (Range("a", revision=1), COMPACTED), (Range("a", revision=9), FUTURE)],
+    [
+        (Put("a", "2", lease=99), NO_LEASE),
+        (Range("a", revision=1), COMPACTED),
+        (Range("a", revision=9), FUTURE_REVISION),
+    ],
 )
 def test_failing_step_prevents_all_other_steps(step: TxnStep, reason: str) -> None:
     store = store_with(("a", "1"), ("a", "2"))

@@ -9,7 +9,7 @@ from cluster.core.kv.ops import COMPACTED, SLOW_WATCHER, Changes, Compact, Delet
 from cluster.core.kv.store import Store
 from cluster.core.kv.watch import (
     BATCH_CHANGES_MAX,
-    CREDIT,
+    INITIAL_CREDIT,
     LAG_REVISIONS_MAX,
     SCAN_CHANGES_MAX,
     WATCHERS_MAX,
@@ -84,13 +84,13 @@ def test_watcher_is_cancelled_when_its_next_change_is_compacted() -> None:
 def test_watcher_without_acknowledgements_runs_out_of_credit() -> None:
     store, watches = Store(), Watches()
     watches.open(1, Watch("k", None), store)
-    done(store, *(Put("k", str(number)) for number in range((CREDIT + 2) * BATCH_CHANGES_MAX)))
+    done(store, *(Put("k", str(number)) for number in range((INITIAL_CREDIT + 2) * BATCH_CHANGES_MAX)))
     first = watches.advance(store)
-    assert [len(changes([notice])) for notice in first] == [BATCH_CHANGES_MAX] * CREDIT
+    assert [len(changes([notice])) for notice in first] == [BATCH_CHANGES_MAX] * INITIAL_CREDIT
     assert watches.advance(store) == []
     watches.acknowledge(1, 1)
     (next_,) = watches.advance(store)
-    assert changes([next_])[0].value == str(CREDIT * BATCH_CHANGES_MAX)
+    assert changes([next_])[0].value == str(INITIAL_CREDIT * BATCH_CHANGES_MAX)
     watches.acknowledge(1, 1_000)
     assert len(watches.advance(store)) == 1
 
@@ -100,7 +100,7 @@ def test_slow_watcher_is_cancelled_and_fast_one_continues() -> None:
     watches.open(1, Watch("", None), store)
     watches.open(2, Watch("", None), store)
     told = []
-    for _ in range(CREDIT * BATCH_CHANGES_MAX + LAG_REVISIONS_MAX + BATCH_CHANGES_MAX):
+    for _ in range(INITIAL_CREDIT * BATCH_CHANGES_MAX + LAG_REVISIONS_MAX + BATCH_CHANGES_MAX):
         done(store, Put("k", "v"))
         notices = watches.advance(store)
         told += notices

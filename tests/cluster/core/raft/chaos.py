@@ -63,7 +63,7 @@ class Exercised(msgspec.Struct):
     snapshots: int = 0
     installs: int = 0
     changes: int = 0
-    joint: int = 0
+    is_joint: int = 0
     leaders: int = 0
     steps: int = 0
 
@@ -108,7 +108,7 @@ class Chaos:
         self.done.truncations = sum("Truncated" in type(e).__name__ for m in members for e in m.events)
         self.done.installs = sum("Installed" in type(e).__name__ for m in members for e in m.events)
         self.done.snapshots = sum("SnapshotTaken" in type(e).__name__ for m in members for e in m.events)
-        self.done.changes, self.done.joint = self.overlap.changes, self.overlap.joint
+        self.done.changes, self.done.is_joint = self.overlap.changes, self.overlap.is_joint
         self.done.reads = sum(len(m.reads) for m in members)
         return self.done
 

@@ -196,7 +196,7 @@ class QuorumsOverlap(Watcher):
 
     def __init__(self) -> None:
         self.changes = 0
-        self.joint = 0
+        self.is_joint = 0
 
     def stepped(self, world: World, node: NodeId, ready: Ready) -> None:
         if ready.persist is None or world.raft(node).role is not Role.LEADER:
@@ -205,7 +205,7 @@ class QuorumsOverlap(Watcher):
             if entry.kind == EntryKind.CONFIG:
                 before, after = world.raft(node).config_at(index - 1), decode_membership(entry.data)
                 self.changes += 1
-                self.joint += after.joint
+                self.is_joint += after.is_joint
                 if disjoint(before, after):
                     raise Violation("quorums overlap", f"{node} goes from {before} to {after}")
 
@@ -216,6 +216,6 @@ def disjoint(before: Membership, after: Membership) -> tuple[NodeId, ...] | None
     for size in range(len(nodes) + 1):
         for some in combinations(nodes, size):
             votes, others = dict.fromkeys(some, True), dict.fromkeys(set(nodes) - {*some}, True)
-            if vote_result(before.halves, votes) is vote_result(after.halves, others) is Outcome.WON:
+            if vote_result(before.voter_sets, votes) is vote_result(after.voter_sets, others) is Outcome.WON:
                 return some
     return None

@@ -8,7 +8,7 @@ import pytest
 
 from cluster.core.errors import InvariantViolation
 from cluster.core.policy import RaftPolicy
-from cluster.core.raft.machine import APPLY_MAX, NEVER, Raft
+from cluster.core.raft.machine import APPLY_ENTRIES_MAX, NEVER, Raft
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.messages import (
     AppendEntries,
@@ -169,13 +169,13 @@ def test_a_tick_before_the_deadline_does_nothing() -> None:
 
 
 def test_long_log_is_applied_in_batches() -> None:
-    count = APPLY_MAX + 10
+    count = APPLY_ENTRIES_MAX + 10
     machine = raft(term=1, entries=count)
     ready = machine.step(Received("n2", AppendEntries(1, count, 1, (), count, 1)), 5)
-    assert len(ready.committed) == APPLY_MAX
+    assert len(ready.committed) == APPLY_ENTRIES_MAX
     assert machine.deadline() == 0  # more is due at once
     ready = machine.step(Tick(), 5)
-    assert (ready.committed_first, len(ready.committed)) == (APPLY_MAX + 1, 10)
+    assert (ready.committed_first, len(ready.committed)) == (APPLY_ENTRIES_MAX + 1, 10)
     assert machine.deadline() > 5
 
 
@@ -201,10 +201,10 @@ def test_role_transition_table() -> None:
         for role in Role
         if role not in (Role.OBSERVER, Role.LEARNER)
     )
-    assert [role for role, turn in ROLE_TRANSITIONS if turn is RoleEvent.WON] == [Role.CANDIDATE]
+    assert [role for role, turn in ROLE_TRANSITIONS if turn is RoleEvent.ELECTION_WON] == [Role.CANDIDATE]
     assert [role for role, turn in ROLE_TRANSITIONS if turn is RoleEvent.QUORUM_LOST] == [Role.LEADER]
     with pytest.raises(InvariantViolation, match="by the table"):
-        role_after(Role.FOLLOWER, RoleEvent.WON)
+        role_after(Role.FOLLOWER, RoleEvent.ELECTION_WON)
 
 
 def test_old_term_entries_are_not_committed_by_counting() -> None:

@@ -33,14 +33,14 @@ def steps(
         way = [now, next_configuration(now, now.voters, learners, voters)]
     for node in (*arriving, *voters):
         last = way[-1]
-        if last.joint:
+        if last.is_joint:
             way.append(last := Membership(last.voters, (), last.learners, last.goal))
         ready.add(node)
         if last.goal and {*last.goal} <= ready:
             way.append(next_configuration(last, last.goal, last.learners))
         elif node in last.goal and node not in last.voters:
             way.append(next_configuration(last, (*last.voters, node), last.learners, last.goal))
-    if way[-1].joint:
+    if way[-1].is_joint:
         way.append(Membership(way[-1].voters, (), way[-1].learners))
     return way
 
@@ -62,7 +62,7 @@ def test_every_target_is_reached_through_overlapping_quorums(
     assert way[-1] == Membership(tuple(sorted(new)), (), tuple(wanted_learners))
     for before, after in pairwise(way):
         assert disjoint(before, after) is None, f"{before} -> {after}"
-        assert not after.settled or not {*after.voters} & {*after.learners}
+        assert not after.is_settled or not {*after.voters} & {*after.learners}
         # A node becomes a voter only after it has been a learner.
         fresh = {*after.voters} - {*before.voters} - {*before.outgoing}
         assert fresh <= {*before.learners}
@@ -98,8 +98,8 @@ def test_history_supports_truncation_and_compaction() -> None:
     history.add(5, second)
     history.add(9, third)
     assert [history.at(index) for index in (0, 4, 5, 8, 9, 50)] == [first, first, second, second, third, third]
-    assert history.may_have_vote("n2", commit=8)
-    assert not history.may_have_vote("n2", commit=9)
+    assert history.may_be_voter("n2", commit=8)
+    assert not history.may_be_voter("n2", commit=9)
     history.truncate(9)
     assert (history.newest, history.newest_index) == (second, 5)
     history.add(7, third)

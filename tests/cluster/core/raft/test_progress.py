@@ -44,29 +44,29 @@ def test_late_acknowledgement_never_lowers_progress() -> None:
 def test_rejection_while_replicating_returns_to_probe() -> None:
     progress = replicating()
     progress.record_sent(15)
-    assert progress.record_rejected(prev_index=15, seek_index=12, seq=2)
+    assert progress.record_rejected(prev_index=15, next_probe_index=12, seq=2)
     assert (progress.state, progress.next_index) == (PROBE, 12)
     assert progress.may_send()
 
 
 def test_probe_ignores_rejections_of_earlier_requests() -> None:
     progress = Progress(11, 2, now=0)
-    assert not progress.record_rejected(prev_index=7, seek_index=3, seq=1)
+    assert not progress.record_rejected(prev_index=7, next_probe_index=3, seq=1)
     assert progress.next_index == 11
-    assert progress.record_rejected(prev_index=10, seek_index=5, seq=1)
+    assert progress.record_rejected(prev_index=10, next_probe_index=5, seq=1)
     assert progress.next_index == 5
     # A hint beyond the rejected index would cause a loop.
-    assert progress.record_rejected(prev_index=4, seek_index=9, seq=1)
+    assert progress.record_rejected(prev_index=4, next_probe_index=9, seq=1)
     assert progress.next_index == 4
 
 
 def test_late_rejection_of_a_matched_index_is_ignored() -> None:
     progress = replicating(match=10)
-    assert not progress.record_rejected(prev_index=8, seek_index=2, seq=1)
+    assert not progress.record_rejected(prev_index=8, next_probe_index=2, seq=1)
     assert (progress.match_index, progress.next_index) == (10, 11)
 
 
 def test_new_rejection_of_a_matched_index_means_a_wiped_disk() -> None:
     progress = replicating(match=10)
-    assert progress.record_rejected(prev_index=10, seek_index=1, seq=5)
+    assert progress.record_rejected(prev_index=10, next_probe_index=1, seq=5)
     assert (progress.match_index, progress.next_index, progress.state) == (0, 1, PROBE)

@@ -37,7 +37,7 @@ def test_correct_cluster_keeps_all_invariants(seeds: int) -> None:
     assert total.snapshots > seeds
     assert total.installs > seeds * 2 // 25
     assert total.changes > seeds
-    assert total.joint > seeds // 10
+    assert total.is_joint > seeds // 10
 
 
 @pytest.mark.parametrize("chances", [USUAL, RESTARTS, REIGNS], ids=["usual", "restarts", "reigns"])

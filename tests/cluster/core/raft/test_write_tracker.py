@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.core.raft.messages import HardState, TimeoutNow
-from cluster.core.raft.write_tracker import HELD_MAX, WriteTracker
+from cluster.core.raft.write_tracker import HELD_MESSAGES_MAX, WriteTracker
 
 HARD = HardState(2, "n1")
 
@@ -13,7 +13,7 @@ def box(durable: int = 5) -> WriteTracker:
 
 
 def test_nothing_waits_while_nothing_is_being_written() -> None:
-    assert box().token_for_durable(5) == 0
+    assert box().blocking_write_token(5) == 0
 
 
 def test_message_waits_for_hard_state_and_acknowledged_entries() -> None:
@@ -21,10 +21,10 @@ def test_message_waits_for_hard_state_and_acknowledged_entries() -> None:
     hard = mailbox.submit(HARD, last_index=5, now=0)
     entries = mailbox.submit(None, last_index=8, now=0)
     later = mailbox.submit(None, last_index=9, now=0)
-    assert mailbox.token_for_durable(0) == hard
-    assert mailbox.token_for_durable(5) == hard
-    assert mailbox.token_for_durable(7) == entries
-    assert mailbox.token_for_durable(9) == later
+    assert mailbox.blocking_write_token(0) == hard
+    assert mailbox.blocking_write_token(5) == hard
+    assert mailbox.blocking_write_token(7) == entries
+    assert mailbox.blocking_write_token(9) == later
     assert mailbox.submitted_hard_state == HARD
 
 
@@ -37,9 +37,9 @@ def test_token_acknowledges_all_earlier_writes() -> None:
     mailbox.hold(1, "n3", TimeoutNow(3))
     assert [(held.to, held.message.term) for held in mailbox.complete(2)] == [("n2", 1), ("n3", 3)]
     assert mailbox.durable_index == 7
-    assert mailbox.oldest_us() == 8
+    assert mailbox.oldest_submission_us() == 8
     assert [held.message.term for held in mailbox.complete(3)] == [2]
-    assert mailbox.oldest_us() is None
+    assert mailbox.oldest_submission_us() is None
 
 
 def test_truncation_reduces_coverage_of_writes_in_flight() -> None:
@@ -60,6 +60,6 @@ def test_hung_disk_reports_a_stall_and_bounds_held_messages() -> None:
     mailbox.submit(None, 7, now=500)
     assert not mailbox.is_stalled(699, 600)
     assert mailbox.is_stalled(700, 600)
-    for term in range(HELD_MAX + 10):
+    for term in range(HELD_MESSAGES_MAX + 10):
         mailbox.hold(1, "n2", TimeoutNow(term))
-    assert len(mailbox.complete(1)) == HELD_MAX
+    assert len(mailbox.complete(1)) == HELD_MESSAGES_MAX

@@ -126,7 +126,7 @@ class Script:
         node, rest = words[0], " ".join(words[1:])
         commands, _, wanted = rest.partition(" => ")
         ready = self.w.step(node, Propose(tuple(word.encode() for word in commands.split())))
-        got = f"accepted {ready.accepted[0]}" if ready.accepted else f"refused {ready.refused}"
+        got = f"accepted {ready.accepted[0]}" if ready.accepted else f"refused {ready.rejection}"
         assert not wanted or wanted == got, f"wanted {wanted!r}, got {got!r}"
 
     def change(self, words: list[str]) -> None:
@@ -134,7 +134,7 @@ class Script:
         asked, _, wanted = rest.partition(" => ")
         by_sign = {sign: tuple(word[1:] for word in asked.split() if word[0] == sign) for sign in "+-~"}
         ready = self.w.step(node, ChangeMembership(by_sign["+"], by_sign["-"], by_sign["~"]))
-        got = f"accepted {ready.accepted[0]}" if ready.accepted else f"refused {ready.refused}"
+        got = f"accepted {ready.accepted[0]}" if ready.accepted else f"refused {ready.rejection}"
         assert not wanted or wanted == got, f"wanted {wanted!r}, got {got!r}"
 
     def group(self, words: list[str]) -> None:

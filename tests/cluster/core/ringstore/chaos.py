@@ -198,7 +198,7 @@ class Chaos:
 
     def look_at_disks(self) -> None:
         stores = [process.node.store for process in self.world.processes.values() if process.node is not None]
-        serving = [store for store in stores if store.serves]
+        serving = [store for store in stores if store.is_serving]
         self.outcome.idle = len(self.world.processes) - len(serving)
         held: dict[str, list[Cell | None]] = {}
         for key in (f"k{i}" for i in range(self.keys)):

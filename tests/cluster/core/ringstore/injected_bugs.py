@@ -10,7 +10,7 @@ from cluster.core.ringstore.messages import Applied, Fetch, Mutate
 from cluster.core.ringstore.placement import Placement, Replicas
 from cluster.core.ringstore.read_coordinator import ReadCoordinator, build_fetch_response
 from cluster.core.ringstore.ring import Member, MemberStatus
-from cluster.core.ringstore.streaming import Streams
+from cluster.core.ringstore.streaming import RangeStreamer
 from cluster.core.ringstore.topology import Topology
 
 
@@ -31,7 +31,7 @@ def writes_to_natural_replicas_only(patch: pytest.MonkeyPatch) -> None:
 
 
 def serves_before_it_is_filled(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Streams, "fetch", lambda streams, number, then: streams._state.persist(then))
+    patch.setattr(RangeStreamer, "fetch", lambda streams, number, then: streams._state.persist(then))
 
 
 def answers_before_pending_replicas_know(patch: pytest.MonkeyPatch) -> None:

@@ -38,7 +38,7 @@ class Change:
         lab.run_ms(5_000)
         self.deaf(*deaf)
         lab.processes["n4"].start()
-        while lab.processes["n4"].node.store.serves:  # until it hears that it is out
+        while lab.processes["n4"].node.store.is_serving:  # until it hears that it is out
             lab.run_ms(1)
         lab.processes["n1"].pause()
         lab.run_ms(500)

@@ -43,7 +43,7 @@ def running(lab: World) -> list[str]:
     return [name for name, process in lab.processes.items() if process.node is not None]
 
 
-def serves(lab: World) -> bool:
+def is_serving(lab: World) -> bool:
     """Every key can be read from a majority, through any node that runs."""
     replies = [lab.call(running(lab)[i % len(running(lab))], Read(key, "QUORUM")) for i, key in enumerate(KEYS)]
     return all(
@@ -78,7 +78,7 @@ def test_waiting_nodes_start_when_the_seed_does() -> None:
     up = went_up(lab)
     assert up.keys() == {*NAMES}
     assert up["n1"] == since  # the only seed starts alone
-    assert serves(lab)
+    assert is_serving(lab)
 
 
 @pytest.mark.parametrize("seeds_first", [True, False])
@@ -95,12 +95,12 @@ def test_with_a_seed_in_each_rack_two_of_three_are_enough_if_they_start_first(se
     if seeds_first:
         assert up.keys() == {*NAMES[1:]}
         assert all(3_000 <= at <= 3_250 for at in up.values()), up
-        assert serves(lab)
+        assert is_serving(lab)
     else:
         assert running(lab) == ["n4", "n7"]
         start(lab, *halves[1])
         lab.run_ms(300)
-        assert serves(lab)
+        assert is_serving(lab)
 
 
 def test_seeds_that_all_wait_need_no_delay() -> None:
@@ -108,7 +108,7 @@ def test_seeds_that_all_wait_need_no_delay() -> None:
     start(lab, *NAMES)
     lab.run_ms(300)
     assert went_up(lab).keys() == {*NAMES}
-    assert serves(lab)
+    assert is_serving(lab)
 
 
 @pytest.mark.parametrize(("there", "up"), [(5, True), (4, False)])
@@ -136,9 +136,9 @@ def test_registry_replaces_one_seed_with_another() -> None:
     assert up.keys() == {*NAMES[1:]}
     assert up["n5"] == since
     assert [lab.traced("shadow").count({"asks": [seed]}) for seed in ("n1", "n5")] == [8, 7]
-    assert serves(lab)
+    assert is_serving(lab)
     lab.processes["n2"].take(SeedsDiscovered(("n3",)))  # it serves: that is nothing to it
-    assert serves(lab)
+    assert is_serving(lab)
 
 
 def test_empty_registry_leaves_nodes_without_a_seed() -> None:
@@ -158,4 +158,4 @@ def test_ring_is_adopted_from_a_live_node() -> None:
     start(lab, "n9")
     lab.run_ms(5_000)
     assert [fields["epoch"] for fields in lab.traced("joined")] == [2]
-    assert serves(lab)
+    assert is_serving(lab)

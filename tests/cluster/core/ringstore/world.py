@@ -16,12 +16,12 @@ from cluster.core.raft.ready import Froze
 from cluster.core.ringstore.cells import merge_rows
 from cluster.core.ringstore.messages import Reply, Request
 from cluster.core.ringstore.ready import (
-    GaveUp,
     Hint,
     MessageReceived,
     Persist,
     Persisted,
     RequestReceived,
+    SeedsUnreachable,
     Send,
     SendReply,
     Tick,
@@ -62,9 +62,9 @@ class Disk:
             self.rows[key] = merge_rows((self.rows.get(key, {}), cells))
         for number, hint in work.hints:
             self.hints[number] = hint
-        for number in work.done:
+        for number in work.deleted_hints:
             self.hints.pop(number, None)
-        for key, column, stamp in work.purged:
+        for key, column, stamp in work.purged_tombstones:
             cell = self.rows.get(key, {}).get(column)
             if cell is not None and cell.value is None and cell.stamp == stamp:
                 self.rows[key] = {name: kept for name, kept in self.rows[key].items() if name != column}
@@ -145,7 +145,7 @@ class Process:
                 world.at(world.now + world.latency(), world.answered, token, reply)
             case Trace(event, fields):
                 world.traces.append((world.now, self.name, event, fields))
-            case GaveUp():
+            case SeedsUnreachable():
                 self.kill()
             case _:
                 world.traces.append((world.now, self.name, "verdict", {"of": effect.subject, "dead": effect.convicted}))

@@ -96,7 +96,7 @@ def _describe_votes_still_needed(trace: RunTrace, row: DiagramRow, sent: SentMes
     if not isinstance(sent.message, RequestVoteResponse) or not sent.message.granted:
         return ""
     configuration = current_configuration(trace, sent.receiver, row.last_step)
-    if configuration is not None and configuration.membership.joint:  # a joint configuration needs two majorities
+    if configuration is not None and configuration.membership.is_joint:  # a joint configuration needs two majorities
         return ""
     votes = _granting_voters(trace, sent, row.last_step)
     voters = {
