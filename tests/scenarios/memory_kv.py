@@ -9,7 +9,6 @@ from cluster.backends.etcd.interface import Deleted, Page, PutResult, TxnResult
 from cluster.core.errors import OutcomeUnknown
 from cluster.core.kv import span
 from cluster.core.kv.ops import (
-    Branch,
     Command,
     Compare,
     Delete,
@@ -18,6 +17,7 @@ from cluster.core.kv.ops import (
     Range,
     Reply,
     Txn,
+    TxnResponse,
     TxnStep,
     encode_write,
 )
@@ -52,7 +52,7 @@ class MemoryKv:
         self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()
     ) -> TxnResult:
         body = self._write(Txn(compares, then, otherwise)).body
-        assert isinstance(body, Branch)
+        assert isinstance(body, TxnResponse)
         return TxnResult(body.succeeded, tuple(_step(reply) for reply in body.replies))
 
     async def grant(self, ttl_ms: float) -> int:

@@ -8,7 +8,7 @@ from cluster.commands.quantities import read_ops_rate
 from cluster.commands.verb import Verb
 from cluster.commands.words import ParseError, Word, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
-from cluster.core.kv.ops import READ_MODES as READ_MODES
+from cluster.core.kv.ops import READ_MODES
 from cluster.core.types import KEY_BYTES_MAX, VALUE_BYTES_MAX
 
 _OPS_PER_S_MAX = 100_000

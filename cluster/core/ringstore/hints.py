@@ -111,4 +111,4 @@ class HintedHandoff:
             self._state.persist(deleted_hints=(number,))
 
     def _trace_dropped_hint(self, target: NodeId, key: str, reason: str) -> None:
-        self._state.trace("hint.dropped", target=target, key=key, source=reason)
+        self._state.trace("hint.dropped", target=target, key=key, why=reason)

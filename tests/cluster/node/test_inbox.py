@@ -45,7 +45,7 @@ def test_every_input_wakes_the_driver(inbox: Inbox) -> None:
 
 
 def test_limits_are_enforced_and_drops_counted(inbox: Inbox, monkeypatch: pytest.MonkeyPatch) -> None:
-    for name in ("MESSAGES_MAX", "CLIENTS_MAX", "ORDERS_MAX"):
+    for name in ("MESSAGES_MAX", "CLIENT_REQUESTS_MAX", "ORDERS_MAX"):
         monkeypatch.setattr(inbox_module, name, 2)
     for number in range(3):
         inbox.add_peer_messages("n2", [TimeoutNow(number)])

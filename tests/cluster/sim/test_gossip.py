@@ -118,9 +118,11 @@ def test_only_exercised_invariants_have_checked_cases():
 
 
 def test_node_that_never_merges_a_peer_violates_convergence(monkeypatch):
-    accepts = Gossip._accepts
+    accepts = Gossip._should_accept
     monkeypatch.setattr(
-        Gossip, "_accepts", lambda self, node, *rest: (self.node, node) != ("n1", "n2") and accepts(self, node, *rest)
+        Gossip,
+        "_should_accept",
+        lambda self, node, *rest: (self.node, node) != ("n1", "n2") and accepts(self, node, *rest),
     )
     violation = run(replace(CALM, steps=500, gossip_checks=True)).violation
     assert (violation.check_name, violation.detail.nodes) == (names.CONVERGENCE, ("n1", "n2"))

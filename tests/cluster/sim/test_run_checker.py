@@ -25,7 +25,7 @@ def judge() -> RunChecker:
 
 def use(judge: RunChecker, key: str, story: str = INDETERMINATE) -> None:
     for line in history(story, key):
-        judge.history(line)
+        judge.check_history_line(line)
 
 
 def use_generations(judge: RunChecker, first: int, count: int) -> None:

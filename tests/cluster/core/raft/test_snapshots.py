@@ -89,9 +89,9 @@ def test_heartbeat_response_reveals_lost_chunks() -> None:
     stream = SnapshotStream(Snapshot(9, 1, GROUP, bytes(3 * PIECE)))
     assert [stream.next_chunk() is not None for _ in range(4)] == [True, True, True, False]
     stream.record_heartbeat(seq=7)
-    stream.record_response(held=PIECE, seq=6)  # answers an older question: the rest may still be on its way
+    stream.record_response(acked_bytes=PIECE, seq=6)  # answers an older question: the rest may still be on its way
     assert stream.next_chunk() is None
-    stream.record_response(held=PIECE, seq=7)
+    stream.record_response(acked_bytes=PIECE, seq=7)
     assert stream.next_chunk() == (PIECE, bytes(PIECE))
 
 

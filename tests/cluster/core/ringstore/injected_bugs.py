@@ -56,7 +56,7 @@ def answers_for_others(patch: pytest.MonkeyPatch) -> None:
     def fetch(store: machine.RingStore, sender: str, message: Fetch) -> None:
         store._state.send(sender, build_fetch_response(message, store.row(message.key)))
 
-    patch.setitem(machine._MESSAGES, Fetch, fetch)
+    patch.setitem(machine._MESSAGE_HANDLERS, Fetch, fetch)
 
 
 def takes_writes_for_others(patch: pytest.MonkeyPatch) -> None:
@@ -67,7 +67,7 @@ def takes_writes_for_others(patch: pytest.MonkeyPatch) -> None:
             lambda: store._state.send(sender, Applied(message.id)), rows=((message.key, message.cells),)
         )
 
-    patch.setitem(machine._MESSAGES, Mutate, mutate)
+    patch.setitem(machine._MESSAGE_HANDLERS, Mutate, mutate)
 
 
 def comes_back_with_its_rows(patch: pytest.MonkeyPatch) -> None:
