@@ -202,20 +202,29 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
         "Source.is_of": "matches_file",
     },
     "scenarios.suppression.outbox_double_publish.outbox": {
+        "Outbox.ledger": "open_ledger",
         "Outbox.mark": "mark_published",
+        "Outbox.pending": "unpublished_rows",
     },
     "scenarios.suppression.outbox_double_publish.stockkeeper": {
         "Stock.take": "apply_event",
     },
     "scenarios.transactions._2pc_in_doubt.bank_database": {
+        "BankDatabase.entries": "read_log",
         "BankDatabase.gave_up": "log_lock_timeout",
+        "BankDatabase.holder": "lock_holder",
+        "BankDatabase.in_doubt": "in_doubt_parts",
+        "BankDatabase.move": "transfer_locally",
         "BankDatabase.refuse": "vote_no",
+        "BankDatabase.state": "transfer_state",
+        "BankDatabase.step": "apply_saga_step",
         "BankDatabase.taken": "was_step_applied",
     },
     "scenarios.transactions._2pc_in_doubt.leadership": {
         "LeaseLeadership.turn": "try_acquire_or_renew",
     },
     "scenarios.transactions.saga_no_compensation.bookings": {
+        "Bookings.ledger": "open_ledger",
         "Bookings.refused": "rejected_count",
         "Bookings.taken": "booked_count",
     },
@@ -279,6 +288,9 @@ KEYWORDS: Final[dict[str, dict[str, dict[str, str]]]] = {
     "scenarios.kit.failpoint": {
         "Failpoints.__init__": {"tell": "trace", "say": "notify_runner", "act": "raise_signal"},
         "Failpoints.arm": {"order": "request"},
+    },
+    "scenarios.kit.idempotency": {
+        "IdempotencyGuard.__init__": {"within": "store_in_transaction", "compares": "compares_fingerprints"},
     },
     "scenarios.kit.kv": {
         "open_kv": {"first": "first_server", "known": "known_servers"},

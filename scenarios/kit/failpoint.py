@@ -1,13 +1,16 @@
 """Failpoints: named places in the code under test where a process pauses, kills or delays itself.
 
-The runner arms a failpoint by sending an `Arm` message with the action to perform. A hit is one pass through the
-failpoint, and the message selects the hits that trigger the action.
+The runner, the process that orchestrates the run, arms a failpoint by sending an `Arm` message. The message names the
+action to perform and selects the hits that trigger it. A hit is one pass through the failpoint.
+
+`Arm.hold` makes the tasks of earlier hits wait at the failpoint until the action is performed, so that one pause or
+crash affects several requests.
 
 Invariants:
-- A signal (SIGSTOP, SIGKILL) is raised synchronously at the failpoint. No `except`, `finally` or other task runs
-  first, so the fault hits its window even on a slow machine. Only `delay` blocks one task and lets the others run.
+- A signal (SIGSTOP, SIGKILL) is raised synchronously at the failpoint. No `except`, `finally` or other task runs first,
+  so the fault happens at exactly that line, even on a slow machine.
+- The action "delay" blocks only the task that hit the failpoint.
 - An unarmed failpoint costs one dictionary lookup.
-- A task waits at a failpoint (see `Arm.hold`) for at most `HOLD_MAX_S`; a timeout is traced as `failpoint.gave_up`.
 """
 
 from __future__ import annotations
@@ -20,9 +23,10 @@ from typing import Any
 
 from scenarios.process_messages import Arm
 
-NO_FIELDS: Mapping[str, Any] = MappingProxyType({})
-HOLD_MAX_S = 20.0
-_SIGNALS = {"pause": signal.SIGSTOP, "kill": signal.SIGKILL, "term": signal.SIGTERM}
+NO_FIELDS: Mapping[str, Any] = MappingProxyType({})  # the default for a hit that has no fields
+HOLD_MAX_S = 20.0  # the longest wait for a later hit's action; a timeout is traced as `failpoint.gave_up`
+_SIGNAL_BY_ACTION = {"pause": signal.SIGSTOP, "kill": signal.SIGKILL, "term": signal.SIGTERM}
+# (index of the fault in the incident spec, value of the matched field or "")
 NotifyRunner = Callable[[int, str], None]
 
 
@@ -52,26 +56,31 @@ class Failpoints:
         self._armed.setdefault(request.failpoint, []).append(armed)
 
     async def hit(self, name: str, fields: Mapping[str, Any] = NO_FIELDS) -> None:
-        """Record a hit of the failpoint `name`, and perform any action that is due."""
+        """Record a hit of the failpoint `name`, and perform any action that is due.
+
+        `fields` describes the hit, for example with an order ID. A request can select hits by the value of one field.
+        """
         for armed in self._armed.get(name, ()):
             await armed.hit(fields)
 
 
 class _ArmedFailpoint:
+    """One `Arm` request, and the hits that it has counted so far."""
+
     def __init__(
         self,
         request: Arm,
         trace: Callable[[str], None],
-        notify: NotifyRunner,
+        notify_runner: NotifyRunner,
         raise_signal: Callable[[signal.Signals], None],
     ) -> None:
         self._request = request
         self._trace = trace
-        self._notify_runner = notify
+        self._notify_runner = notify_runner
         self._raise_signal = raise_signal
-        self._hits = 0
+        self._hit_count = 0
         self._hits_left = dict(request.hits_left)
-        self._acted = asyncio.Event()
+        self._action_performed = asyncio.Event()
 
     async def hit(self, fields: Mapping[str, Any]) -> None:
         """Count a hit that matches the request. Then perform the action, wait for a later hit's action, or return."""
@@ -81,25 +90,25 @@ class _ArmedFailpoint:
             if not self._hits_left.get(value):
                 return
             self._hits_left[value] -= 1
-        self._hits += 1
-        hits_until_action = self._request.nth - self._hits
+        self._hit_count += 1
+        hits_until_action = self._request.nth - self._hit_count
         if hits_until_action > 0 and (self._request.hold is True or hits_until_action <= self._request.hold):
             await self._wait_for_action()
-        elif self._hits == self._request.nth or self._request.field:
+        elif self._hit_count == self._request.nth or self._request.field:
             await self._perform_action(value)
 
-    async def _perform_action(self, value: str) -> None:
-        self._notify_runner(self._request.step, value)
+    async def _perform_action(self, field_value: str) -> None:
+        self._notify_runner(self._request.step, field_value)
         if self._request.action == "delay":
             await asyncio.sleep(self._request.ms / 1_000)
         else:
             # The signal goes to the current thread, so the kernel stops it before it executes another instruction.
-            self._raise_signal(_SIGNALS[self._request.action])
-        self._acted.set()
+            self._raise_signal(_SIGNAL_BY_ACTION[self._request.action])
+        self._action_performed.set()
 
     async def _wait_for_action(self) -> None:
         try:
             async with asyncio.timeout(HOLD_MAX_S):
-                await self._acted.wait()
+                await self._action_performed.wait()
         except TimeoutError:
             self._trace("failpoint.gave_up")

@@ -1,5 +1,8 @@
 """Fencing tokens in SQLite: a resource stores the highest token it has seen and rejects lower ones.
 
+A fencing token is a number that increases with every acquisition of a lock, so a lower token identifies a former
+holder.
+
 Invariants:
 - The token check and the write that it guards share a transaction, so requests cannot interleave between them.
 - The highest token is accepted repeatedly. Fencing orders writers; it does not deduplicate their writes.

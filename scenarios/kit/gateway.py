@@ -3,9 +3,11 @@
 An incident's own process module creates the limiters and then awaits `run`. The process argument `service` names the
 upstream process, which must serve the RPC method `serve(user, gateway, requests)`.
 
+A pipeline is a batch of one user's requests that arrives in a single RPC call.
+
 Invariants:
 - Only the limiter decides admission, and the service never sees a rejected request.
-- The requests of a pipeline (a batch) are checked in order and forwarded together.
+- The requests of a pipeline are checked in order and forwarded together.
 - At most `PIPELINES_PER_USER_MAX` pipelines per user are checked concurrently, so that requests admitted gradually
   by a slow limiter do not arrive as one burst. Users never wait for each other.
 """
@@ -21,11 +23,11 @@ from scenarios.kit.limiter import Limiter
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, OutcomeUnknown, RequestNotSent, RpcClient, serve
 
-PIPELINES_PER_USER_MAX = 4  # concurrent pipelines per user
+PIPELINES_PER_USER_MAX = 4  # how many of one user's pipelines the limiter checks at the same time
 BAD_GATEWAY = 502  # the service did not respond, so the outcome of the forwarded requests is unknown
 
 
-Clock = Callable[[dict[str, Any]], float]
+Clock = Callable[[dict[str, Any]], float]  # a call's arguments -> the time in milliseconds that the limiter uses
 
 
 async def run(process: Process, limiter: Callable[[], Limiter], clock: Clock | None = None) -> None:
@@ -56,8 +58,8 @@ class Gateway:
     async def send(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Handle a pipeline: `args` has `user` and `requests`, a list of request IDs.
 
-        Return `(status, body)`. The body has the count `refused`, merged with the service's response body. The
-        status is `BAD_GATEWAY` if the service did not respond, and `OK` otherwise.
+        Return `(status, body)`. The body has the service's response fields, and the number of rejected requests in
+        `refused`. The status is `BAD_GATEWAY` if the service did not respond, and `OK` otherwise.
         """
         user = args["user"]
         slots = self._user_slots.setdefault(user, asyncio.Semaphore(PIPELINES_PER_USER_MAX))

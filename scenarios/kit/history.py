@@ -12,22 +12,23 @@ from scenarios.record_writer import LineFile, now_ns
 
 
 class History:
-    """The history file of one client process. Indexes stay unique across restarts.
+    """The history file of one client process.
 
-    Each JSON line has `index`, `time` (monotonic nanoseconds), `type`, `process`, `f` (the operation's name) and
-    `value`.
+    Each JSON line has `index`, `time` (monotonic nanoseconds), `type`, `process`, `f` and `value`. As in Jepsen, `f` is
+    the operation's name, such as "put", and `value` holds its arguments or result. `index` links an invocation to its
+    outcome, and stays unique across restarts.
     """
 
     def __init__(self, process: str, path: Path) -> None:
         self._process = process
-        self._index = path.read_bytes().count(b"\n") if path.exists() else 0
+        self._last_index = path.read_bytes().count(b"\n") if path.exists() else 0
         self._file = LineFile(path)
 
     def invoke(self, f: str, value: dict[str, Any]) -> int:
         """Record the start of an operation. Return the index to pass to `ok`, `fail` or `info`."""
-        self._index += 1
-        self._write(self._index, "invoke", f, value)
-        return self._index
+        self._last_index += 1
+        self._write(self._last_index, "invoke", f, value)
+        return self._last_index
 
     def ok(self, index: int, f: str, value: dict[str, Any]) -> None:
         """Record that the operation succeeded."""
@@ -41,6 +42,6 @@ class History:
         """Record that the outcome of the operation is unknown."""
         self._write(index, "info", f, {"error": error})
 
-    def _write(self, index: int, kind: str, f: str, value: dict[str, Any]) -> None:
-        line = {"index": index, "time": now_ns(), "type": kind, "process": self._process, "f": f, "value": value}
+    def _write(self, index: int, record_type: str, f: str, value: dict[str, Any]) -> None:
+        line = {"index": index, "time": now_ns(), "type": record_type, "process": self._process, "f": f, "value": value}
         self._file.write(line)

@@ -1,19 +1,17 @@
-"""Server-side idempotency keys: store the request fingerprint, status and body for each key, and replay them.
+"""Server-side idempotency keys: store the response for each key, and replay it when the request is retried.
 
 An effect is the operation that a request performs, such as a charge. A fingerprint is a hash of the request's fields.
 
-The design follows Stripe's idempotent requests (API v1) and the IETF draft on the Idempotency-Key header. The
-guarantees depend on the configuration:
-
-- Storage. A result stored in the effect's own transaction exists if and only if the effect does. With any other store
-  (`memory`, `separate`, `redis`), a crash between the effect and storing its result lets a retry repeat the effect.
-- Concurrency. With `locks`, a request whose key is in progress gets 409 and `retry_after_ms`. Without `locks`, two
-  concurrent requests both find no result, and the later one overwrites the earlier one's (check-then-insert). With
-  `unique` keys, the later insert raises `KeyAlreadyUsed` instead, which rolls back an effect in the same transaction.
-- Key reuse. If fingerprints are compared, reusing a key for a different request gets 422. Otherwise it silently gets
-  the first request's result.
+`IdempotencyGuard` runs the effects, and a `Store` holds their results. Incidents weaken the guard in three ways:
+- The result is stored after the effect, not in its transaction. A crash between the two lets a retry repeat the effect.
+- Keys are not locked. Two concurrent requests then both find no result, and both run the effect. Only a store with
+  unique keys can still roll back the second effect, by raising `KeyAlreadyUsed` in its transaction.
+- Fingerprints are not compared. A different request that reuses a key then gets the first request's result instead of
+  status 422.
 
 Locks are held in the server process's memory: a crash that loses a lock also ends the work that it guarded.
+
+Sources: Stripe's idempotent requests (API v1), and the IETF draft on the Idempotency-Key header.
 """
 
 from __future__ import annotations
@@ -32,9 +30,9 @@ from scenarios.record_writer import now_ns
 SCHEMA = "CREATE TABLE IF NOT EXISTS idempotency (key TEXT PRIMARY KEY, kept BLOB NOT NULL)"
 _INSERT = "INSERT INTO idempotency VALUES (?, ?)"
 _UPSERT = "INSERT OR REPLACE INTO idempotency VALUES (?, ?)"
-KEYS_MAX = 100_000
-ServeOutcome = Literal["done", "replayed", "busy", "mismatch"]
-StatusAndBody = tuple[int, dict[str, Any]]
+KEYS_MAX = 100_000  # the capacity of a `MemoryStore`
+ServeOutcome = Literal["done", "replayed", "busy", "mismatch"]  # see `IdempotencyGuard.serve`
+StatusAndBody = tuple[int, dict[str, Any]]  # an RPC response: an HTTP-style status and its body
 _sorted_keys_encoder = msgspec.json.Encoder(order="deterministic")
 
 
@@ -71,7 +69,10 @@ class Store(Protocol):
         """Return the result stored for `key`, or None."""
 
     async def keep(self, key: str, kept: StoredResult) -> None:
-        """Store a result outside the effect's transaction. With unique keys, a duplicate raises `KeyAlreadyUsed`."""
+        """Store the result `kept` for `key`, outside the effect's transaction.
+
+        A store with unique keys raises `KeyAlreadyUsed` if the key already has a result.
+        """
 
     async def forget(self, key: str) -> None:
         """Delete the result of an expired key."""
@@ -127,10 +128,10 @@ class IdempotencyGuard:
     """Runs each key's effect at most once, as far as the store can guarantee that.
 
     Args:
-        within: Stores a result inside the effect's transaction, such as `SqlStore.keep_in_transaction`.
+        store_in_transaction: Stores a result inside the effect's transaction, such as `SqlStore.keep_in_transaction`.
             If None, the result is stored with `store.keep` after the effect.
-        locks: Whether to reject a request while another one with the same key is in progress.
-        compares: Returns whether fingerprints are currently compared.
+        locks: Whether to reject a request while another one with the same key is in progress (status 409).
+        compares_fingerprints: Returns whether fingerprints are currently compared.
         ttl_ms: How long a stored result stays valid.
         retry_after_ms: The retry delay to send with a 409 response.
     """
@@ -139,16 +140,16 @@ class IdempotencyGuard:
         self,
         store: Store,
         *,
-        within: Callable[[str, StoredResult], None] | None,
+        store_in_transaction: Callable[[str, StoredResult], None] | None,
         locks: bool,
-        compares: Callable[[], bool],
+        compares_fingerprints: Callable[[], bool],
         ttl_ms: float,
         retry_after_ms: float = 0.0,
     ) -> None:
         self._store = store
-        self._store_in_transaction = within
+        self._store_in_transaction = store_in_transaction
         self._locks_keys = locks
-        self._compares_fingerprints = compares
+        self._compares_fingerprints = compares_fingerprints
         self._ttl_ns = ttl_ms * 1e6
         self._retry_after_ms = retry_after_ms
         self._keys_in_progress: set[str] = set()
@@ -156,24 +157,27 @@ class IdempotencyGuard:
     async def serve(
         self, key: str, request: dict[str, Any], effect: Callable[[StoreResultCallback], Awaitable[StatusAndBody]]
     ) -> tuple[ServeOutcome, StatusAndBody]:
-        """Run `effect`, or replay the result stored for `key`.
+        """Run `effect`, or replay the result stored for `key`. Only results with the status `OK` are stored.
 
         `effect` receives a callback, which it must call with its `(status, body)` inside its transaction. If the
-        callback raises `KeyAlreadyUsed`, the effect must roll back and propagate it. Only `OK` results are stored.
+        callback raises `KeyAlreadyUsed`, the effect must roll back and propagate it.
 
-        Return `(outcome, (status, body))`. The outcome is "done", "replayed" (the body gains `replayed: True`), "busy"
-        (409) or "mismatch" (422).
+        Return `(outcome, (status, body))`, with one of these outcomes:
+        - "done": The effect ran.
+        - "replayed": The response is the stored one, with `replayed: True` added to its body.
+        - "busy": Another request with this key is in progress (409).
+        - "mismatch": The key was already used for a different request (422).
         """
         if self._locks_keys:
             if key in self._keys_in_progress:
                 return "busy", (CONFLICT, {"retry_after_ms": self._retry_after_ms})
             self._keys_in_progress.add(key)
         try:
-            return await self._serve(key, request, effect)
+            return await self._replay_or_run_effect(key, request, effect)
         finally:
             self._keys_in_progress.discard(key)
 
-    async def _serve(
+    async def _replay_or_run_effect(
         self, key: str, request: dict[str, Any], effect: Callable[[StoreResultCallback], Awaitable[StatusAndBody]]
     ) -> tuple[ServeOutcome, StatusAndBody]:
         request_fingerprint = fingerprint(request)

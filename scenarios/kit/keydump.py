@@ -15,7 +15,7 @@ from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 
 # Returns the value of a string key, or the type name of any other key.
-_VALUE = """
+_READ_VALUE_SCRIPT = """
 local kind = redis.call('TYPE', KEYS[1]).ok
 if kind == 'string' then return redis.call('GET', KEYS[1]) end
 return kind
@@ -31,7 +31,10 @@ async def main(process: Process) -> None:
     for key in keys:
         left_ms = await client.ttl_ms(key)
         await ledger.append(
-            "key", key=key.removeprefix(process.key_prefix), value=await client.script(_VALUE, (key,)), left_ms=left_ms
+            "key",
+            key=key.removeprefix(process.key_prefix),
+            value=await client.script(_READ_VALUE_SCRIPT, (key,)),
+            left_ms=left_ms,
         )
     await ledger.append("dumped", keys=len(keys))
     await client.remove(keys)

@@ -1,10 +1,12 @@
-"""Client-side strategies for generating idempotency keys, both correct and deliberately flawed.
+"""Client-side rules for generating idempotency keys, both correct and deliberately flawed.
 
-`RULES[name](intent)` returns a function that gives the key for each attempt, or None for no key. An intent is a dict
-that describes one logical operation; the hashing rules raise `KeyError` if it lacks one of their fields.
+An intent is a dict that describes one logical operation, such as a payment. The client may need several attempts to
+submit it. A rule takes the intent and returns a key generator, which the client calls once per attempt:
 
-Every rule keeps the key stable across retries, except `per_attempt`, where that is the bug. The client records the key
-in its history before sending, so a crash does not lose it.
+`next_key = RULES["per_payment"](intent)`
+
+Every rule keeps the key stable across retries, except `per_attempt`, where that is the bug. A rule that hashes fields
+raises `KeyError` if the intent lacks one of them.
 """
 
 from __future__ import annotations
@@ -15,38 +17,41 @@ from collections.abc import Callable
 from typing import Any
 
 Intent = dict[str, Any]
-Rule = Callable[[Intent], Callable[[], str | None]]  # intent -> function that returns each attempt's key
+KeyGenerator = Callable[[], str | None]  # returns the key for the next attempt, or None to send no key
+Rule = Callable[[Intent], KeyGenerator]
 
 
-def _no_key(_intent: Intent) -> Callable[[], str | None]:
+def _no_key(_intent: Intent) -> KeyGenerator:
     return lambda: None
 
 
-def _per_attempt(_intent: Intent) -> Callable[[], str | None]:
+def _random_key_per_attempt(_intent: Intent) -> KeyGenerator:
     return lambda: str(uuid.uuid4())
 
 
-def _per_payment(_intent: Intent) -> Callable[[], str | None]:
+def _random_key_per_intent(_intent: Intent) -> KeyGenerator:
     key = str(uuid.uuid4())
     return lambda: key
 
 
-def _hash_of_fields(*fields: str) -> Rule:
-    def rule(intent: Intent) -> Callable[[], str | None]:
+def _build_hashing_rule(*fields: str) -> Rule:
+    """Return a rule whose key is a hash of the intent's values for `fields`."""
+
+    def rule(intent: Intent) -> KeyGenerator:
         key = hashlib.sha256("|".join(str(intent[field]) for field in fields).encode()).hexdigest()
         return lambda: key
 
     return rule
 
 
-# Rule name -> rule. "per_attempt" and "per_payment" generate random UUIDs; the later rules hash fields of the intent.
+# The rules by name. A client selects one with its process argument `key`.
 RULES: dict[str, Rule] = {
     "none": _no_key,
-    "per_attempt": _per_attempt,
-    "per_payment": _per_payment,
-    "order": _hash_of_fields("order"),
-    "saga+step+kind": _hash_of_fields("order", "step", "what"),
-    "user+batch": _hash_of_fields("user", "batch"),
-    "user+amount+recipient": _hash_of_fields("user", "cents", "recipient"),
-    "user+op+entity": _hash_of_fields("user", "op", "entity"),
+    "per_attempt": _random_key_per_attempt,
+    "per_payment": _random_key_per_intent,
+    "order": _build_hashing_rule("order"),
+    "saga+step+kind": _build_hashing_rule("order", "step", "what"),
+    "user+batch": _build_hashing_rule("user", "batch"),
+    "user+amount+recipient": _build_hashing_rule("user", "cents", "recipient"),
+    "user+op+entity": _build_hashing_rule("user", "op", "entity"),
 }

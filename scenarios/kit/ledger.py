@@ -1,6 +1,7 @@
 """The ledger: a durable, hash-chained, append-only log of a service's side effects, such as charges.
 
-The incident's oracle reads the ledgers after the run to find violations.
+Each record contains the hash of the previous one. After the run, the incident's oracle (its checker) reads the ledgers
+to find violations.
 
 Invariants:
 - `append` returns only after its record is on disk. Await it before acknowledging the effect.
@@ -17,7 +18,7 @@ from typing import Any
 
 from scenarios.record_writer import GENESIS_HASH, LineFile, digest, encode, now_ns
 
-PENDING_MAX = 10_000
+PENDING_MAX = 10_000  # the maximum number of appends that wait for their fsync
 
 
 class Ledger:
@@ -58,6 +59,7 @@ class Ledger:
         await durable
 
     async def _run_group_commits(self) -> None:
+        """Write all pending records with one fsync and wake their callers, forever."""
         while True:
             await self._lines_waiting.wait()
             self._lines_waiting.clear()

@@ -1,7 +1,11 @@
 """Keeps a service's ledger (`scenarios.kit.ledger`) consistent with its SQLite database, with a transactional outbox.
 
-The outbox is the table `entries`. Insert an entry in the transaction of each side effect, and append it to the ledger
-right after the commit. Do not await anything in between, so that entries reach the ledger in row order.
+A service commits a side effect, such as a charge, to its database, and then appends a record of it to the ledger file.
+A crash between the two steps would lose the record. The record is therefore first saved as an entry in the table
+`entries` (the outbox), in the effect's own transaction.
+
+Call `insert_entry` inside the transaction, and `Entry.append_to` right after the commit. Do not await anything in
+between, so that entries reach the ledger in row order.
 
 Invariants:
 - An entry commits or rolls back together with its effect.
@@ -25,9 +29,12 @@ SCHEMA = (
 
 
 class Entry(msgspec.Struct, frozen=True):
-    """A ledger record that has yet to be appended. `line` holds its fields.
+    """A ledger record that has yet to be appended.
 
-    `row` is its ID in the `entries` table, or 0 if the database was not changed and there is nothing to recover.
+    Attributes:
+        kind: The record's kind, such as "charged".
+        line: The record's other fields.
+        row: Its ID in the `entries` table, or 0 if the database was not changed and there is nothing to recover.
     """
 
     kind: str
@@ -53,11 +60,11 @@ def insert_entry(db: sqlite3.Connection, kind: str, line: dict[str, Any], lookup
 async def open_ledger(process: Process, db: sqlite3.Connection) -> Ledger:
     """Open the process's ledger, and append any committed entries that it lacks. `db` must contain `SCHEMA`."""
     ledger = Ledger.open(process.ledger_path, process.tasks)
-    await _write_missing_lines(db, process.ledger_path, ledger)
+    await _append_missing_entries(db, process.ledger_path, ledger)
     return ledger
 
 
-async def _write_missing_lines(db: sqlite3.Connection, path: Path, ledger: Ledger) -> None:
+async def _append_missing_entries(db: sqlite3.Connection, path: Path, ledger: Ledger) -> None:
     """Append the entries after the highest row in the ledger. Rows are appended in order, so there are no gaps."""
     for row, kind, line in db.execute(
         "SELECT id, kind, line FROM entries WHERE id > ? ORDER BY id", (_last_row_in_ledger(path),)
@@ -66,4 +73,5 @@ async def _write_missing_lines(db: sqlite3.Connection, path: Path, ledger: Ledge
 
 
 def _last_row_in_ledger(path: Path) -> int:
+    """Return the highest entry ID that the ledger file contains, or 0."""
     return max((msgspec.json.decode(line).get("row", 0) for line in path.read_bytes().splitlines()), default=0)

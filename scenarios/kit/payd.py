@@ -1,19 +1,27 @@
 """A payment service process: charges and refunds in SQLite, with a ledger, optional fencing and idempotency keys.
 
 Process arguments (all optional):
-    remembers: Name of the setting that enables idempotency keys.
-    store: Where results are stored: memory, separate, same_txn or redis. Required with `remembers`.
-    concurrent: How concurrent requests with one key are handled: check_then_insert, unique_key or lock.
+    remembers: The name of the setting that turns idempotency keys on and off. Without it, keys are ignored.
+    store: Where the result for each key is stored. Required with `remembers`.
+        - "same_txn": In SQLite, in the transaction of the charge or refund.
+        - "separate": In SQLite, in a later transaction.
+        - "memory", "redis": In this process's memory, or in Redis.
+    concurrent: How concurrent requests with the same key are handled.
+        - "check_then_insert": Both run.
+        - "unique_key": Both run, but the second fails to store its result. With "same_txn", it is rolled back.
+        - "lock": The second gets status 409.
     retry_after_ms: The retry delay sent with a 409 response (default 0).
     key_ttl_ms: How long a key is remembered (default one day).
 
-The settings `fencing`, `fingerprint` and the one named by `remembers` are read on every request. The failpoints are
-`payd.in_flight` (before the transaction) and `payd.committed` (before the response).
+Settings, read on every request:
+    fencing: "on" rejects a request with a stale fencing token (see `fence.py`).
+    fingerprint: "on" rejects a request that reuses the key of a different request (see `idempotency.py`).
+
+The failpoints are `payd.in_flight` (before the transaction) and `payd.committed` (before the response).
 
 Invariants:
 - Every request is executed, including duplicates, unless fencing or an idempotency key prevents it.
-- The fencing check runs in the effect's transaction, and so does storing the result with `same_txn`. The other stores
-  cannot do that, which is what their incidents demonstrate.
+- The fencing check runs in the same transaction as the charge or refund.
 - The ledger record is durable before the response is sent. Records that a crash left unwritten are added on restart.
 """
 
@@ -49,10 +57,10 @@ async def open_payd(process: Process) -> Payd:
     """Open the service's database and ledger, recovering any state from before a restart."""
     db = open_db(process.work_dir / f"{process.name}.sqlite", ledger_outbox.SCHEMA, fence.SCHEMA, idempotency.SCHEMA)
     ledger = await ledger_outbox.open_ledger(process, db)
-    return Payd(db, ledger, process, await _idempotency_guard(process, db))
+    return Payd(db, ledger, process, await _build_idempotency_guard(process, db))
 
 
-async def _idempotency_guard(process: Process, db: sqlite3.Connection) -> IdempotencyGuard | None:
+async def _build_idempotency_guard(process: Process, db: sqlite3.Connection) -> IdempotencyGuard | None:
     """Build the guard from the process arguments. Return None if the service does not support idempotency keys."""
     args = process.args
     if "remembers" not in args:
@@ -68,16 +76,20 @@ async def _idempotency_guard(process: Process, db: sqlite3.Connection) -> Idempo
         store = MemoryStore() if args["store"] == "memory" else sql
     return IdempotencyGuard(
         store,
-        within=sql.keep_in_transaction if args["store"] == "same_txn" else None,
+        store_in_transaction=sql.keep_in_transaction if args["store"] == "same_txn" else None,
         locks=args.get("concurrent") == "lock",
-        compares=lambda: process.setting("fingerprint", "off") == "on",
+        compares_fingerprints=lambda: process.setting("fingerprint", "off") == "on",
         ttl_ms=ttl_ms,
         retry_after_ms=args.get("retry_after_ms", 0.0),
     )
 
 
 class Payd:
-    """The payment service's RPC handlers. Each takes the call's arguments and returns `(status, body)`."""
+    """The payment service's RPC handlers. Each takes the call's arguments and returns `(status, body)`.
+
+    In the other methods, an effect is one charge or refund, and `kind` is its ledger record kind: "charged" or
+    "refunded". `store_result` is the callback that stores the response for the idempotency key inside the transaction.
+    """
 
     def __init__(
         self, db: sqlite3.Connection, ledger: Ledger, process: Process, guard: IdempotencyGuard | None
@@ -132,7 +144,7 @@ class Payd:
             return STALE, {"seen": newer_token}
         await self._ledger.append(kind, **args, row=row)
         await self._process.failpoint("payd.committed", **args)
-        return OK, {"receipt": _receipt(kind, row)}
+        return OK, {"receipt": _format_receipt_id(kind, row)}
 
     def transact(self, kind: str, args: dict[str, Any], store_result: StoreResultCallback) -> tuple[int, int | None]:
         """Check the fencing token and record the effect in one transaction.
@@ -140,9 +152,9 @@ class Payd:
         Return `(row ID, None)` on success, or `(0, newer token)` if the token is stale.
         """
         with transaction(self._db):
-            return self._insert_entry(kind, args, store_result)
+            return self._check_token_and_insert(kind, args, store_result)
 
-    def _insert_entry(
+    def _check_token_and_insert(
         self, kind: str, args: dict[str, Any], store_result: StoreResultCallback
     ) -> tuple[int, int | None]:
         newer_token = None
@@ -151,9 +163,9 @@ class Payd:
         row = 0
         if newer_token is None:
             row = ledger_outbox.insert_entry(self._db, kind, args, args.get("order")).row
-            store_result((OK, {"receipt": _receipt(kind, row)}))
+            store_result((OK, {"receipt": _format_receipt_id(kind, row)}))
         return row, newer_token
 
 
-def _receipt(kind: str, row: int) -> str:
+def _format_receipt_id(kind: str, row: int) -> str:
     return f"{kind}-{row}"

@@ -69,19 +69,19 @@ class _RunEnded(Exception):
     """Raised in the process's task group to cancel all of its tasks when the run ends."""
 
 
-async def _run_process(start: ProcessConfig) -> None:
-    app = importlib.import_module(f"scenarios.{start.app}")
-    connection = _Connection()
-    await asyncio.get_running_loop().create_unix_connection(lambda: connection, start.control_socket)
+async def _run_process(config: ProcessConfig) -> None:
+    app = importlib.import_module(f"scenarios.{config.app}")
+    connection = _RunnerConnection()
+    await asyncio.get_running_loop().create_unix_connection(lambda: connection, config.control_socket)
     try:
         async with asyncio.TaskGroup() as tasks:
-            process = Process(start, connection, tasks)
-            connection.serve(process)
+            process = Process(config, connection, tasks)
+            connection.attach(process)
             tasks.create_task(_raise_when_run_ends(connection))
             await app.main(process)
             if not process.is_ready and directory_of(app.__name__) is not None:
                 raise UsageError("main() returned without awaiting process.wait_for_start() or process.serve_forever()")
-            process.send_to_runner(Done(start.name))
+            process.send_to_runner(Done(config.name))
     except* _RunEnded:
         pass
     except* Exception as failures:  # noqa: BLE001 - logged, and the process exits as crashed
@@ -90,18 +90,20 @@ async def _run_process(start: ProcessConfig) -> None:
         raise SystemExit(EXIT_CRASHED) from None
 
 
-def _describe_crash(failure: BaseException, app: ModuleType) -> str:
-    """Describe the first leaf exception in `failure` in one line, with its location if the process is from a pack."""
+def _describe_crash(failure: BaseException, process_module: ModuleType) -> str:
+    """Describe the first leaf exception in `failure` in one line, with its location in a user's own incident."""
     error = innermost_error(failure)
-    pack = directory_of(app.__name__)
+    pack = directory_of(process_module.__name__)
     if pack is None:
         return error_summary(error)
     location = error_location(error, pack)
-    where = f"{display_path(location[0])}:{location[1]}" if location else display_path(Path(app.__file__ or ""))
+    where = (
+        f"{display_path(location[0])}:{location[1]}" if location else display_path(Path(process_module.__file__ or ""))
+    )
     return f"{where}: {error_summary(error)}"
 
 
-async def _raise_when_run_ends(connection: _Connection) -> None:
+async def _raise_when_run_ends(connection: _RunnerConnection) -> None:
     await connection.run_ended.wait()
     raise _RunEnded
 
@@ -113,16 +115,17 @@ class Process:
         name: The process's name in the run.
         args: The process's arguments from the incident spec, with placeholders resolved.
         rng: A random number generator seeded for this process alone.
-        scale: The run's time scale. Multiply durations by it, except arguments that end in `_ms`.
+        scale: The factor by which the run is slowed down. Multiply durations by it, except for arguments whose names
+            end in `_ms`, which are already scaled.
         tasks: The task group for background tasks. An exception in any of them crashes the process.
         backends: Server URLs by backend name.
         key_prefix: The prefix for all keys and topics, which separates runs that share a server.
-        on_link_rules: The handler for new proxy rules from the runner.
-        on_typed_text: The handler for text from the `type` command.
+        on_link_rules: Called when the runner sends new network fault rules. Only a proxy process sets it.
+        on_typed_text: Called with the text that a user enters with the `type` command during the run.
         work_dir: The run's working directory, for databases and sockets.
     """
 
-    def __init__(self, start: ProcessConfig, connection: _Connection, tasks: asyncio.TaskGroup) -> None:
+    def __init__(self, start: ProcessConfig, connection: _RunnerConnection, tasks: asyncio.TaskGroup) -> None:
         self.name = start.name
         self.args = start.args
         self.rng = Random(start.seed)
@@ -200,7 +203,7 @@ class Process:
     async def wait_for_start(self) -> None:
         """Report readiness, and wait for the runner's start signal."""
         self.report_ready()
-        await self._connection.go.wait()
+        await self._connection.workload_started.wait()
 
     async def serve_forever(self) -> None:
         """Report readiness, and block until the run ends. A server awaits this at the end of `main`."""
@@ -212,16 +215,17 @@ class Process:
         self._connection.send(PROCESS_CODEC, message)
 
 
-class _Connection(FramedConnection[RunnerMessage]):
+class _RunnerConnection(FramedConnection[RunnerMessage]):
     """The control connection to the runner. A disconnect or an invalid message ends the process."""
 
     def __init__(self) -> None:
         super().__init__(RUNNER_CODEC)
-        self.go = asyncio.Event()
+        self.workload_started = asyncio.Event()
         self.run_ended = asyncio.Event()
         self._process: Process | None = None
 
-    def serve(self, process: Process) -> None:
+    def attach(self, process: Process) -> None:
+        """Pass the runner's messages to `process` from now on."""
         self._process = process
 
     def ended(self) -> None:
@@ -230,7 +234,7 @@ class _Connection(FramedConnection[RunnerMessage]):
     def received(self, message: RunnerMessage) -> None:
         match message:
             case StartWorkload():
-                self.go.set()
+                self.workload_started.set()
             case Finish():
                 self.run_ended.set()
             case ChangeSetting(setting=name, value=value) if self._process is not None:

@@ -44,7 +44,7 @@ CONNECTIONS_MAX = 256
 
 async def main(process: Process) -> None:
     proxy = Proxy(process)
-    process.on_link_rules = proxy.apply_route
+    process.on_link_rules = proxy.replace_rules
     await proxy.open()
     process.trace(PROXY_STARTED_EVENT, src=process.args["src"], dst=process.args["dst"])
     try:
@@ -59,8 +59,8 @@ class Proxy:
     def __init__(self, process: Process) -> None:
         args = process.args
         self.process = process
-        self.calls: bool = args["calls"]
-        self.callers: dict[str, str] = args.get("callers", {})
+        self.relays_rpc_frames: bool = args["calls"]
+        self.pid_file_by_caller: dict[str, str] = args.get("callers", {})
         self.response_faults = ResponseFaults()
         self._rules: dict[Pair, LinkRule] = {}
         self._connections: set[_Connection] = set()
@@ -70,9 +70,9 @@ class Proxy:
         loop = asyncio.get_running_loop()
         listen = self.process.args["listen"]
         if isinstance(listen, int):
-            self._server = await loop.create_server(self._accept, "127.0.0.1", listen)
+            self._server = await loop.create_server(self._create_protocol, "127.0.0.1", listen)
         else:
-            self._server = await loop.create_unix_server(self._accept, listen)
+            self._server = await loop.create_unix_server(self._create_protocol, listen)
 
     def close(self) -> None:
         if self._server is not None:
@@ -80,8 +80,12 @@ class Proxy:
         for connection in tuple(self._connections):
             connection.reset()
 
-    def _accept(self) -> asyncio.Protocol:
-        return _UnidentifiedConnection(self) if self.callers else _Connection(self, self.process.args["src"]).caller_end
+    def _create_protocol(self) -> asyncio.Protocol:
+        return (
+            _UnidentifiedConnection(self)
+            if self.pid_file_by_caller
+            else _Connection(self, self.process.args["src"]).caller_end
+        )
 
     async def dial(self, target_end: asyncio.Protocol) -> None:
         """Connect the protocol `target_end` to the target. Raise `OSError` on failure."""
@@ -95,17 +99,17 @@ class Proxy:
 
     # ---- rules --------------------------------------------------------------------------------------------------
 
-    def apply_route(self, route: SetLinkRules) -> None:
+    def replace_rules(self, update: SetLinkRules) -> None:
         """Replace the fault rules, apply them to open connections, and acknowledge the new version to the runner."""
         resets_before = {connection: self._reset_count(connection.caller) for connection in self._connections}
-        self._rules = {(rule.fault.source, rule.fault.target): rule for rule in route.rules}
-        self.response_faults.set_faults(fault for rule in route.rules for fault in rule.response_faults)
+        self._rules = {(rule.fault.source, rule.fault.target): rule for rule in update.rules}
+        self.response_faults.set_faults(fault for rule in update.rules for fault in rule.response_faults)
         for connection, resets in resets_before.items():
             if self._reset_count(connection.caller) > resets:
                 connection.reset()
             else:
                 connection.apply_rules()
-        self.process.send_to_runner(RulesApplied(self.process.name, route.version))
+        self.process.send_to_runner(RulesApplied(self.process.name, update.version))
 
     def _rules_both_ways(self, caller: str) -> tuple[LinkRule, LinkRule]:
         """Return the rules from the caller to the target, and from the target to the caller."""
@@ -116,6 +120,7 @@ class Proxy:
         return forward, backward
 
     def _reset_count(self, caller: str) -> int:
+        """Return how many resets the rules have ordered so far for the caller's link. An increase triggers a reset."""
         return sum(rule.resets for rule in self._rules_both_ways(caller))
 
     def should_reject(self, caller: str) -> bool:
@@ -125,7 +130,7 @@ class Proxy:
         self.process.trace("proxy.full")
         return True
 
-    def faults(self, caller: str) -> tuple[LinkFault, LinkFault]:
+    def link_faults(self, caller: str) -> tuple[LinkFault, LinkFault]:
         """Return the faults from the caller to the target and back, each with the healthy link's latency added."""
         forward, backward = (
             compose_links(self._base_latency(rule.fault), rule.fault) for rule in self._rules_both_ways(caller)
@@ -137,10 +142,10 @@ class Proxy:
         delay_us, jitter_us = (round(args[name] * 1_000) for name in ("delay_ms", "jitter_ms"))
         return LinkFault(direction.source, direction.target, delay_us=delay_us, jitter_us=jitter_us)
 
-    def opened(self, connection: _Connection) -> None:
+    def add_connection(self, connection: _Connection) -> None:
         self._connections.add(connection)
 
-    def closed(self, connection: _Connection) -> None:
+    def remove_connection(self, connection: _Connection) -> None:
         self._connections.discard(connection)
 
 
@@ -162,7 +167,7 @@ class _UnidentifiedConnection(asyncio.Protocol):
             return
         # Use a thread: the lookup takes milliseconds, and would block all other links.
         try:
-            caller = await asyncio.to_thread(identify_caller, peer[1], self._proxy.callers)
+            caller = await asyncio.to_thread(identify_caller, peer[1], self._proxy.pid_file_by_caller)
         except asyncio.CancelledError:  # the proxy is shutting down, and does not track this connection yet
             transport.abort()
             raise
@@ -178,7 +183,7 @@ class _Connection(Relay):
     """A relay that applies the proxy's rules and, if the traffic consists of RPC frames, its response faults."""
 
     def __init__(self, proxy: Proxy, caller: str) -> None:
-        forward, backward = (DelayQueue(proxy.process.rng, lossy=proxy.calls) for _ in range(2))
+        forward, backward = (DelayQueue(proxy.process.rng, lossy=proxy.relays_rpc_frames) for _ in range(2))
         super().__init__(forward, backward, now_us)
         self.proxy = proxy
         self.caller = caller
@@ -191,12 +196,12 @@ class _Connection(Relay):
             if self.proxy.should_reject(self.caller):
                 self.reset()
                 return
-            self.proxy.opened(self)
+            self.proxy.add_connection(self)
         self.apply_rules()
 
     def apply_rules(self) -> None:
         """Apply the current faults to both directions, and connect to the target once neither is partitioned."""
-        forward, backward = self.proxy.faults(self.caller)
+        forward, backward = self.proxy.link_faults(self.caller)
         self.caller_end.outgoing.set_fault(forward)
         self.target_end.outgoing.set_fault(backward)
         # A connection handshake needs both directions.
@@ -212,7 +217,7 @@ class _Connection(Relay):
             self.reset()
 
     def received(self, end: RelayEnd, data: bytes) -> None:
-        if not self.proxy.calls:
+        if not self.proxy.relays_rpc_frames:
             super().received(end, data)
             return
         try:
@@ -255,4 +260,4 @@ class _Connection(Relay):
         return claim.fault.hold_ms or 0.0, claim.fault.hold_ms is not None
 
     def closed(self) -> None:
-        self.proxy.closed(self)
+        self.proxy.remove_connection(self)

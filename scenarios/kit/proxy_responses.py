@@ -39,11 +39,11 @@ class ResponseFaults:
     def set_faults(self, faults: Iterable[ResponseFault]) -> None:
         self._faults = tuple(faults)
 
-    def claim(self, call: Request) -> ClaimedResponse | None:
-        """Use one hit of the first fault that matches `call` and has hits left. Return None if there is none."""
+    def claim(self, request: Request) -> ClaimedResponse | None:
+        """Use one hit of the first fault that matches `request` and has hits left. Return None if there is none."""
         for fault in self._faults:
-            value = str(call.args.get(fault.field)) if fault.field else ""
-            matches = value in fault.values and fault.method in ("", call.method)
+            value = str(request.args.get(fault.field)) if fault.field else ""
+            matches = value in fault.values and fault.method in ("", request.method)
             if matches and self._used[fault.step, value] < fault.hits:
                 self._used[fault.step, value] += 1
                 return ClaimedResponse(fault, value)
@@ -61,13 +61,13 @@ class InFlightCalls:
         self._response_faults = response_faults
         self._claims: dict[int, ClaimedResponse] = {}
 
-    def track(self, call: Request) -> None:
+    def track(self, request: Request) -> None:
         """Track a forwarded request if a fault claims it. Raise `ProtocolError` beyond `IN_FLIGHT_MAX` claims."""
-        claim = self._response_faults.claim(call)
+        claim = self._response_faults.claim(request)
         if claim is not None:
             if len(self._claims) == IN_FLIGHT_MAX:
                 raise ProtocolError(f"too many calls in flight (limit {IN_FLIGHT_MAX})")
-            self._claims[call.id] = claim
+            self._claims[request.id] = claim
 
     def pop_claim(self, response: Response) -> ClaimedResponse | None:
         """Remove and return the active claim on a response, or None if it should be forwarded normally."""

@@ -19,6 +19,7 @@ from scenarios.kit.redis_keys import EXTEND, RELEASE, OwnedRedisKeys
 _RETRY_S = 0.05
 T = TypeVar("T")
 
+# KEYS: lock, token counter. ARGV: owner, TTL in milliseconds. Returns the new fencing token, or 0 if the lock is held.
 ACQUIRE = """
 if redis.call('set', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then return redis.call('incr', KEYS[2]) end
 return 0

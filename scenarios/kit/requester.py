@@ -1,18 +1,22 @@
-"""A client process for the payment service. It submits a list of intents (logical operations), retrying on timeouts.
+"""A client process for the payment service (`payd.py`). It submits a list of intents, and retries after timeouts.
+
+An intent is one logical operation, such as a payment. Each request that is sent for it is an attempt.
 
 Process arguments:
     server, method: The process and RPC method to call.
     intents: A list of dicts, each with an `id`.
     sends: Maps each request field to the intent field that supplies it.
     key: The name of an idempotency key rule in `scenarios.kit.keys.RULES`.
-    in_turn: An intent field. Intents with the same value form a sequence and are sent one at a time.
+    in_turn: The name of the intent field that groups intents into sequences, such as "user". The intents of one
+        sequence are sent one at a time.
     at_once: How many sequences run concurrently.
     timeout_ms: The timeout per attempt.
-    retries: A number, "off" (0) or "on" (`RETRIES_WHEN_ON`).
+    retries: The retry limit per intent: a number, "off" (0) or "on" (`RETRIES_WHEN_ON`).
     backoff_ms: The delay before the first retry. It doubles up to `BACKOFF_DOUBLINGS` times, with 10% jitter.
     linger_ms: Optional time to stay connected after the last response, for late responses.
 
 Invariants:
+- An attempt and its idempotency key are recorded in the history before the request is sent.
 - An attempt without a response is recorded as unknown, not as failed, and is retried up to `retries` times.
 - An unsent request or a 409 response is repeated without counting against `retries`.
 - Any other rejection is recorded and is final.
@@ -27,10 +31,10 @@ from scenarios.kit.keys import RULES
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import CONFLICT, OK, OutcomeUnknown, RequestNotSent, Response, RpcClient
 
-RETRIES_WHEN_ON = 30
+RETRIES_WHEN_ON = 30  # the retry limit if the argument `retries` is "on"
 ATTEMPTS_MAX = 200  # per intent, including attempts that found the server down or busy
-BACKOFF_DOUBLINGS = 3
-_RETRIES = {"off": 0, "on": RETRIES_WHEN_ON}
+BACKOFF_DOUBLINGS = 3  # how often the retry delay doubles before it stays constant
+_RETRY_LIMIT_BY_NAME = {"off": 0, "on": RETRIES_WHEN_ON}
 
 
 async def main(process: Process) -> None:
@@ -51,7 +55,9 @@ class Requester:
         self._key_rule = RULES[args["key"]]
         self._timeout_ms: float = args["timeout_ms"]
         self._backoff_s: float = args["backoff_ms"] / 1_000
-        self._retries = _RETRIES[args["retries"]] if args["retries"] in _RETRIES else int(args["retries"])
+        self._retries = (
+            _RETRY_LIMIT_BY_NAME[args["retries"]] if args["retries"] in _RETRY_LIMIT_BY_NAME else int(args["retries"])
+        )
 
     async def submit_all(self) -> None:
         """Submit all intents, tracing `intent.settled` for each, and then wait for `linger_ms`."""
@@ -62,8 +68,9 @@ class Requester:
         await asyncio.gather(*(self._submit_sequences(waiting) for _ in range(self._process.args["at_once"])))
         await asyncio.sleep(self._process.args.get("linger_ms", 0.0) / 1_000)
 
-    async def _submit_sequences(self, waiting: Any) -> None:
-        for sequence in waiting:
+    async def _submit_sequences(self, remaining_sequences: Any) -> None:
+        """Take sequences from an iterator that all workers share, and submit each one's intents in order."""
+        for sequence in remaining_sequences:
             for intent in sequence:
                 outcome = await self._submit_intent(intent)
                 self._process.trace("intent.settled", intent=intent["id"], outcome=outcome)
@@ -73,7 +80,7 @@ class Requester:
         key = self._key_rule(intent)
         unknown_outcomes = 0
         for _ in range(ATTEMPTS_MAX):
-            response = await self._attempt(intent, key())
+            response = await self._send_attempt(intent, key())
             if isinstance(response, Response) and response.status != CONFLICT:
                 return "ok" if response.status == OK else "refused"
             unknown_outcomes += isinstance(response, OutcomeUnknown)
@@ -83,13 +90,16 @@ class Requester:
                 return "unknown"
         return "unknown"
 
-    def _backoff_delay_s(self, response: Response | Exception, unknown_outcomes: int) -> float:
-        if isinstance(response, Response):
-            return float(response.body["retry_after_ms"]) / 1_000
-        doublings: int = min(max(0, unknown_outcomes - 1), BACKOFF_DOUBLINGS)
+    def _backoff_delay_s(self, last_result: Response | Exception, unknown_outcome_count: int) -> float:
+        if isinstance(last_result, Response):
+            return float(last_result.body["retry_after_ms"]) / 1_000
+        doublings: int = min(max(0, unknown_outcome_count - 1), BACKOFF_DOUBLINGS)
         return self._backoff_s * (1 << doublings) * self._process.rng.uniform(0.9, 1.1)
 
-    async def _attempt(self, intent: dict[str, Any], key: str | None) -> Response | OutcomeUnknown | RequestNotSent:
+    async def _send_attempt(
+        self, intent: dict[str, Any], key: str | None
+    ) -> Response | OutcomeUnknown | RequestNotSent:
+        """Send one request and record it in the history. An RPC error is returned, not raised."""
         history = self._process.history
         f = self._method
         request = {field: intent[name] for field, name in self._request_fields.items()}

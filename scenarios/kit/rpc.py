@@ -53,6 +53,7 @@ class Response(msgspec.Struct, frozen=True, array_like=True):
 
 REQUEST_CODEC: Codec[Request] = Codec(Request)
 RESPONSE_CODEC: Codec[Response] = Codec(Response)
+# a call's arguments -> (status, body)
 Handler = Callable[[dict[str, Any]], Awaitable[tuple[int, dict[str, Any]]]]
 
 
@@ -80,6 +81,8 @@ async def serve(path: str, methods: dict[str, Handler], tasks: asyncio.TaskGroup
 
 
 class _ServerConnection(FramedConnection[Request]):
+    """A server's connection to one client. It runs each request's handler in its own task."""
+
     def __init__(
         self, methods: dict[str, Handler], tasks: asyncio.TaskGroup, open_connections: set[_ServerConnection]
     ) -> None:
@@ -109,15 +112,15 @@ class _ServerConnection(FramedConnection[Request]):
             response.close()
             raise ProtocolError("the server is shutting down") from error  # closes the connection
 
-    async def _respond(self, call: Request) -> None:
-        result: object = await self._methods[call.method](call.args)
+    async def _respond(self, request: Request) -> None:
+        result: object = await self._methods[request.method](request.args)
         match result:
             case (int(status), dict(body)):
                 pass
             case _:
-                raise TypeError(f"the handler of {call.method!r} must return (status, dict), not {result!r:.60}")
+                raise TypeError(f"the handler of {request.method!r} must return (status, dict), not {result!r:.60}")
         self._in_flight -= 1
-        self.send(RESPONSE_CODEC, Response(call.id, status, body))
+        self.send(RESPONSE_CODEC, Response(request.id, status, body))
 
 
 class RpcClient:
@@ -125,7 +128,7 @@ class RpcClient:
 
     def __init__(self, path: str) -> None:
         self._path = path
-        self._connection: _Connection | None = None
+        self._connection: _ClientConnection | None = None
         self._connecting = asyncio.Lock()
 
     @classmethod
@@ -165,19 +168,21 @@ class RpcClient:
             except (RequestNotSent, OutcomeUnknown):
                 await asyncio.sleep(_RETRY_S)
 
-    async def _open_connection(self) -> _Connection:
+    async def _open_connection(self) -> _ClientConnection:
         async with self._connecting:
             if self._connection is None or self._connection.is_closed:
                 try:
                     _, self._connection = await asyncio.get_running_loop().create_unix_connection(
-                        _Connection, self._path
+                        _ClientConnection, self._path
                     )
                 except OSError as error:
                     raise RequestNotSent(f"cannot connect to {self._path}: {error.strerror}") from None
             return self._connection
 
 
-class _Connection(FramedConnection[Response]):
+class _ClientConnection(FramedConnection[Response]):
+    """A client's connection to a server. It matches responses to the waiting calls by request ID."""
+
     def __init__(self) -> None:
         super().__init__(RESPONSE_CODEC)
         self._waiting: dict[int, asyncio.Future[Response]] = {}

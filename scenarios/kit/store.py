@@ -1,9 +1,10 @@
-"""An incident's client for the ring store (the built-in Cassandra-style database), with client-side write timestamps.
+"""An incident's client for the ring store, faultline's built-in Cassandra-style database.
 
-An unacknowledged write may have reached any replica, so retry it with the same timestamp. That is idempotent, whereas
-a new timestamp would overwrite what other clients have written since.
+The ring is the map of keys to the nodes that store them, and a ring request fetches it from a node. Each key has a row
+of cells. A cell is one column's value with the timestamp of its write, and the newest timestamp wins.
 
-The ring is the map of keys to the nodes that store them. A ring request fetches it from a node.
+The client chooses the timestamps. An unacknowledged write may have reached any replica, so retry it with the same
+timestamp. A new timestamp would overwrite what other clients have written since.
 """
 
 from __future__ import annotations
@@ -28,7 +29,8 @@ class RingStoreClient:
     """A client for the ring store backend named `backend`.
 
     Args:
-        clock: The timestamp scheme, as in `cluster.core.ringstore.timestamps`. The default is the wall clock.
+        clock: The name of the method that generates write timestamps, from `cluster.core.ringstore.timestamps`. The
+            default is the wall clock.
         replication_factor: The replication factor that `primary_replica` assumes.
     """
 

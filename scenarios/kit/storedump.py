@@ -8,7 +8,7 @@ For each node, the ledger gets one `held` record with the node's data, and one `
 node removed from the ring. A `held` record has these fields:
     cells: A list of `[key, column, write timestamp, value]`.
     from_ns: When reading began. Writes acknowledged later may be missing.
-    fields: The number of live values, where a JSON object counts once per member.
+    fields: The number of stored values. A deleted value is not counted, and a JSON object counts once per member.
 
 The files are read directly, because a query could trigger read repair and change the state being observed.
 """
@@ -48,6 +48,7 @@ async def main(process: Process) -> None:
 
 
 def _count_fields(value: str | None) -> int:
+    """Return a cell's contribution to the `fields` count of a `held` record."""
     if value is None or not value.startswith("{"):
         return int(value is not None)
     return len(msgspec.json.decode(value, type=dict[str, Any]))

@@ -1,4 +1,6 @@
-"""A client that sends requests to gateways in pipelines: batches sent without waiting, as in HTTP pipelining.
+"""A client for rate-limiting gateways (`gateway.py`). It sends requests in pipelines.
+
+A pipeline is a batch of one user's requests that is sent in a single RPC call. A request is only an ID string.
 
 Each request is delivered at most once. A pipeline is retried only if it was never sent; one that was sent but got no
 response is recorded in the history as unknown.
@@ -12,7 +14,7 @@ from collections.abc import Iterable
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, OutcomeUnknown, RequestNotSent, Response, RpcClient
 
-PIPELINE_SIZE = 25
+PIPELINE_SIZE = 25  # the default number of requests per pipeline
 _RETRY_S = 0.05
 
 
@@ -51,6 +53,7 @@ class Traffic:
             due_s = max(due_s + duration_ms / 1_000 / len(pipelines), clock())
 
     async def _send_until_reached(self, gateway: str, user: str, requests: list[str]) -> Response:
+        """Send a pipeline, retrying for as long as the connection to the gateway fails."""
         while True:
             try:
                 # The client reports its own time; the gateway decides whether to trust it.

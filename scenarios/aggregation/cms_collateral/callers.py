@@ -1,4 +1,4 @@
-"""Clients of the CDN edge: light visitors, partners with a higher quota, and abusers.
+"""Clients of the CDN edge: visitors who send few requests, partners with a higher quota, and abusers.
 
 Runs as the processes `visitors`, `partners`, `abusers` and `again` in the cms-collateral incident, in which an
 undersized Count-Min sketch rate-limits ordinary visitors. `again` is the visitors' second visit.
@@ -8,8 +8,8 @@ determine which clients collide in the sketch. They come from ranges reserved fo
 5737, RFC 2544).
 
 Process args:
-    callers: The workload, with `ip`, `kind` and `requests` for each client.
-    kind: The kind of client that this process simulates.
+    callers: The workload. Each client has an `ip`, a `kind` and a number of `requests`.
+    kind: The kind of client that this process simulates: "visitor", "partner" or "abuser".
     part: Which of each client's requests to send: the "first" half, the "second" half, or "all".
     percent: The percentage of the workload to send.
     lasts_ms: The time over which the requests are spread.
@@ -23,7 +23,7 @@ from typing import Any
 from scenarios.kit.process import Process
 from scenarios.kit.traffic import Traffic, split_into_pipelines
 
-EDGE = "edge"
+EDGE_PROCESS = "edge"
 CONCURRENT_SENDERS = 8
 PARTNER_IP_PREFIX = "203.0.113."
 ABUSER_IP_PREFIX = "198.51.100."
@@ -36,7 +36,7 @@ def visitor_ip(number: int) -> str:
 
 async def main(process: Process) -> None:
     args = process.args
-    traffic = Traffic(process, [EDGE])
+    traffic = Traffic(process, [EDGE_PROCESS])
     callers = [caller for caller in args["callers"] if caller["kind"] == args["kind"]]
     pipelines = _interleave_pipelines([(caller["ip"], _request_ids(caller, args)) for caller in callers])
     await process.wait_for_start()
@@ -49,7 +49,7 @@ async def main(process: Process) -> None:
         """Send every `CONCURRENT_SENDERS`-th pipeline on schedule, starting at index `first`."""
         for number in range(first, len(pipelines), CONCURRENT_SENDERS):
             await asyncio.sleep(start_s + number * interval_s - clock())
-            await traffic.send(EDGE, *pipelines[number])
+            await traffic.send(EDGE_PROCESS, *pipelines[number])
 
     async with asyncio.TaskGroup() as senders:
         for first in range(CONCURRENT_SENDERS):
@@ -57,13 +57,13 @@ async def main(process: Process) -> None:
     process.trace("callers.done", kind=args["kind"])
 
 
-def _request_ids(caller: dict[str, Any], args: dict[str, Any]) -> list[str]:
+def _request_ids(client: dict[str, Any], process_args: dict[str, Any]) -> list[str]:
     """Return the IDs of the requests to send for one client, as selected by the `percent` and `part` args."""
     requests = [
-        f"{caller['ip']}-{number}" for number in range(1, round(caller["requests"] * args["percent"] / 100) + 1)
+        f"{client['ip']}-{number}" for number in range(1, round(client["requests"] * process_args["percent"] / 100) + 1)
     ]
     half = len(requests) // 2
-    return {"first": requests[:half], "second": requests[half:], "all": requests}[args["part"]]
+    return {"first": requests[:half], "second": requests[half:], "all": requests}[process_args["part"]]
 
 
 def _interleave_pipelines(requests_by_ip: list[tuple[str, list[str]]]) -> list[tuple[str, list[str]]]:

@@ -9,7 +9,7 @@ client's estimated count. Clients share counters, so an estimate can be too high
 
 Broken variant: all clients share a 256x2 sketch, so visitors inherit the counts of heavy clients. Fixed variant: the
 sketch is 2048x4, partners have exact counters, and an alarm fires when the error bound (the amount by which an estimate
-may be too high) exceeds `ALARM_THRESHOLD`.
+may be too high) exceeds `ERROR_BOUND_ALARM_THRESHOLD`.
 
 Process args:
     service: The process to which admitted requests are forwarded.
@@ -29,31 +29,31 @@ from __future__ import annotations
 import asyncio
 
 from scenarios.aggregation.cms_collateral.callers import PARTNER_IP_PREFIX
-from scenarios.aggregation.cms_collateral.sketch_limiter import Settings, SketchLimiter
+from scenarios.aggregation.cms_collateral.sketch_limiter import LimiterSettings, SketchLimiter
 from scenarios.kit import gateway
 from scenarios.kit.limiter import Limit
 from scenarios.kit.process import Process
 from scenarios.kit.sketch.count_min import CountMin, Shape, positions
 
-LIMIT = 100  # requests per IP address per window
+REQUESTS_PER_WINDOW_MAX = 100  # per IP address
 PARTNER_QUOTA = 1_000  # a partner's quota per window
-ALARM_THRESHOLD = 80  # above this error bound, a visitor with 20 requests could exceed the limit
+ERROR_BOUND_ALARM_THRESHOLD = 80  # above this error bound, a visitor with 20 requests could exceed the limit
 MAX_HEAT_LEVEL = 9  # highest heat map level
 
 
 async def main(process: Process) -> None:
     args = process.args
 
-    def current_settings() -> Settings:
+    def current_settings() -> LimiterSettings:
         width, _, depth = process.setting("sketch").partition("x")
-        return Settings(
+        return LimiterSettings(
             Shape(int(width), int(depth)),
             process.setting("update") == "conservative",
             process.setting("allowlist") == "exact",
         )
 
     limiter = SketchLimiter(
-        Limit(LIMIT, args["period_ms"]),
+        Limit(REQUESTS_PER_WINDOW_MAX, args["period_ms"]),
         lambda ip: PARTNER_QUOTA if ip.startswith(PARTNER_IP_PREFIX) else None,
         current_settings,
     )
@@ -62,11 +62,15 @@ async def main(process: Process) -> None:
         alarmed = False
         while True:
             sketch = limiter.sketch
-            _trace_rows(process, sketch, args["visitor"])
+            _trace_sketch_rows(process, sketch, args["visitor"])
             process.trace(
                 "sketch.level", total=sketch.total, fill=round(sketch.fill, 3), error=round(sketch.error_bound, 1)
             )
-            if process.setting("overflow_monitor") == "on" and sketch.error_bound > ALARM_THRESHOLD and not alarmed:
+            if (
+                process.setting("overflow_monitor") == "on"
+                and sketch.error_bound > ERROR_BOUND_ALARM_THRESHOLD
+                and not alarmed
+            ):
                 alarmed = True
                 process.trace("sketch.alarm", total=sketch.total, error=round(sketch.error_bound, 1))
             await asyncio.sleep(args["look_ms"] / 1_000)
@@ -75,15 +79,20 @@ async def main(process: Process) -> None:
     await gateway.run(process, lambda: limiter)
 
 
-def _trace_rows(process: Process, sketch: CountMin, visitor: str) -> None:
-    """Trace each sketch row for the heat map. `stands_at` is the value of the visitor's counter in that row."""
-    for number, (row, visitor_column) in enumerate(zip(sketch.rows, positions(visitor, sketch.shape), strict=True), 1):
+def _trace_sketch_rows(process: Process, sketch: CountMin, visitor_ip: str) -> None:
+    """Emit one trace event per sketch row, from which the dashboard draws its heat map.
+
+    The event's field `stands_at` is the value of the highlighted visitor's counter in that row.
+    """
+    for number, (row, visitor_column) in enumerate(
+        zip(sketch.rows, positions(visitor_ip, sketch.shape), strict=True), 1
+    ):
         cells = {"levels": "".join(map(heat_level, row)), "marked": [visitor_column]}
-        process.trace("sketch.row", row=f"row {number}", user=visitor, stands_at=row[visitor_column], cells=cells)
+        process.trace("sketch.row", row=f"row {number}", user=visitor_ip, stands_at=row[visitor_column], cells=cells)
 
 
 def heat_level(count: int) -> str:
     """Map a counter to a heat map level: 0 if unused, 1 to 8 up to the limit, and 9 above it."""
-    if count > LIMIT:
+    if count > REQUESTS_PER_WINDOW_MAX:
         return str(MAX_HEAT_LEVEL)
-    return str(-(-count * (MAX_HEAT_LEVEL - 1) // LIMIT))
+    return str(-(-count * (MAX_HEAT_LEVEL - 1) // REQUESTS_PER_WINDOW_MAX))

@@ -18,22 +18,23 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
-from scenarios.records import Evidence, Line, OracleResult, Records, RunParams, arrived_exactly_once
+from scenarios.records import Line, OracleResult, Records, RunParams, Violation, arrived_exactly_once
 
-CLIENTS = ("visitors", "partners", "abusers", "again")  # client processes; "again" is the visitors' second visit
-LIMIT = 100  # requests per IP address per window
+CLIENT_PROCESSES = ("visitors", "partners", "abusers", "again")  # "again" is the visitors' second visit
+REQUESTS_PER_WINDOW_MAX = 100  # per IP address
 MAX_WINDOWS = 2  # a run can span two rate-limit windows
-PARTNER_QUOTA = 1_000  # replaces `LIMIT` for a partner
-VISITOR_REQUESTS_MAX = 20
-ALARM_THRESHOLD = LIMIT - VISITOR_REQUESTS_MAX  # if the sketch can overcount by more, the edge's alarm is due
+PARTNER_QUOTA = 1_000  # replaces `REQUESTS_PER_WINDOW_MAX` for a partner
+VISITOR_REQUESTS_MAX = 20  # the most requests that a visitor sends
+# Once the sketch can overcount by more than this, a visitor may be rejected, so the edge must raise its alarm.
+ERROR_BOUND_ALARM_THRESHOLD = REQUESTS_PER_WINDOW_MAX - VISITOR_REQUESTS_MAX
 
 
 def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that legitimate clients were admitted and that abusers were rate-limited."""
     callers: dict[str, dict[str, Any]] = {caller["ip"]: caller for caller in records.generated_input()["workload"]}
-    histories = {client: records.history(client) for client in CLIENTS}
-    history = [line for client in CLIENTS for line in histories[client]]
-    sent_counts = _requests_by_caller(history)
+    histories = {client: records.history(client) for client in CLIENT_PROCESSES}
+    history = [line for client in CLIENT_PROCESSES for line in histories[client]]
+    sent_counts = _count_requests_by_ip(history)
     origin_requests = [
         Line(line.where, {"request": request}) for line in records.ledger("origin") for request in line["requests"]
     ]
@@ -64,8 +65,8 @@ def judge(records: Records, params: RunParams) -> OracleResult:
             records
         )
     violations = (
-        *_rejected_within_quota(rejections, callers),
-        *_abusers_over_limit(origin_requests, ips_by_kind["abuser"]),
+        *_find_rejections_within_quota(rejections, callers),
+        *_find_abusers_over_limit(origin_requests, ips_by_kind["abuser"]),
     )
     metrics: dict[str, int | float] = {
         f"{kind}s_refused": sum(rejected_counts[ip] > 0 for ip in ips) for kind, ips in ips_by_kind.items()
@@ -77,7 +78,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     return OracleResult(violations, coverage, metrics, fixed=fix_checks, finished=finished)
 
 
-def _requests_by_caller(history: list[Line]) -> Counter[str]:
+def _count_requests_by_ip(history: list[Line]) -> Counter[str]:
     """Count the distinct requests that each IP address sent."""
     requests = {
         (line["value"]["user"], request)
@@ -88,24 +89,26 @@ def _requests_by_caller(history: list[Line]) -> Counter[str]:
     return Counter(ip for ip, _ in requests)
 
 
-def _was_sent_after(later: list[Line], earlier: list[Line]) -> bool:
-    """Return whether both histories have requests and all of `later` were sent after all of `earlier`."""
+def _was_sent_after(later_history: list[Line], earlier_history: list[Line]) -> bool:
+    """Return whether both histories have requests, and the later one's first follows the earlier one's last."""
     later_ns, earlier_ns = (
-        [line["time"] for line in history if line["type"] == "invoke"] for history in (later, earlier)
+        [line["time"] for line in history if line["type"] == "invoke"] for history in (later_history, earlier_history)
     )
     return bool(later_ns and earlier_ns) and min(later_ns) > max(earlier_ns)
 
 
-def _rejected_within_quota(rejections: list[Line], callers: dict[str, dict[str, Any]]) -> Iterator[Evidence]:
+def _find_rejections_within_quota(
+    rejections: list[Line], clients_by_ip: dict[str, dict[str, Any]]
+) -> Iterator[Violation]:
     """Yield one violation per client that was rejected within its quota, citing its first rejection."""
     reported = set[str]()
     for line in rejections:
         ip = line["value"]["user"]
-        kind = callers[ip]["kind"]
-        requests = callers[ip]["requests"]
-        if ip not in reported and requests <= (PARTNER_QUOTA if kind == "partner" else LIMIT):
+        kind = clients_by_ip[ip]["kind"]
+        requests = clients_by_ip[ip]["requests"]
+        if ip not in reported and requests <= (PARTNER_QUOTA if kind == "partner" else REQUESTS_PER_WINDOW_MAX):
             reported.add(ip)
-            yield Evidence(
+            yield Violation(
                 f"{kind}_refused",
                 (line.where, "truth.json"),
                 f"{ip}: rejected although it sent only {requests} requests in total",
@@ -113,17 +116,17 @@ def _rejected_within_quota(rejections: list[Line], callers: dict[str, dict[str, 
             )
 
 
-def _abusers_over_limit(origin_requests: list[Line], abusers: list[str]) -> Iterator[Evidence]:
+def _find_abusers_over_limit(origin_requests: list[Line], abuser_ips: list[str]) -> Iterator[Violation]:
     """Yield a violation for each abuser that got more requests admitted than `MAX_WINDOWS` windows allow."""
-    admitted = {ip: list[Line]() for ip in abusers}
+    admitted = {ip: list[Line]() for ip in abuser_ips}
     for line in origin_requests:
         admitted.get(line["request"].rpartition("-")[0], []).append(line)
     for ip, lines in admitted.items():
-        if len(lines) > MAX_WINDOWS * LIMIT:
-            yield Evidence(
+        if len(lines) > MAX_WINDOWS * REQUESTS_PER_WINDOW_MAX:
+            yield Violation(
                 "abuser_let_through",
-                (lines[MAX_WINDOWS * LIMIT].where,),
-                f"{ip}: {len(lines)} requests reached the origin (limit {LIMIT})",
+                (lines[MAX_WINDOWS * REQUESTS_PER_WINDOW_MAX].where,),
+                f"{ip}: {len(lines)} requests reached the origin (limit {REQUESTS_PER_WINDOW_MAX})",
                 subjects=(),
             )
 
@@ -131,6 +134,6 @@ def _abusers_over_limit(origin_requests: list[Line], abusers: list[str]) -> Iter
 def _alarmed_in_time(records: Records) -> bool:
     """Return whether the error bound alarm fired at the first sample above the threshold, and at no other time."""
     totals_over_threshold = [
-        line["total"] for line in records.trace("edge", "sketch.level") if line["error"] > ALARM_THRESHOLD
+        line["total"] for line in records.trace("edge", "sketch.level") if line["error"] > ERROR_BOUND_ALARM_THRESHOLD
     ]
     return [line["total"] for line in records.trace("edge", "sketch.alarm")] == totals_over_threshold[:1]

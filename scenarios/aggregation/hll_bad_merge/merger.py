@@ -22,8 +22,8 @@ Settings:
         - "fold": Reduce all sketches to the lowest precision among them first.
         - "checked": Like "fold", but reject sketches whose hash seeds differ.
         - "pfmerge": Upload the sketches to Redis and merge them there.
-    seed: With "redis", the shards have counted directly in Redis. Their sketches are merged there, and `merge` is
-        ignored.
+    seed: The shards' hash seed. The special value "redis" means that the shards have counted directly in Redis. Their
+        sketches are then merged there, and `merge` is ignored.
 """
 
 from __future__ import annotations
@@ -69,20 +69,20 @@ async def main(process: Process) -> None:
             responses = [await RpcClient(process.socket_path(shard)).call_until_answered("give") for shard in shards]
             sketches = [from_bytes(response.body["sketch"]) for response in responses]
             sum_of_estimates = sum(sketch.estimate for sketch in sketches)
-            users = await _merge(process, shards, sketches)
+            users = await _merge_and_estimate(process, shards, sketches)
     except Incompatible as error:
         await ledger.append("refused", why=str(error), shards=len(shards))
     else:
         await ledger.append("published", users=users, parts=sum_of_estimates, shards=len(shards))
 
 
-async def _merge(process: Process, shards: list[str], sketches: list[HyperLogLog]) -> int:
+async def _merge_and_estimate(process: Process, shard_names: list[str], sketches: list[HyperLogLog]) -> int:
     """Merge the sketches as the `merge` setting specifies, and return the estimated number of users."""
     if not sketches:
         return 0
     method = process.setting("merge")
     if method == "pfmerge":
-        return await _merge_in_redis(process, shards, sketches)
+        return await _merge_in_redis(process, shard_names, sketches)
     if method == "registers":
         merged = merge_unchecked(sketches)
         for number, sketch in enumerate(sketches, 1):
@@ -93,13 +93,17 @@ async def _merge(process: Process, shards: list[str], sketches: list[HyperLogLog
     return merged.estimate
 
 
-async def _merge_in_redis(process: Process, shards: list[str], sketches: list[HyperLogLog]) -> int:
-    """Upload `sketches`, if any, and return the PFMERGE count. Raise `Incompatible` if Redis rejects a sketch."""
+async def _merge_in_redis(process: Process, shard_names: list[str], sketches: list[HyperLogLog]) -> int:
+    """Merge the shards' sketches in Redis, and return the estimated number of users.
+
+    `sketches` are uploaded first. The list is empty if the shards counted directly in Redis. Raise `Incompatible` if
+    Redis rejects a sketch.
+    """
     from cluster.backends.redis.client import RedisClient  # imported lazily: it takes about 250 ms to load
 
     redis = RedisClient(process.backends["redis"][0])
     await redis.ping()
-    keys = [redis_key(process, shard) for shard in shards]
+    keys = [redis_key(process, shard) for shard in shard_names]
     for key, sketch in zip(keys, sketches, strict=False):
         await redis.script(UPLOAD_SCRIPT, (key,), sketch.to_bytes().hex())
     response = await redis.script(MERGE_SCRIPT, (redis_key(process, "all"), *keys))

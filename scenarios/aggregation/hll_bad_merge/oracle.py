@@ -11,11 +11,12 @@ of them.
 
 from __future__ import annotations
 
-from scenarios.records import Evidence, OracleResult, Records, RunParams
+from scenarios.records import OracleResult, Records, RunParams, Violation
 
 SHARD_COUNT = 10
 MIN_USERS_PER_SHARD = 5_000
-MIN_REGISTERS = {"mixed": 1 << 13, "14": 1 << 14}  # registers in the smallest sketch, by `precision` setting
+# The number of registers in the smallest sketch, which determines the standard error.
+MIN_REGISTERS_BY_PRECISION_SETTING = {"mixed": 1 << 13, "14": 1 << 14}
 
 
 def judge(records: Records, params: RunParams) -> OracleResult:
@@ -48,8 +49,8 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     fix_checks = {"a total was published, or the sketches were incompatible": bool(published) or not compatible}
     metrics: dict[str, int | float] = {"users": actual_users}
     # The standard error of a HyperLogLog sketch with m registers is 1.04 / sqrt(m).
-    tolerance = 3 * 1.04 / MIN_REGISTERS[settings["precision"]] ** 0.5
-    violations = list[Evidence]()
+    tolerance = 3 * 1.04 / MIN_REGISTERS_BY_PRECISION_SETTING[settings["precision"]] ** 0.5
+    violations = list[Violation]()
     for line in published:
         relative_error = (line["users"] - actual_users) / max(1, actual_users)
         metrics |= {"published": line["users"], "percent_off": round(100 * relative_error, 1)}
@@ -57,5 +58,5 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         if abs(relative_error) > tolerance:
             metrics["users_miscounted"] = abs(line["users"] - actual_users)
             text = f"published {line['users']} users, expected {actual_users} ({100 * relative_error:+.1f}%)"
-            violations.append(Evidence("wrong_total", (line.where, "truth.json"), text, subjects=()))
+            violations.append(Violation("wrong_total", (line.where, "truth.json"), text, subjects=()))
     return OracleResult(tuple(violations), coverage, metrics, fixed=fix_checks, finished=finished)

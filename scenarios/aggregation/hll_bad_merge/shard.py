@@ -28,11 +28,14 @@ from scenarios.kit.rpc import OK, serve
 from scenarios.kit.sketch.hyperloglog import HyperLogLog
 
 PRECISION = 14
-OLD_PRECISION = 13
-OLD_SHARD_COUNT = 2
-REGISTERS_PER_CELL = 128  # registers per heat map cell
-HEAT_LEVELS_PER_RANK = 2.6  # ten merged shards reach level 8 of 9
+LEGACY_PRECISION = 13
+LEGACY_SHARD_COUNT = 2  # with `precision=mixed`, this many shards use `LEGACY_PRECISION`
+# The dashboard draws a sketch as one row of a heat map. Each cell shows the mean rank of this many registers, as a
+# level from 0 to 9.
+REGISTERS_PER_HEAT_CELL = 128
+HEAT_LEVELS_PER_RANK = 2.6  # chosen so that ten merged shards reach level 8
 KEY_TTL_MS = 600_000
+# Add the users in ARGV to the sketch KEYS[1], and renew its TTL.
 PFADD_SCRIPT = f"""
 redis.call('PFADD', KEYS[1], unpack(ARGV))
 return redis.call('PEXPIRE', KEYS[1], {KEY_TTL_MS})
@@ -42,8 +45,10 @@ return redis.call('PEXPIRE', KEYS[1], {KEY_TTL_MS})
 async def main(process: Process) -> None:
     args = process.args
     number = round(args["number"])
-    has_old_config = args["precision"] == "mixed" and number <= OLD_SHARD_COUNT
-    sketch = HyperLogLog(OLD_PRECISION if has_old_config else PRECISION, number if args["seed"] == "per_shard" else 0)
+    has_old_config = args["precision"] == "mixed" and number <= LEGACY_SHARD_COUNT
+    sketch = HyperLogLog(
+        LEGACY_PRECISION if has_old_config else PRECISION, number if args["seed"] == "per_shard" else 0
+    )
     add_to_redis = await _connect_redis_counter(process) if args["seed"] == "redis" else None
     exported = asyncio.Event()  # once set, the merger traces this sketch instead
 
@@ -84,12 +89,25 @@ def redis_key(process: Process, name: str) -> str:
     return f"{process.key_prefix}users:{name}"
 
 
-def trace_sketch(process: Process, row: str, sketch: HyperLogLog, used: int | None = None) -> None:
-    """Trace a sketch as the heat map row labelled `row`. `used` is how many registers a merge read (default: all)."""
+def trace_sketch(
+    process: Process, row_label: str, sketch: HyperLogLog, merged_register_count: int | None = None
+) -> None:
+    """Emit a trace event from which the dashboard draws a sketch as one row of its heat map.
+
+    `merged_register_count` is how many of the sketch's registers a merge read. The default is all of them.
+    """
     ranks = sketch.registers
     levels = [
-        min(9, round(HEAT_LEVELS_PER_RANK * sum(ranks[start : start + REGISTERS_PER_CELL]) / REGISTERS_PER_CELL))
-        for start in range(0, len(ranks), REGISTERS_PER_CELL)
+        min(
+            9,
+            round(HEAT_LEVELS_PER_RANK * sum(ranks[start : start + REGISTERS_PER_HEAT_CELL]) / REGISTERS_PER_HEAT_CELL),
+        )
+        for start in range(0, len(ranks), REGISTERS_PER_HEAT_CELL)
     ]
-    cells = {"levels": "".join(map(str, levels)), "used": (len(ranks) if used is None else used) // REGISTERS_PER_CELL}
-    process.trace("hll.row", row=row, users=sketch.estimate, precision=sketch.precision, seed=sketch.seed, cells=cells)
+    cells = {
+        "levels": "".join(map(str, levels)),
+        "used": (len(ranks) if merged_register_count is None else merged_register_count) // REGISTERS_PER_HEAT_CELL,
+    }
+    process.trace(
+        "hll.row", row=row_label, users=sketch.estimate, precision=sketch.precision, seed=sketch.seed, cells=cells
+    )

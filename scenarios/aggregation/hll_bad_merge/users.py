@@ -6,7 +6,8 @@ wrong user count.
 User names are identical in every run, because they alone determine the sketches' estimates.
 
 Process args:
-    shards: The workload. Each `shard` owns `users` consecutive user numbers, starting at `first`.
+    shards: The workload. Each item has `shard` (a process name), `users` (how many users the shard owns) and `first`
+        (the first of their consecutive numbers).
     shards_max: The number of shards that receive traffic.
     overlap: The average number of shards that see a user. With 1.67, two thirds of the users are seen by two.
     lasts_ms: The time over which the batches are spread.
@@ -19,7 +20,7 @@ import asyncio
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import RpcClient
 
-BATCH_SIZE = 500
+BATCH_SIZE = 500  # users per request to a shard
 
 
 async def main(process: Process) -> None:
@@ -47,12 +48,12 @@ async def main(process: Process) -> None:
     process.trace("users.done")
 
 
-def _users_seen_by_shard(user_ranges: list[range], overlap: str) -> list[list[int]]:
+def _users_seen_by_shard(own_users_by_shard: list[range], overlap: str) -> list[list[int]]:
     """Return the users that each shard sees: its own, plus those that overlap from neighboring shards."""
-    users_by_shard = [list(users) for users in user_ranges]
-    for number, users in enumerate(user_ranges):
+    users_by_shard = [list(users) for users in own_users_by_shard]
+    for number, users in enumerate(own_users_by_shard):
         for step in range(1, {"1": 1, "1.67": 2, "3": 3}[overlap]):
-            users_by_shard[(number + step) % len(user_ranges)] += [
+            users_by_shard[(number + step) % len(own_users_by_shard)] += [
                 user for user in users if overlap != "1.67" or user % 3
             ]
     return users_by_shard

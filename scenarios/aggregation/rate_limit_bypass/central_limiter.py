@@ -36,42 +36,42 @@ return 1
 """
 
 
-class CentralCounter:
+class CentralFixedWindowLimiter:
     """A fixed-window limiter whose window starts at the user's first request.
 
     Args:
-        atomic: Returns whether to set the TTL in the same script as the increment.
-        after_first_increment: A failpoint. It is awaited after a window's first increment, and before the separate
-            EXPIRE call if there is one.
+        sets_ttl_atomically: Returns whether to set the TTL in the same script as the increment.
+        after_first_increment: Awaited after a window's first increment, and before the separate EXPIRE call if there is
+            one. The incident can crash the gateway here.
     """
 
     def __init__(
         self,
         counters: SharedCounters,
         limit: Limit,
-        atomic: Callable[[], bool],
+        sets_ttl_atomically: Callable[[], bool],
         after_first_increment: Callable[[], Awaitable[None]],
     ) -> None:
         self._counters = counters
         self._limit = limit
-        self._atomic = atomic
+        self._sets_ttl_atomically = sets_ttl_atomically
         self._after_first_increment = after_first_increment
 
     async def admit(self, user: str, _now_ms: float) -> bool:
         period_ms = round(self._limit.period_ms)
-        atomic = self._atomic()
+        atomic = self._sets_ttl_atomically()
         if atomic:
-            count: int = await self._counters.script(INCR_WITH_TTL_SCRIPT, user, period_ms)
+            count: int = await self._counters.run_script(INCR_WITH_TTL_SCRIPT, user, period_ms)
         else:
-            count = await self._counters.script(INCR_SCRIPT, user)
+            count = await self._counters.run_script(INCR_SCRIPT, user)
         if count == 1:
             await self._after_first_increment()
             if not atomic:
-                await self._counters.script(EXPIRE_SCRIPT, user, period_ms)
+                await self._counters.run_script(EXPIRE_SCRIPT, user, period_ms)
         return count <= self._limit.requests
 
 
-class CentralSlidingLog:
+class CentralSlidingWindowLimiter:
     """A sliding-window limiter that stores the timestamps of admitted requests in a sorted set."""
 
     def __init__(self, counters: SharedCounters, limit: Limit) -> None:
@@ -80,5 +80,7 @@ class CentralSlidingLog:
 
     async def admit(self, user: str, _now_ms: float) -> bool:
         return bool(
-            await self._counters.script(SLIDING_WINDOW_SCRIPT, user, self._limit.requests, round(self._limit.period_ms))
+            await self._counters.run_script(
+                SLIDING_WINDOW_SCRIPT, user, self._limit.requests, round(self._limit.period_ms)
+            )
         )

@@ -14,8 +14,13 @@ Process args:
     patience_ms: The timeout for Redis calls.
 
 Settings:
-    limiter: "local", "local_fifth" (local, with a fifth of the limit), "central", "leased" or "async_sync".
-    window: "fixed" or "sliding". The last two limiters support only "fixed".
+    limiter: Where requests are counted.
+        - "local": In this gateway.
+        - "local_fifth": In this gateway, with a fifth of the limit.
+        - "central": In Redis, on every request (`central_limiter.py`).
+        - "leased": In Redis, by reserving batches of requests (`leased_limiter.py`).
+        - "async_sync": In this gateway, with periodic syncs to Redis (`synced_limiter.py`).
+    window: "fixed" or "sliding". The "leased" and "async_sync" limiters support only "fixed".
     atomic_expire: "lua" increments a central counter and sets its TTL in one script.
     fail_mode: "open" admits requests while Redis is unreachable; otherwise they are rejected.
 """
@@ -26,7 +31,10 @@ from collections import Counter
 from collections.abc import Callable
 
 from cluster.backends.redis.client import RedisClient
-from scenarios.aggregation.rate_limit_bypass.central_limiter import CentralCounter, CentralSlidingLog
+from scenarios.aggregation.rate_limit_bypass.central_limiter import (
+    CentralFixedWindowLimiter,
+    CentralSlidingWindowLimiter,
+)
 from scenarios.aggregation.rate_limit_bypass.leased_limiter import LeasedLimiter
 from scenarios.aggregation.rate_limit_bypass.shared_counters import FailModeLimiter, SharedCounters
 from scenarios.aggregation.rate_limit_bypass.synced_limiter import SyncedLimiter
@@ -34,8 +42,8 @@ from scenarios.kit import gateway
 from scenarios.kit.limiter import FixedWindows, Limit, Limiter, SlidingWindows
 from scenarios.kit.process import Process
 
-GATEWAYS = 5
-LIMIT = 1_000
+GATEWAY_COUNT = 5
+REQUESTS_PER_WINDOW_MAX = 1_000  # per user
 TRACE_EVERY_REQUESTS = 100  # admitted requests of one user between trace events
 
 
@@ -44,7 +52,7 @@ async def main(process: Process) -> None:
     redis = RedisClient(process.backends["redis"][0])
     await redis.ping()
     counters = SharedCounters(redis, process.key_prefix, args["patience_ms"])
-    limit = Limit(LIMIT, args["period_ms"])
+    limit = Limit(REQUESTS_PER_WINDOW_MAX, args["period_ms"])
     synced = SyncedLimiter(counters, limit)
     process.tasks.create_task(synced.keep_synced(args["sync_ms"], lambda: process.wall_us() / 1_000))
 
@@ -57,12 +65,12 @@ async def main(process: Process) -> None:
     limiters: dict[tuple[str, str], Limiter] = {
         ("local", "fixed"): FixedWindows(limit),
         ("local", "sliding"): SlidingWindows(limit),
-        ("local_fifth", "fixed"): FixedWindows(Limit(LIMIT // GATEWAYS, limit.period_ms)),
-        ("local_fifth", "sliding"): SlidingWindows(Limit(LIMIT // GATEWAYS, limit.period_ms)),
+        ("local_fifth", "fixed"): FixedWindows(Limit(REQUESTS_PER_WINDOW_MAX // GATEWAY_COUNT, limit.period_ms)),
+        ("local_fifth", "sliding"): SlidingWindows(Limit(REQUESTS_PER_WINDOW_MAX // GATEWAY_COUNT, limit.period_ms)),
         ("central", "fixed"): with_fail_mode(
-            CentralCounter(counters, limit, atomic, lambda: process.failpoint("limit.after_incr"))
+            CentralFixedWindowLimiter(counters, limit, atomic, lambda: process.failpoint("limit.after_incr"))
         ),
-        ("central", "sliding"): with_fail_mode(CentralSlidingLog(counters, limit)),
+        ("central", "sliding"): with_fail_mode(CentralSlidingWindowLimiter(counters, limit)),
         ("leased", "fixed"): with_fail_mode(LeasedLimiter(counters, limit, int(args["lease"]))),
         ("async_sync", "fixed"): synced,
     }
@@ -73,16 +81,18 @@ async def main(process: Process) -> None:
 class UsageTracer:
     """Wraps the current limiter, and traces how many requests of each user this gateway has admitted since startup."""
 
-    def __init__(self, process: Process, limiter: Callable[[], Limiter]) -> None:
+    def __init__(self, process: Process, get_limiter: Callable[[], Limiter]) -> None:
         self._process = process
-        self._limiter = limiter
+        self._get_limiter = get_limiter
         self._admitted = Counter[str]()
 
     async def admit(self, user: str, now_ms: float) -> bool:
-        if not await self._limiter().admit(user, now_ms):
+        if not await self._get_limiter().admit(user, now_ms):
             return False
         self._admitted[user] += 1
         if self._admitted[user] % TRACE_EVERY_REQUESTS == 0:
             limiter = self._process.setting("limiter")
-            self._process.trace("quota.usage", user=user, admitted=self._admitted[user], quota=LIMIT, limiter=limiter)
+            self._process.trace(
+                "quota.usage", user=user, admitted=self._admitted[user], quota=REQUESTS_PER_WINDOW_MAX, limiter=limiter
+            )
         return True

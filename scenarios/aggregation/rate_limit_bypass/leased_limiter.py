@@ -1,4 +1,4 @@
-"""A rate limiter that reserves quota from the shared counter in Redis in batches. `lease` is the size of a batch.
+"""A rate limiter that reserves quota from the shared counter in Redis in batches, called leases.
 
 Part of the rate-limit-bypass incident, in which five API gateways each enforce a rate limit separately.
 
@@ -23,41 +23,41 @@ return {math.max(0, math.min(wanted, limit - reserved + wanted)), redis.call('PT
 """
 
 
-class _Budget:
-    """One user's reserved quota. `exhausted` means that Redis has no more quota for the current window."""
+class _ReservedQuota:
+    """The requests that this gateway has reserved for one user in the current window, and has not used yet."""
 
     def __init__(self) -> None:
         self.lock = asyncio.Lock()
         self.remaining = 0
         self.expires_ms = 0.0
-        self.exhausted = False
+        self.is_shared_quota_exhausted = False
 
 
 class LeasedLimiter:
-    """A fixed-window limiter that admits requests from a locally reserved budget."""
+    """A fixed-window limiter that reserves `lease_size` requests at a time, and admits them without calling Redis."""
 
-    def __init__(self, counters: SharedCounters, limit: Limit, lease: int) -> None:
+    def __init__(self, counters: SharedCounters, limit: Limit, lease_size: int) -> None:
         self._counters = counters
         self._limit = limit
-        self._lease_size = lease
-        self._budgets: dict[str, _Budget] = {}
+        self._lease_size = lease_size
+        self._quota_by_user: dict[str, _ReservedQuota] = {}
 
     async def admit(self, user: str, now_ms: float) -> bool:
-        budget = self._budgets.setdefault(user, _Budget())
+        budget = self._quota_by_user.setdefault(user, _ReservedQuota())
         async with budget.lock:
             if now_ms >= budget.expires_ms:
                 budget.remaining = 0
-                budget.exhausted = False
-            if not budget.remaining and not budget.exhausted:
+                budget.is_shared_quota_exhausted = False
+            if not budget.remaining and not budget.is_shared_quota_exhausted:
                 await self._reserve(budget, user, now_ms)
             if not budget.remaining:
                 return False
             budget.remaining -= 1
             return True
 
-    async def _reserve(self, budget: _Budget, user: str, now_ms: float) -> None:
-        budget.remaining, ttl_ms = await self._counters.script(
+    async def _reserve(self, quota: _ReservedQuota, user: str, now_ms: float) -> None:
+        quota.remaining, ttl_ms = await self._counters.run_script(
             RESERVE_SCRIPT, user, self._lease_size, self._limit.requests, round(self._limit.period_ms)
         )
-        budget.expires_ms = now_ms + ttl_ms
-        budget.exhausted = budget.remaining < self._lease_size
+        quota.expires_ms = now_ms + ttl_ms
+        quota.is_shared_quota_exhausted = quota.remaining < self._lease_size

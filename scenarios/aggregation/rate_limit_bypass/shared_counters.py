@@ -23,7 +23,11 @@ class CountersUnavailable(FaultlineError):
 
 
 class SharedCounters:
-    """A client for the shared counters. `timeout_ms` is both the call timeout and the back-off after a failure."""
+    """A client for the shared counters.
+
+    A call times out after `timeout_ms`. After a failure, further calls fail immediately for another `timeout_ms` (the
+    circuit breaker is open).
+    """
 
     def __init__(self, redis: RedisClient, prefix: str, timeout_ms: float) -> None:
         self._redis = redis
@@ -31,8 +35,8 @@ class SharedCounters:
         self._timeout_s = timeout_ms / 1_000
         self._retry_at_s = 0.0
 
-    async def script(self, source: str, user: str, *values: int) -> Any:
-        """Run the Lua script `source` atomically on the user's key, with `values` as its arguments.
+    async def run_script(self, script: str, user: str, *script_args: int) -> Any:
+        """Run a Lua script atomically on the user's key.
 
         Raise `CountersUnavailable` if Redis cannot be reached. After a timeout, the script may or may not have run.
         """
@@ -41,7 +45,7 @@ class SharedCounters:
             raise CountersUnavailable("Redis call skipped: backing off after a recent failure")
         try:
             async with asyncio.timeout(self._timeout_s):
-                return await self._redis.script(source, (f"{self._prefix}rl:{user}",), *values)
+                return await self._redis.script(script, (f"{self._prefix}rl:{user}",), *script_args)
         except (Disconnected, OSError, TimeoutError) as error:
             self._retry_at_s = clock() + self._timeout_s
             raise CountersUnavailable(f"no response from Redis: {error}") from None

@@ -24,7 +24,7 @@ return {count, redis.call('PTTL', KEYS[1])}
 """
 
 
-class _Count(msgspec.Struct):
+class _WindowCount(msgspec.Struct):
     """One user's count: `synced` is the global count at the last sync, `unsynced` the local requests since then."""
 
     window_end_ms: float
@@ -38,12 +38,12 @@ class SyncedLimiter:
     def __init__(self, counters: SharedCounters, limit: Limit) -> None:
         self._counters = counters
         self._limit = limit
-        self._users: dict[str, _Count] = {}
+        self._count_by_user: dict[str, _WindowCount] = {}
 
     async def admit(self, user: str, now_ms: float) -> bool:
-        count = self._users.get(user)
+        count = self._count_by_user.get(user)
         if count is None or now_ms >= count.window_end_ms:
-            count = self._users[user] = _Count(now_ms + self._limit.period_ms)
+            count = self._count_by_user[user] = _WindowCount(now_ms + self._limit.period_ms)
         if count.synced + count.unsynced >= self._limit.requests:
             return False
         count.unsynced += 1
@@ -51,19 +51,21 @@ class SyncedLimiter:
 
     async def sync(self, now_ms: float) -> None:
         """Push each user's local count and fetch the global one. Raise `CountersUnavailable` if the call fails."""
-        for user, count in tuple(self._users.items()):
+        for user, count in tuple(self._count_by_user.items()):
             if now_ms >= count.window_end_ms:
                 continue
             pushed = count.unsynced
-            count.synced, ttl_ms = await self._counters.script(ADD_SCRIPT, user, pushed, round(self._limit.period_ms))
+            count.synced, ttl_ms = await self._counters.run_script(
+                ADD_SCRIPT, user, pushed, round(self._limit.period_ms)
+            )
             count.unsynced -= pushed
             count.window_end_ms = now_ms + ttl_ms
 
-    async def keep_synced(self, interval_ms: float, now_ms: Callable[[], float]) -> None:
+    async def keep_synced(self, interval_ms: float, clock_ms: Callable[[], float]) -> None:
         """Sync every `interval_ms` forever, ignoring failed attempts."""
         while True:
             await asyncio.sleep(interval_ms / 1_000)
             try:
-                await self.sync(now_ms())
+                await self.sync(clock_ms())
             except CountersUnavailable:
                 continue

@@ -4,8 +4,8 @@ Part of the token-bucket-burst incident, in which an oversized token bucket admi
 service.
 
 Invariants:
-- The rate bounds the average and the capacity bounds the burst: at most `capacity + t / token_ms` requests are admitted
-  in any interval t.
+- The rate bounds the average and the capacity bounds the burst: at most `capacity + t / ms_per_token` requests are
+  admitted in any interval t.
 - A clock that moves backwards neither adds nor removes tokens.
 - A new bucket is empty. Otherwise a gateway restart would grant every user another full burst.
 """
@@ -20,10 +20,10 @@ MAX_USERS = 10_000
 
 
 class BucketConfig(msgspec.Struct, frozen=True):
-    """Bucket parameters: one token is added every `token_ms`, up to `capacity`."""
+    """Bucket parameters: one token is added every `ms_per_token`, up to `capacity`."""
 
     capacity: float
-    token_ms: float
+    ms_per_token: float
 
 
 class Bucket(msgspec.Struct, frozen=True):
@@ -35,14 +35,16 @@ class Bucket(msgspec.Struct, frozen=True):
     def refilled(self, config: BucketConfig, now_ms: float) -> Bucket:
         """Return the bucket refilled up to `now_ms`."""
         elapsed_ms = max(0.0, now_ms - self.updated_ms)
-        return Bucket(min(config.capacity, self.tokens + elapsed_ms / config.token_ms), max(now_ms, self.updated_ms))
+        return Bucket(
+            min(config.capacity, self.tokens + elapsed_ms / config.ms_per_token), max(now_ms, self.updated_ms)
+        )
 
 
 class TokenBuckets:
-    """One token bucket per user. `config` is called on every request, because the setting can change during a run."""
+    """One token bucket per user. The configuration is read on every request, because it can change during a run."""
 
-    def __init__(self, config: Callable[[], BucketConfig]) -> None:
-        self._get_config = config
+    def __init__(self, get_config: Callable[[], BucketConfig]) -> None:
+        self._get_config = get_config
         self._buckets: dict[str, Bucket] = {}
 
     async def admit(self, user: str, now_ms: float) -> bool:
@@ -51,7 +53,7 @@ class TokenBuckets:
         self._buckets[user] = Bucket(bucket.tokens - 1, bucket.updated_ms) if admitted else bucket
         return admitted
 
-    async def level(self, user: str, now_ms: float) -> float:
+    async def token_count(self, user: str, now_ms: float) -> float:
         """Return the number of tokens in the user's bucket."""
         return self._refill(user, now_ms).tokens
 

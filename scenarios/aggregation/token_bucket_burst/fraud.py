@@ -28,7 +28,7 @@ async def main(process: Process) -> None:
     args = process.args
     ledger = Ledger.open(process.ledger_path, process.tasks)
     clock = asyncio.get_running_loop().time
-    queue = CheckQueue(int(args["queue"]), args["check_ms"] / 1_000, clock())
+    queue = FraudCheckQueue(int(args["queue"]), args["check_ms"] / 1_000, clock())
 
     async def check(call: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         now_s = clock()
@@ -51,12 +51,12 @@ async def main(process: Process) -> None:
     await process.serve_forever()
 
 
-class CheckQueue:
-    """A bounded queue that completes one check every `check_s`. All times are seconds on the same clock."""
+class FraudCheckQueue:
+    """A bounded queue of payments that are checked one at a time. All times are seconds on the same clock."""
 
-    def __init__(self, capacity: int, check_s: float, now_s: float) -> None:
+    def __init__(self, capacity: int, check_duration_s: float, now_s: float) -> None:
         self._capacity = capacity
-        self._check_s = check_s
+        self._check_duration_s = check_duration_s
         self._queue: deque[str] = deque()
         self._next_completion_s = now_s  # when the current or most recent check completes
 
@@ -65,7 +65,7 @@ class CheckQueue:
         if self.length(now_s) >= self._capacity:
             return False
         if not self._queue:
-            self._next_completion_s = max(self._next_completion_s, now_s) + self._check_s
+            self._next_completion_s = max(self._next_completion_s, now_s) + self._check_duration_s
         self._queue.append(request)
         return True
 
@@ -74,5 +74,5 @@ class CheckQueue:
         while self._queue and self._next_completion_s <= now_s:
             self._queue.popleft()
             if self._queue:
-                self._next_completion_s += self._check_s
+                self._next_completion_s += self._check_duration_s
         return len(self._queue)

@@ -46,7 +46,7 @@ async def main(process: Process) -> None:
 
     async def trace_level() -> None:
         while True:
-            level = await buckets.level(args["user"], process.wall_us() / 1_000)
+            level = await buckets.token_count(args["user"], process.wall_us() / 1_000)
             process.trace("bucket.level", user=args["user"], tokens=int(level), capacity=bucket_config().capacity)
             await asyncio.sleep(args["look_ms"] / 1_000)
 

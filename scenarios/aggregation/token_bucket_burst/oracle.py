@@ -17,12 +17,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from scenarios.records import Evidence, Line, OracleResult, Records, RunParams, arrived_exactly_once
+from scenarios.records import Line, OracleResult, Records, RunParams, Violation, arrived_exactly_once
 
-SECOND_NS = 1e9 / 6  # the real duration of one simulated second
-MAX_BURST = 200
-RATE_PER_SECOND = 100
-IDLE_SECONDS = 60
+SIMULATED_SECOND_NS = 1e9 / 6  # the real duration of one simulated second
+MAX_BURST_REQUESTS = 200
+RATE_PER_SECOND = 100  # the sustained rate of requests that is allowed per user
+IDLE_SECONDS = 60  # how long mallory is idle before her burst
 MAX_BURST_SECONDS = 30  # maximum duration of the burst, in simulated seconds
 # On a busy machine, requests admitted over half a second of real time (3 simulated seconds) may arrive together.
 ARRIVAL_JITTER_SECONDS = 3
@@ -32,7 +32,7 @@ MAX_REJECTED_FRACTION = 0.05  # tolerated share of rejected requests for a stead
 def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that bursts were limited, that no payment was dropped, and that steady traffic was admitted."""
     users = {user["user"]: user for user in records.generated_input()["workload"]}
-    second_ns = SECOND_NS * params.scale
+    second_ns = SIMULATED_SECOND_NS * params.scale
     rate = float(params.settings["rate"])
     arrived = records.ledger("fraud")
     history = records.history("users")
@@ -57,12 +57,12 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     excess = [
         line
         for user in users
-        for line in _arrivals_beyond_burst([line for line in arrived if line["user"] == user], second_ns)
+        for line in _find_arrivals_beyond_burst([line for line in arrived if line["user"] == user], second_ns)
     ]
     violations = (
-        *map(_burst_evidence, excess),
-        *map(_drop_evidence, dropped),
-        *_steady_users_rejected(responses, users),
+        *map(_build_burst_violation, excess),
+        *map(_build_drop_violation, dropped),
+        *_find_steady_user_rejections(responses, users),
     )
     metrics: dict[str, int | float] = {"over_burst": len(excess), "dropped": len(dropped)}
     for user in users:
@@ -73,26 +73,33 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     return OracleResult(violations, coverage, metrics, fixed=fix_checks, finished=finished)
 
 
-def _requests_after_idle(sent: list[Line], idle_ns: float) -> list[Line]:
+def _requests_after_idle(invocations: list[Line], idle_ns: float) -> list[Line]:
     """Return the requests sent after the idle period, or [] unless there was exactly one such period."""
     resume_indexes = [
-        index for index in range(1, len(sent)) if sent[index]["time"] - sent[index - 1]["time"] >= idle_ns
+        index
+        for index in range(1, len(invocations))
+        if invocations[index]["time"] - invocations[index - 1]["time"] >= idle_ns
     ]
-    return sent[resume_indexes[0] :] if len(resume_indexes) == 1 else []
+    return invocations[resume_indexes[0] :] if len(resume_indexes) == 1 else []
 
 
-def _was_bucket_full(records: Records, rate: float, now_ns: int) -> bool:
-    """Return whether the last bucket level traced before `now_ns` was at least 95% of the expected refill."""
+def _was_bucket_full(records: Records, tokens_per_second: float, now_ns: int) -> bool:
+    """Return whether mallory's bucket had refilled by `now_ns`.
+
+    Its last traced level must be at least 95% of its capacity, or of the tokens for the idle period if those are fewer.
+    """
     samples = [line for line in records.trace("gateway", "bucket.level") if line["mono_ns"] < now_ns]
-    return bool(samples) and samples[-1]["tokens"] >= 0.95 * min(samples[-1]["capacity"], rate * IDLE_SECONDS)
+    return bool(samples) and samples[-1]["tokens"] >= 0.95 * min(
+        samples[-1]["capacity"], tokens_per_second * IDLE_SECONDS
+    )
 
 
-def _arrivals_beyond_burst(arrived: list[Line], second_ns: float) -> Iterator[Line]:
+def _find_arrivals_beyond_burst(arrivals: list[Line], second_ns: float) -> Iterator[Line]:
     """Yield the arrivals that a correctly sized bucket would have rejected."""
     level = 0.0
     previous_ns = 0
-    capacity = MAX_BURST + ARRIVAL_JITTER_SECONDS * RATE_PER_SECOND
-    for line in arrived:
+    capacity = MAX_BURST_REQUESTS + ARRIVAL_JITTER_SECONDS * RATE_PER_SECOND
+    for line in arrivals:
         level = max(0.0, level - (line["mono_ns"] - previous_ns) / second_ns * RATE_PER_SECOND)
         previous_ns = line["mono_ns"]
         if level + 1 > capacity:
@@ -101,29 +108,31 @@ def _arrivals_beyond_burst(arrived: list[Line], second_ns: float) -> Iterator[Li
             level += 1
 
 
-def _burst_evidence(line: Line) -> Evidence:
+def _build_burst_violation(arrival: Line) -> Violation:
     text = (
-        f"{line['request']}: admitted after {line['user']} had used "
-        f"up the allowed burst of {MAX_BURST} requests (refill rate {RATE_PER_SECOND}/s)"
+        f"{arrival['request']}: admitted after {arrival['user']} had used "
+        f"up the allowed burst of {MAX_BURST_REQUESTS} requests (refill rate {RATE_PER_SECOND}/s)"
     )
-    return Evidence("over_burst", (line.where,), text, subjects=())
+    return Violation("over_burst", (arrival.where,), text, subjects=())
 
 
-def _drop_evidence(line: Line) -> Evidence:
-    return Evidence(
+def _build_drop_violation(arrival: Line) -> Violation:
+    return Violation(
         "dropped_unchecked",
-        (line.where,),
-        f"{line['request']}: dropped without a fraud check because the queue was full",
+        (arrival.where,),
+        f"{arrival['request']}: dropped without a fraud check because the queue was full",
         subjects=(),
     )
 
 
-def _steady_users_rejected(responses: list[Line], users: dict[str, dict[str, int]]) -> Iterator[Evidence]:
+def _find_steady_user_rejections(
+    responses: list[Line], workload_by_user: dict[str, dict[str, int]]
+) -> Iterator[Violation]:
     """Yield the rejections beyond the tolerated share for each user that sends no burst."""
-    for user in (user for user, plan in users.items() if not plan["burst"]):
+    for user in (user for user, plan in workload_by_user.items() if not plan["burst"]):
         lines = [line for line in responses if line["value"]["user"] == user for _ in range(line["value"]["refused"])]
-        for line in lines[int(users[user]["requests"] * MAX_REJECTED_FRACTION) :]:
-            yield Evidence(
+        for line in lines[int(workload_by_user[user]["requests"] * MAX_REJECTED_FRACTION) :]:
+            yield Violation(
                 "refused_below_the_rate",
                 (line.where,),
                 f"{user} had a request rejected while sending only 30 requests/s, below the limit",

@@ -16,8 +16,8 @@ from scenarios.aggregation.token_bucket_burst.bucket import BucketConfig
 if TYPE_CHECKING:
     from cluster.backends.redis.client import RedisClient  # imported lazily: it takes about 250 ms to load
 
-# ARGV: capacity, ms per token, current time in ms or 'TIME', tokens to take. Returns the level before taking, as a
-# string because Redis truncates Lua numbers to integers.
+# ARGV: capacity, ms per token, current time in ms or 'TIME', tokens to take. Returns the token count before taking, as
+# a string because Redis truncates Lua numbers to integers.
 TAKE_TOKENS_SCRIPT = """
 local capacity, token_ms, now = tonumber(ARGV[1]), tonumber(ARGV[2]), tonumber(ARGV[3])
 if not now then
@@ -39,24 +39,33 @@ class RedisBuckets:
     """One token bucket per user in Redis. `uses_server_clock` returns whether to refill by the Redis clock."""
 
     def __init__(
-        self, redis: RedisClient, prefix: str, config: Callable[[], BucketConfig], uses_server_clock: Callable[[], bool]
+        self,
+        redis: RedisClient,
+        prefix: str,
+        get_config: Callable[[], BucketConfig],
+        uses_server_clock: Callable[[], bool],
     ) -> None:
         self._redis = redis
         self._prefix = prefix
-        self._get_config = config
+        self._get_config = get_config
         self._uses_server_clock = uses_server_clock
 
     async def admit(self, user: str, now_ms: float) -> bool:
-        return await self._take(user, now_ms, 1) >= 1
+        return await self._take_tokens(user, now_ms, 1) >= 1
 
-    async def level(self, user: str, now_ms: float) -> float:
-        return await self._take(user, now_ms, 0)
+    async def token_count(self, user: str, now_ms: float) -> float:
+        return await self._take_tokens(user, now_ms, 0)
 
-    async def _take(self, user: str, now_ms: float, tokens: int) -> float:
-        """Take `tokens` from the user's bucket if it has enough, and return the previous level."""
+    async def _take_tokens(self, user: str, now_ms: float, tokens: int) -> float:
+        """Take `tokens` from the user's bucket if it has enough, and return how many it held before."""
         config = self._get_config()
         now = "TIME" if self._uses_server_clock() else repr(now_ms)
         previous_level = await self._redis.script(
-            TAKE_TOKENS_SCRIPT, (f"{self._prefix}tb:{user}",), repr(config.capacity), repr(config.token_ms), now, tokens
+            TAKE_TOKENS_SCRIPT,
+            (f"{self._prefix}tb:{user}",),
+            repr(config.capacity),
+            repr(config.ms_per_token),
+            now,
+            tokens,
         )
         return float(previous_level)

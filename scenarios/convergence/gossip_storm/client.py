@@ -50,55 +50,55 @@ class Client:
         self._process = process
         self._nodes = node_names(process.args["nodes"])
         self._cache = SlotCache(self._nodes)
-        self._callers = {node: RpcClient(process.socket_path(node)) for node in self._nodes}
-        self._requests = self._redirected = 0
+        self._rpc_clients = {node: RpcClient(process.socket_path(node)) for node in self._nodes}
+        self._request_count = self._redirected_count = 0
 
     async def run(self) -> None:
         """Send requests until the run ends."""
         requests = self._process.args["requests"]
         first = self._process.rng.randrange(len(requests))
         for request in cycle(requests[first:] + requests[:first]):
-            self._process.tasks.create_task(self._get(request["slot"]))
+            self._process.tasks.create_task(self._request_slot(request["slot"]))
             await asyncio.sleep(self._process.args["every_ms"] / 1_000)
 
     async def trace_redirect_rate(self) -> None:
         """Trace the percentage of redirected requests in each `tell_ms` interval, forever."""
         while True:
             await asyncio.sleep(self._process.args["tell_ms"] / 1_000)
-            percent = 100 * self._redirected / self._requests if self._requests else 0.0
-            self._process.trace("redirects", percent=round(percent), asked=self._requests)
-            self._requests = self._redirected = 0
+            percent = 100 * self._redirected_count / self._request_count if self._request_count else 0.0
+            self._process.trace("redirects", percent=round(percent), asked=self._request_count)
+            self._request_count = self._redirected_count = 0
 
-    async def _get(self, slot: int) -> None:
+    async def _request_slot(self, slot: int) -> None:
         """Request a slot, following redirects, and record the outcome in the history."""
         history = self._process.history
         hops = 0
         index = history.invoke("get", {"slot": slot})
-        node = self._cache.node_of(slot)
-        self._requests += 1
-        while (response := await self._call(node, "get", slot=slot)) is None or response.status != OK:
+        node = self._cache.node_for_slot(slot)
+        self._request_count += 1
+        while (response := await self._call_node(node, "get", slot=slot)) is None or response.status != OK:
             if hops == MAX_REDIRECTS:
                 history.fail(index, "get", {"slot": slot, "hops": hops})
                 return
             hops += 1
             if response is None:  # the node may be restarting
                 await asyncio.sleep(_BACKOFF_S)
-            await self._refresh()
+            await self._refresh_slot_map()
             if response is not None:
-                self._redirected += hops == 1
+                self._redirected_count += hops == 1
                 self._cache.apply_redirect(slot, response.body["to"])
-            node = self._cache.node_of(slot)
+            node = self._cache.node_for_slot(slot)
         history.ok(index, "get", {"slot": slot, "node": node, "hops": hops})
 
-    async def _refresh(self) -> None:
+    async def _refresh_slot_map(self) -> None:
         """Replace the cached map with that of a random node."""
-        response = await self._call(self._process.rng.choice(self._nodes), "slots")
+        response = await self._call_node(self._process.rng.choice(self._nodes), "slots")
         if response is not None:
             self._cache.replace(response.body["owners"])
 
-    async def _call(self, node: NodeId, method: str, **args: int) -> Response | None:
+    async def _call_node(self, node: NodeId, method: str, **args: int) -> Response | None:
         """Call a node. Return None if it is unreachable or times out."""
         try:
-            return await self._callers[node].call(method, _TIMEOUT_MS, **args)
+            return await self._rpc_clients[node].call(method, _TIMEOUT_MS, **args)
         except (RequestNotSent, OutcomeUnknown):
             return None

@@ -36,22 +36,22 @@ _decoder = msgspec.msgpack.Decoder(_Datagram)
 class GossipSocket:
     """One node's gossip socket.
 
-    `on_message(sender, message)` is called for each incoming message. `lost` counts the datagrams that could not be
-    sent or decoded.
+    `on_message(sender, message)` is called for each incoming message. `lost_count` counts the datagrams that could not
+    be sent or decoded.
     """
 
     def __init__(self, directory: Path, node: NodeId, on_message: Callable[[NodeId, GossipMessage], None]) -> None:
-        self.lost = 0
+        self.lost_count = 0
         self._directory = directory
         self._node = node
         self._on_message = on_message
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self._socket.setblocking(False)
         allow_datagram_size(self._socket, DATAGRAM_BYTES_MAX)
-        path = self._path(node)
+        path = self._socket_path(node)
         path.unlink(missing_ok=True)  # a killed process leaves its socket file behind
         self._socket.bind(str(path))
-        asyncio.get_running_loop().add_reader(self._socket, self._read)
+        asyncio.get_running_loop().add_reader(self._socket, self._receive_datagrams)
 
     def send(self, messages: Iterable[tuple[NodeId, GossipMessage]]) -> None:
         """Send each message to its node. Consecutive sends of the same message are encoded once."""
@@ -61,22 +61,22 @@ class GossipSocket:
             if message is not last_encoded:
                 last_encoded = message
                 data = _encoder.encode(_Datagram(self._node, message))
-            self._send(node, data)
+            self._send_datagram(node, data)
 
-    def _send(self, to: NodeId, data: bytes) -> None:
+    def _send_datagram(self, receiver: NodeId, data: bytes) -> None:
         try:
-            self._socket.sendto(data, str(self._path(to)))
+            self._socket.sendto(data, str(self._socket_path(receiver)))
         except OSError:  # the receiver is down or its buffer is full
-            self.lost += 1
+            self.lost_count += 1
 
     def close(self) -> None:
         asyncio.get_running_loop().remove_reader(self._socket)
         self._socket.close()
 
-    def _path(self, node: NodeId) -> Path:
+    def _socket_path(self, node: NodeId) -> Path:
         return self._directory / f"{node}.gossip"
 
-    def _read(self) -> None:
+    def _receive_datagrams(self) -> None:
         for _ in range(READ_BATCH_MAX):
             try:
                 data = self._socket.recv(DATAGRAM_BYTES_MAX)
@@ -85,6 +85,6 @@ class GossipSocket:
             try:
                 datagram = _decoder.decode(data)
             except UNDECODABLE:
-                self.lost += 1
+                self.lost_count += 1
                 continue
             self._on_message(datagram.sender, datagram.message)

@@ -5,9 +5,11 @@ restart.
 
 A slot is a shard of the key space, and the slot map says which node owns each slot. During the rolling restart,
 `rollout.py` moves slots between nodes in ranges of 20. Each move has an epoch, a number that orders it among all moves.
+A claim is the pair of a range's owner and the epoch of the move that assigned the range (see `slotmap.py`).
 
 Invariants:
-- The owner of a range publishes a gossip key for that range, whose value is the epoch of the move.
+- Gossip spreads each node's own key-value pairs. The owner of a range publishes its claim as one such pair: the key
+  names the range, and the value is the epoch.
 - Nodes that are not part of a move learn of it only by gossip.
 - The slot map and the gossip state about other nodes survive a restart.
 - With `boost=on`, a node gossips to more peers for a limited time after its map changes (the fanout boost), so extra
@@ -27,18 +29,18 @@ from cluster.core.policy import GossipPolicy
 from cluster.core.types import MS, Micros, NodeId, Rng
 from scenarios.convergence.gossip_storm.slotmap import Claim, SlotMap
 
-BOOSTED_FANOUT = 6
-BOOST_MS = 3_000
-DELTA = "delta"  # the value of the `payload` setting that sends only what the receiver lacks
+BOOSTED_FANOUT = 6  # the number of peers per gossip round during a boost
+BOOST_DURATION_MS = 3_000
+DELTA_PAYLOAD = "delta"  # the value of the `payload` setting that sends only what the receiver lacks
 
-OutgoingMessages = list[tuple[NodeId, GossipMessage]]
+OutgoingMessages = list[tuple[NodeId, GossipMessage]]  # (receiver, message)
 
 
 class GossipConfig(msgspec.Struct, frozen=True):
-    """Gossip settings. `boost_us` is how long the fanout stays raised after a map change; 0 disables the boost."""
+    """Gossip settings. `boost_duration_us` is how long the fanout stays raised after a map change; 0 means never."""
 
     policy: GossipPolicy
-    boost_us: Micros = 0
+    boost_duration_us: Micros = 0
 
 
 class SavedState(msgspec.Struct, frozen=True, array_like=True):
@@ -63,18 +65,18 @@ def build_gossip_config(settings: Mapping[str, str], scale: float) -> GossipConf
         fanout=int(settings["fanout"]),
         heartbeats=False,  # this incident has no failure detection
         pull=settings["pull"] == "on",
-        random_entries=0 if payload == DELTA else int(payload),
+        random_entries=0 if payload == DELTA_PAYLOAD else int(payload),
     )
-    return GossipConfig(policy, round(BOOST_MS * MS * scale) if settings["boost"] == "on" else 0)
+    return GossipConfig(policy, round(BOOST_DURATION_MS * MS * scale) if settings["boost"] == "on" else 0)
 
 
 class Member:
-    """A node's slot map and gossip state. It starts in generation `saved.generation + 1`."""
+    """A node's slot map and gossip state. Creating it counts as one more start of the node (see `SavedState`)."""
 
     def __init__(
         self, node: NodeId, nodes: tuple[NodeId, ...], saved: SavedState, config: GossipConfig, rng: Rng
     ) -> None:
-        self.slots = SlotMap(saved.claims)
+        self.slot_map = SlotMap(saved.claims)
         self._node = node
         self._generation = saved.generation + 1
         self._config = config
@@ -89,9 +91,9 @@ class Member:
 
     def state_to_save(self) -> SavedState:
         """Return the state that must survive a restart."""
-        return SavedState(self._generation, self.slots.claims, self._gossip.peer_states())
+        return SavedState(self._generation, self.slot_map.claims, self._gossip.peer_states())
 
-    def deadline(self) -> Micros:
+    def next_tick_us(self) -> Micros:
         """Return the time at which `tick` must be called next."""
         return self._gossip.deadline()
 
@@ -106,42 +108,42 @@ class Member:
         if self._boosted_until and now >= self._boosted_until:
             self._boosted_until = 0
             self._gossip.retune(self._config.policy)
-        return self._step(Tick(), now)[0]
+        return self._step_gossip(Tick(), now)[0]
 
     def receive(self, sender: NodeId, message: GossipMessage, now: Micros) -> tuple[OutgoingMessages, bool]:
         """Handle a gossip message. Return the messages to send and whether the slot map changed."""
-        return self._step(GossipReceived(sender, message), now)
+        return self._step_gossip(GossipReceived(sender, message), now)
 
-    def assign(self, range_: int, claim: Claim, now: Micros) -> bool:
+    def assign_range(self, range_number: int, claim: Claim, now: Micros) -> bool:
         """Assign a range to the owner in `claim`, as the rolling restart requests. Return whether the map changed."""
-        changed = self.slots.apply_claim(range_, claim)
+        changed = self.slot_map.apply_claim(range_number, claim)
         if changed:
-            self._boost(now)
+            self._boost_fanout(now)
             if claim.owner == self._node:
-                self._step(SetKey(_range_key(range_), str(claim.epoch)), now)
+                self._step_gossip(SetKey(_range_key(range_number), str(claim.epoch)), now)
         return changed
 
-    def _step(self, input: GossipInput, now: Micros) -> tuple[OutgoingMessages, bool]:
+    def _step_gossip(self, gossip_input: GossipInput, now: Micros) -> tuple[OutgoingMessages, bool]:
         """Pass an input to the gossip protocol. Return the messages to send and whether the slot map changed."""
-        ready: GossipReady = self._gossip.step(input, now)
+        ready: GossipReady = self._gossip.step(gossip_input, now)
         changed = [
-            self.slots.apply_claim(*_parse_claim(update.key, update.text, update.origin)) for update in ready.learned
+            self.slot_map.apply_claim(*_parse_claim(update.key, update.text, update.origin)) for update in ready.learned
         ]
         if any(changed):
-            self._boost(now)
+            self._boost_fanout(now)
         return ready.sends, any(changed)
 
-    def _boost(self, now: Micros) -> None:
-        """Raise the fanout for `boost_us`, or extend a boost that is already active."""
-        if self._config.boost_us:
+    def _boost_fanout(self, now: Micros) -> None:
+        """Raise the fanout for `boost_duration_us`, or extend a boost that is already active."""
+        if self._config.boost_duration_us:
             if not self._boosted_until:
                 fanout = max(BOOSTED_FANOUT, self._config.policy.fanout)
                 self._gossip.retune(msgspec.structs.replace(self._config.policy, fanout=fanout))
-            self._boosted_until = now + self._config.boost_us
+            self._boosted_until = now + self._config.boost_duration_us
 
 
-def _range_key(range_: int) -> str:
-    return f"{RUMOUR}/{range_}"
+def _range_key(range_number: int) -> str:
+    return f"{RUMOUR}/{range_number}"
 
 
 def _parse_claim(key: str, epoch: str, owner: NodeId) -> tuple[int, Claim]:

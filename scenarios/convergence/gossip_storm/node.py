@@ -41,8 +41,9 @@ from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, serve
 from scenarios.record_writer import write_atomically
 
-MOVED = 301
+MOVED = 301  # the RPC status of a redirect
 STATS_INTERVAL_SECONDS = 4
+# the settings that can change between rounds
 GOSSIP_SETTINGS = ("fanout", "boost", "payload", "interval_ms", "pull")
 
 
@@ -66,11 +67,13 @@ def node_names(count: int) -> tuple[NodeId, ...]:
 async def main(process: Process) -> None:
     node = Node(process)
     await serve(
-        process.socket_path(process.name), {"get": node.get, "slots": node.slots, "assign": node.assign}, process.tasks
+        process.socket_path(process.name),
+        {"get": node.serve_slot, "slots": node.report_slot_map, "assign": node.assign_range},
+        process.tasks,
     )
-    process.tasks.create_task(node.gossip())
+    process.tasks.create_task(node.gossip_forever())
     process.tasks.create_task(node.trace_gossip_stats())
-    with closing(node.datagrams):
+    with closing(node.gossip_socket):
         await process.serve_forever()
 
 
@@ -86,19 +89,19 @@ class Node:
         )
         self._config = self._current_config()
         self._member = Member(process.name, nodes, saved, self._config, process.rng)
-        self._save()
+        self._save_state()
         self._messages_received = 0
         self._messages_with_updates = 0
-        self.datagrams = GossipSocket(process.work_dir, process.name, self._on_gossip)
+        self.gossip_socket = GossipSocket(process.work_dir, process.name, self._on_gossip)
 
-    async def gossip(self) -> None:
+    async def gossip_forever(self) -> None:
         """Run gossip rounds forever, applying setting changes between rounds."""
         while True:
-            await asyncio.sleep(max(0, self._member.deadline() - now_us()) / 1e6)
+            await asyncio.sleep(max(0, self._member.next_tick_us() - now_us()) / 1e6)
             if (config := self._current_config()) != self._config:
                 self._config = config
                 self._member.reconfigure(config)
-            self.datagrams.send(self._member.tick(now_us()))
+            self.gossip_socket.send(self._member.tick(now_us()))
 
     async def trace_gossip_stats(self) -> None:
         """Periodically trace how many gossip messages arrived, and how many of them changed the slot map."""
@@ -110,19 +113,19 @@ class Node:
             self._messages_received = 0
             self._messages_with_updates = 0
 
-    async def get(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def serve_slot(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Serve a slot that this node owns, or redirect the client to the owner in this node's map."""
-        owner = self._member.slots.owner_of(args["slot"])
+        owner = self._member.slot_map.owner_of(args["slot"])
         return (OK, {}) if owner == self._process.name else (MOVED, {"to": owner})
 
-    async def slots(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def report_slot_map(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Return this node's slot map, as the owner of each range."""
-        return OK, {"owners": self._member.slots.owners}
+        return OK, {"owners": self._member.slot_map.owners}
 
-    async def assign(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def assign_range(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Apply a slot move from the rollout."""
-        if self._member.assign(args["range"], Claim(args["epoch"], args["owner"]), now_us()):
-            self._save()
+        if self._member.assign_range(args["range"], Claim(args["epoch"], args["owner"]), now_us()):
+            self._save_state()
         return OK, {}
 
     def _on_gossip(self, sender: NodeId, message: GossipMessage) -> None:
@@ -130,10 +133,10 @@ class Node:
         self._messages_received += 1
         if changed:
             self._messages_with_updates += 1
-            self._save()
-        self.datagrams.send(sends)
+            self._save_state()
+        self.gossip_socket.send(sends)
 
-    def _save(self) -> None:
+    def _save_state(self) -> None:
         """Write the node's state to disk atomically."""
         write_atomically(
             state_path(self._process.work_dir, self._process.name), msgspec.msgpack.encode(self._member.state_to_save())

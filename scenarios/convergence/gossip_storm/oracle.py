@@ -24,9 +24,9 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
+from scenarios.records import Line, OracleResult, Records, RunParams, Violation
 
-ROLLOUT = "rollout"
+ROLLOUT_PROCESS = "rollout"
 NODES = tuple(f"n{number}" for number in range(1, 51))
 CLIENTS = ("c1", "c2", "c3", "c4")
 CONVERGENCE_DEADLINE_MS = 2_000
@@ -35,19 +35,19 @@ MAX_REDIRECTED_FRACTION = 0.01  # share of one second's requests; clients notice
 
 
 class MapSample(msgspec.Struct):
-    """The slot maps of all nodes at one point in time."""
+    """The "map" records of all nodes at one point in time."""
 
-    at_ns: int
-    maps: dict[str, Line]
+    sampled_ns: int
+    map_by_node: dict[str, Line]
 
     def stale_maps(self, actual_owners: list[str]) -> list[Line]:
-        """Return the maps that differ from the actual owners."""
-        return [line for line in self.maps.values() if line["owners"].split() != actual_owners]
+        """Return the records whose map differs from `actual_owners`, the true owner of each range."""
+        return [line for line in self.map_by_node.values() if line["owners"].split() != actual_owners]
 
 
 def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that all slot maps converged in time after the last slot move."""
-    ledger = records.ledger(ROLLOUT)
+    ledger = records.ledger(ROLLOUT_PROCESS)
     moves = [line for line in ledger if line["kind"] == "moved"]
     maps = [line for line in ledger if line["kind"] == "map"]
     owners = list(NODES)
@@ -55,24 +55,24 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         owners[move["range"]] = move["owner"]
     second_ns = 1e9 * params.scale
     last_move_ns = max((line["mono_ns"] for line in moves), default=0)
-    samples = [sample for sample in _group_samples(maps) if sample.at_ns > last_move_ns > 0]
+    samples = [sample for sample in _group_samples(maps) if sample.sampled_ns > last_move_ns > 0]
     converged_sample = next(
-        (sample for sample in samples if len(sample.maps) == len(NODES) and not sample.stale_maps(owners)), None
+        (sample for sample in samples if len(sample.map_by_node) == len(NODES) and not sample.stale_maps(owners)), None
     )
     end_ns = (
-        converged_sample.at_ns
+        converged_sample.sampled_ns
         if converged_sample is not None
-        else max((sample.at_ns for sample in samples), default=last_move_ns)
+        else max((sample.sampled_ns for sample in samples), default=last_move_ns)
     )
     overdue = [
-        _stale_map_evidence(sample, owners, second)
+        _build_stale_map_violation(sample, owners, second)
         for second, sample in _overdue_seconds(samples, last_move_ns, end_ns, second_ns)
     ]
     if overdue:
         overdue[-1] = msgspec.structs.replace(overdue[-1], subjects=_last_stale_nodes(samples, owners))
     history = [line for client in CLIENTS for line in records.history(client)]
     deadline_ns = last_move_ns + CONVERGENCE_DEADLINE_MS * 1e6 * params.scale
-    lost_requests = list(_lost_requests(history, deadline_ns))
+    lost_requests = list(_find_unserved_requests(history, deadline_ns))
     sample_keys = [(line["look"], line["node"]) for line in maps]
     return OracleResult(
         (*overdue, *lost_requests),
@@ -94,52 +94,56 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     )
 
 
-def _group_samples(maps: Iterable[Line]) -> list[MapSample]:
+def _group_samples(map_records: Iterable[Line]) -> list[MapSample]:
     """Group map records into samples, in chronological order."""
     samples: dict[int, MapSample] = {}
-    for line in maps:
-        samples.setdefault(line["look"], MapSample(line["mono_ns"], {})).maps[line["node"]] = line
+    for line in map_records:
+        samples.setdefault(line["look"], MapSample(line["mono_ns"], {})).map_by_node[line["node"]] = line
     return [samples[number] for number in sorted(samples)]
 
 
 def _overdue_seconds(
     samples: list[MapSample], last_move_ns: int, end_ns: int, second_ns: float
 ) -> Iterator[tuple[int, MapSample]]:
-    """Yield (1, sample), (2, sample), … for each second past the deadline, with the latest sample at its start."""
+    """Yield one item for each second between the convergence deadline and `end_ns`.
+
+    An item is the second's number, counted from 1, and the latest sample at the start of that second. `second_ns` is
+    the length of a second at the run's time scale.
+    """
     allowed_ns = CONVERGENCE_DEADLINE_MS * second_ns / 1_000
     second = 0
     while last_move_ns + allowed_ns + second * second_ns < end_ns:
         due_ns = last_move_ns + allowed_ns + second * second_ns
         second += 1
-        yield second, [sample for sample in samples if sample.at_ns <= due_ns or sample is samples[0]][-1]
+        yield second, [sample for sample in samples if sample.sampled_ns <= due_ns or sample is samples[0]][-1]
 
 
-def _stale_map_evidence(sample: MapSample, owners: list[str], second: int) -> Evidence:
-    stale = sample.stale_maps(owners)
-    count = len(stale) + len(NODES) - len(sample.maps)
+def _build_stale_map_violation(sample: MapSample, actual_owners: list[str], overdue_second: int) -> Violation:
+    stale = sample.stale_maps(actual_owners)
+    count = len(stale) + len(NODES) - len(sample.map_by_node)
     summary = f"{count} of {len(NODES)} slot maps {'is' if count == 1 else 'are'} stale or missing"
-    return Evidence(
+    return Violation(
         "old_maps",
         tuple(line.where for line in stale[:3]),
-        f"{summary} during second {second} after the convergence deadline",
+        f"{summary} during second {overdue_second} after the convergence deadline",
         subjects=(),
     )
 
 
-def _last_stale_nodes(samples: list[MapSample], owners: list[str]) -> tuple[str, ...]:
+def _last_stale_nodes(samples: list[MapSample], actual_owners: list[str]) -> tuple[str, ...]:
     """Return the nodes whose maps stayed stale the longest."""
-    stale = next(filter(None, (sample.stale_maps(owners) for sample in reversed(samples))), list[Line]())
+    stale = next(filter(None, (sample.stale_maps(actual_owners) for sample in reversed(samples))), list[Line]())
     return tuple(line["node"] for line in stale)
 
 
-def _lost_requests(history: Iterable[Line], from_ns: float) -> Iterator[Evidence]:
-    """Yield a violation for each request that began after `from_ns` and found no owner."""
+def _find_unserved_requests(history: Iterable[Line], deadline_ns: float) -> Iterator[Violation]:
+    """Yield a violation for each request that began after `deadline_ns` and found no owner."""
     invoked_ns = dict[tuple[str, int], int]()
     for line in history:
         if line["type"] == "invoke":
             invoked_ns[line["process"], line["index"]] = line["time"]
-        elif line["type"] == "fail" and invoked_ns.get((line["process"], line["index"]), 0) > from_ns > 0:
-            yield Evidence(
+        elif line["type"] == "fail" and invoked_ns.get((line["process"], line["index"]), 0) > deadline_ns > 0:
+            yield Violation(
                 "lost_request",
                 (line.where,),
                 f"no owner found for slot {line['value']['slot']} after {line['value']['hops']} hops",

@@ -15,12 +15,12 @@ from typing import Any
 
 from scenarios.metamorphic import MetamorphicCase
 
-SLOTS = 1_000
-REQUESTS = 500
+SLOT_COUNT = 1_000
+REQUEST_COUNT = 500
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    return [{"slot": slot} for slot in rng.sample(range(SLOTS), REQUESTS)]
+    return [{"slot": slot} for slot in rng.sample(range(SLOT_COUNT), REQUEST_COUNT)]
 
 
 # Each case starts from the broken variant, or from the fixed one with base="canonical".

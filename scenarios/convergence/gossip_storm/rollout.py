@@ -59,7 +59,7 @@ class Rollout:
         self._in_progress = True
 
     async def restart_nodes(self) -> None:
-        """Move each node's ranges away, then emit the trace event that triggers its restart."""
+        """Move each node's ranges away, then emit the trace event on which the incident's fault restarts that node."""
         args = self._process.args
         await asyncio.sleep(args["first_ms"] / 1_000)
         epochs = count(1)
@@ -69,22 +69,24 @@ class Rollout:
                 restart_interval.create_task(asyncio.sleep(args["every_ms"] / 1_000))
                 for range_, owner in enumerate(self._actual_map.owners):
                     if owner == node:
-                        await self._move(range_, Claim(next(epochs), last_restarted), node)
+                        await self._move_range(range_, Claim(next(epochs), last_restarted), node)
                 self._process.trace("restart", node=node)
             last_restarted = node
         # A baseline run without restarts lasts just as long.
         await asyncio.sleep((len(self._nodes) - args["restarts"]) * args["every_ms"] / 1_000)
         self._in_progress = False
 
-    async def _move(self, range_: int, claim: Claim, previous_owner: NodeId) -> None:
+    async def _move_range(self, range_number: int, new_claim: Claim, previous_owner: NodeId) -> None:
         """Move a range and record the move. The new owner is updated first, so that the range is always served."""
-        for node in (claim.owner, previous_owner):
+        for node in (new_claim.owner, previous_owner):
             caller = RpcClient(self._process.socket_path(node))
-            await caller.call_until_answered("assign", range=range_, epoch=claim.epoch, owner=claim.owner)
+            await caller.call_until_answered("assign", range=range_number, epoch=new_claim.epoch, owner=new_claim.owner)
             caller.close()
-        self._actual_map.apply_claim(range_, claim)
-        self._moved_ns[range_] = now_ns()
-        await self._ledger.append("moved", range=range_, epoch=claim.epoch, owner=claim.owner, before=previous_owner)
+        self._actual_map.apply_claim(range_number, new_claim)
+        self._moved_ns[range_number] = now_ns()
+        await self._ledger.append(
+            "moved", range=range_number, epoch=new_claim.epoch, owner=new_claim.owner, before=previous_owner
+        )
 
     async def sample_maps(self) -> None:
         """Sample the maps until all are correct after the rollout, or `at_most_ms` has passed."""
@@ -92,12 +94,12 @@ class Rollout:
         for sample in count():
             await asyncio.sleep(args["look_ms"] / 1_000)
             in_progress = self._in_progress  # read first, because a move may happen while the sample is being recorded
-            correct_maps = await self._read_maps(sample)
+            correct_maps = await self._record_maps(sample)
             waited_ms = (now_ns() - max(self._moved_ns)) / 1e6
             if not in_progress and (correct_maps == len(self._nodes) or waited_ms > args["at_most_ms"]):
                 return
 
-    async def _read_maps(self, sample: int) -> int:
+    async def _record_maps(self, sample_number: int) -> int:
         """Record every node's map and return the number of correct maps."""
         actual = self._actual_map.owners
         last_move_ns = max(self._moved_ns)
@@ -117,14 +119,14 @@ class Rollout:
                 owners = " ".join(claim.owner for claim in claims)
                 appends.create_task(
                     self._ledger.append(
-                        "map", look=sample, node=node, owners=owners, knows=len(actual) - len(stale_ranges)
+                        "map", look=sample_number, node=node, owners=owners, knows=len(actual) - len(stale_ranges)
                     )
                 )
             if last_move_ns:
                 since_s = round((now_ns() - last_move_ns) / 1e9, 1)
                 appends.create_task(
                     self._ledger.append(
-                        "looked", look=sample, right=correct_maps, rolling=self._in_progress, since_s=since_s
+                        "looked", look=sample_number, right=correct_maps, rolling=self._in_progress, since_s=since_s
                     )
                 )
         self._trace_lag(
@@ -132,12 +134,13 @@ class Rollout:
         )
         return correct_maps
 
-    def _trace_lag(self, moved_ns: list[int], last_move_ns: int) -> None:
+    def _trace_lag(self, stale_range_moved_ns: list[int], last_move_ns: int) -> None:
         """Trace the convergence lag: the age of the oldest move that has not reached every node.
 
-        A range whose first move is still in progress has no timestamp yet and is ignored.
+        `stale_range_moved_ns` has the time of the last move of each range that some map has wrong. The time is 0, and
+        is ignored, while the range's first move is still in progress.
         """
         if last_move_ns and self._process.setting("sli") == "on":
             now = now_ns()
-            behind_s = (now - min(filter(None, moved_ns), default=now)) / 1e9
+            behind_s = (now - min(filter(None, stale_range_moved_ns), default=now)) / 1e9
             self._process.trace("sli", behind_s=round(behind_s, 2))

@@ -19,7 +19,7 @@ from collections.abc import Iterable
 
 import msgspec
 
-SLOTS_PER_RANGE = 20  # slots per range; a range always moves as a whole
+SLOTS_PER_RANGE = 20  # a range always moves as a whole
 
 
 class Claim(msgspec.Struct, frozen=True, array_like=True, order=True):
@@ -41,13 +41,14 @@ class SlotMap:
 
     @property
     def owners(self) -> tuple[str, ...]:
+        """The owner of each range, indexed by range number."""
         return tuple(claim.owner for claim in self._claims)
 
-    def apply_claim(self, range_: int, claim: Claim) -> bool:
+    def apply_claim(self, range_number: int, claim: Claim) -> bool:
         """Apply a claim and return whether it changed the map. Older claims and unknown ranges are ignored."""
-        if not 0 <= range_ < len(self._claims) or claim <= self._claims[range_]:
+        if not 0 <= range_number < len(self._claims) or claim <= self._claims[range_number]:
             return False
-        self._claims[range_] = claim
+        self._claims[range_number] = claim
         return True
 
     def owner_of(self, slot: int) -> str:
@@ -57,17 +58,17 @@ class SlotMap:
 class SlotCache:
     """A client's routing table: the node to try first for each slot."""
 
-    def __init__(self, owners: Iterable[str]) -> None:
+    def __init__(self, range_owners: Iterable[str]) -> None:
         self._nodes: list[str] = []
-        self.replace(owners)
+        self.replace(range_owners)
 
-    def node_of(self, slot: int) -> str:
+    def node_for_slot(self, slot: int) -> str:
         return self._nodes[slot]
 
     def apply_redirect(self, slot: int, owner: str) -> None:
         """Apply a MOVED redirect for one slot."""
         self._nodes[slot] = owner
 
-    def replace(self, owners: Iterable[str]) -> None:
+    def replace(self, range_owners: Iterable[str]) -> None:
         """Replace the cache with a node's map, even if that map is older."""
-        self._nodes = [owner for owner in owners for _ in range(SLOTS_PER_RANGE)]
+        self._nodes = [owner for owner in range_owners for _ in range(SLOTS_PER_RANGE)]

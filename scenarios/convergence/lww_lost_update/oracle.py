@@ -24,7 +24,7 @@ from collections.abc import Iterator, Mapping
 
 import msgspec
 
-from scenarios.records import Evidence, Line, OracleResult, Records, RunParams, first_dump_ns
+from scenarios.records import Line, OracleResult, Records, RunParams, Violation, first_dump_ns
 
 REGIONS = ("europe", "america")
 NODE_COUNT = 6
@@ -40,8 +40,8 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         [line for line in records.ledger(name) if line["kind"] == "held"] for name in ("noon", "night")
     )
     lost = [
-        *_lost_writes(updates, first_dump, 1, "lost_field"),
-        *_lost_writes({"europe": updates["europe"]}, second_dump, 2, "lost_later_write"),
+        *_find_lost_writes(updates, first_dump, 1, "lost_field"),
+        *_find_lost_writes({"europe": updates["europe"]}, second_dump, 2, "lost_later_write"),
     ]
     concurrent = _count_concurrent_updates(updates, CONCURRENCY_WINDOW_MS * params.scale * 1e6)
     later_updates = sum(_is_in_round(line, "ok", 2) for line in updates["europe"])
@@ -59,10 +59,10 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     finished = {
         "the data on every replica was recorded after each round of updates": {len(first_dump), len(second_dump)}
         == {NODE_COUNT},
-        "all writes were acknowledged before the replicas' data was recorded": _acked_before_dump(
+        "all writes were acknowledged before the replicas' data was recorded": _were_acked_before_dump(
             updates, first_dump, 1
         )
-        and _acked_before_dump(updates, second_dump, 2),
+        and _were_acked_before_dump(updates, second_dump, 2),
     }
     lost_fields = sum(evidence.rule == "lost_field" for evidence in lost)
     conflicts = sum(len(records.trace(f"db{i}", "store.cell.hidden")) for i in range(1, NODE_COUNT + 1))
@@ -74,22 +74,25 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     return OracleResult(tuple(lost), coverage, metrics, finished=finished)
 
 
-def _is_in_round(line: Line, kind: str, round_: int) -> bool:
-    return bool(line["type"] == kind and line["value"]["round"] == round_)
+def _is_in_round(line: Line, record_type: str, round_number: int) -> bool:
+    return bool(line["type"] == record_type and line["value"]["round"] == round_number)
 
 
-def _lost_writes(updates: Mapping[str, list[Line]], dumps: list[Line], round_: int, rule: str) -> Iterator[Evidence]:
+def _find_lost_writes(
+    updates_by_region: Mapping[str, list[Line]], dumps: list[Line], round_number: int, rule: str
+) -> Iterator[Violation]:
     """Yield a violation for each acknowledged write of a round whose value is not in the dumps.
 
-    `updates` must contain only the last write of the round to each field, because an overwritten value looks lost.
+    `updates_by_region` must contain only the last write of the round to each field, because an overwritten value looks
+    lost.
     """
     stored = _stored_profiles(dumps)
     dump_ns = first_dump_ns(dumps)
     for line in (
         line
-        for lines in updates.values()
+        for lines in updates_by_region.values()
         for line in lines
-        if _is_in_round(line, "ok", round_) and line["time"] < dump_ns
+        if _is_in_round(line, "ok", round_number) and line["time"] < dump_ns
     ):
         user = line["value"]["user"]
         field = line["value"]["field"]
@@ -97,7 +100,7 @@ def _lost_writes(updates: Mapping[str, list[Line]], dumps: list[Line], round_: i
         current = stored.get(user, {}).get(field)
         if current != value:
             where = (line.where, *(dump.where for dump in dumps[:1]))
-            yield Evidence(
+            yield Violation(
                 rule,
                 where,
                 f"{user}: {field} {value} was acknowledged but "
@@ -106,16 +109,19 @@ def _lost_writes(updates: Mapping[str, list[Line]], dumps: list[Line], round_: i
             )
 
 
-def _acked_before_dump(updates: Mapping[str, list[Line]], dumps: list[Line], round_: int) -> bool:
+def _were_acked_before_dump(updates_by_region: Mapping[str, list[Line]], dumps: list[Line], round_number: int) -> bool:
     """Return whether all of a round's acknowledgments arrived before the disks were read."""
     dump_ns = first_dump_ns(dumps)
     return all(
-        line["time"] < dump_ns for lines in updates.values() for line in lines if _is_in_round(line, "ok", round_)
+        line["time"] < dump_ns
+        for lines in updates_by_region.values()
+        for line in lines
+        if _is_in_round(line, "ok", round_number)
     )
 
 
 def _stored_profiles(dumps: list[Line]) -> dict[str, dict[str, str]]:
-    """Return each user's fields, using the newest cell of each column on any replica."""
+    """Return each user's profile fields, taking the newest value of each column from any replica's dump."""
     newest: dict[tuple[str, str], tuple[int, str]] = {}
     for dump in dumps:
         for user, column, stamp, value in dump["cells"]:
@@ -130,10 +136,10 @@ def _stored_profiles(dumps: list[Line]) -> dict[str, dict[str, str]]:
     return profiles
 
 
-def _count_concurrent_updates(updates: Mapping[str, list[Line]], within_ns: float) -> int:
+def _count_concurrent_updates(updates_by_region: Mapping[str, list[Line]], within_ns: float) -> int:
     """Count the profiles that both regions updated within `within_ns` of each other."""
     times = [
-        {line["value"]["user"]: line["time"] for line in updates[region] if _is_in_round(line, "invoke", 1)}
+        {line["value"]["user"]: line["time"] for line in updates_by_region[region] if _is_in_round(line, "invoke", 1)}
         for region in REGIONS
     ]
     return sum(abs(time_ns - times[1][user]) < within_ns for user, time_ns in times[0].items() if user in times[1])

@@ -6,7 +6,7 @@ With `row` granularity (broken), an update reads the profile, changes one field 
 `column` granularity (fixed), it writes only that field.
 
 The last-write-wins store has no compare-and-set, so conditional updates use the run's Raft store. Each cell (one column
-of one profile) has a `Register` there, which holds the cell's latest conditional update. An update has two steps:
+of one profile) has a `CasRegister` there, which holds the cell's latest conditional update. An update has two steps:
 
 1. Replace the register. This succeeds only if the register is unchanged since it was read.
 2. Write the cell, with a timestamp greater than the cell's previous one.
@@ -22,36 +22,39 @@ from cluster.core.ringstore.consistency import LOCAL_QUORUM, QUORUM
 from cluster.core.ringstore.messages import Reply
 from scenarios.kit.store import RingStoreClient
 
-ROW = "row"
-COLUMN = "column"
+ROW_GRANULARITY = "row"
+COLUMN_GRANULARITY = "column"
 PROFILE_COLUMN = "profile"  # the column that holds the whole profile as JSON
 TIMEOUT_MS = 2_000.0
 
 
-class Register(msgspec.Struct, frozen=True, array_like=True):
-    """The latest conditional update of a cell, as stored in the Raft store. `stamp` is its timestamp."""
+class CasRegister(msgspec.Struct, frozen=True, array_like=True):
+    """The latest conditional (compare-and-set) update of a cell, as stored in the Raft store."""
 
-    stamp: int
+    timestamp: int
     value: str
 
 
-class Profiles:
-    """Profile access through one coordinator node. `kv` is None in runs without conditional updates."""
+class ProfileStore:
+    """Reads and updates profiles through one coordinator node of the last-write-wins `store`.
 
-    def __init__(self, store: RingStoreClient, node: str, kv: Kv | None) -> None:
+    `kv` is the Raft store, or None in runs without conditional updates. `granularity` is "row" or "column".
+    """
+
+    def __init__(self, store: RingStoreClient, coordinator: str, kv: Kv | None) -> None:
         self._store = store
-        self._node = node
+        self._node = coordinator
         self._kv = kv
 
-    async def read(self, user: str, field: str, granularity: str) -> str:
+    async def read_field(self, user: str, field: str, granularity: str) -> str:
         """Return the field's value, or "" if it is not set."""
-        return _field_value(await self._read(user, LOCAL_QUORUM), field, granularity)
+        return _field_value(await self._read_cells(user, LOCAL_QUORUM), field, granularity)
 
-    async def update(self, user: str, field: str, value: str, granularity: str, *, conditional: bool) -> Reply:
+    async def update_field(self, user: str, field: str, value: str, granularity: str, *, conditional: bool) -> Reply:
         """Update a field, retrying until the store acknowledges the write."""
         if conditional:
             return await self._compare_and_set(user, field, value, granularity)
-        cells = await self._read(user, LOCAL_QUORUM)
+        cells = await self._read_cells(user, LOCAL_QUORUM)
         column, text = _encode_update(cells, field, value, granularity)
         return await self._write_cell(
             user, column, Cell(self._store.next_timestamp(), text, _timestamp_of(cells, column))
@@ -64,22 +67,22 @@ class Profiles:
         """
         assert self._kv is not None
         while True:
-            cells = await self._read(user, QUORUM)
+            cells = await self._read_cells(user, QUORUM)
             column, text = _encode_update(cells, field, value, granularity)
             key = f"cas/{user}/{column}"
             entry = await self._kv.get(key)
-            register = None if entry is None else msgspec.json.decode(entry.value, type=Register)
-            if register is not None and register.stamp > _timestamp_of(cells, column):
-                await self._write_cell(user, column, Cell(register.stamp, register.value))
+            register = None if entry is None else msgspec.json.decode(entry.value, type=CasRegister)
+            if register is not None and register.timestamp > _timestamp_of(cells, column):
+                await self._write_cell(user, column, Cell(register.timestamp, register.value))
                 continue
             stamp = self._store.next_timestamp(after=_timestamp_of(cells, column))
             unchanged = Compare(key, "mod", "=", 0 if entry is None else entry.mod_revision)
-            write_register = Put(key, msgspec.json.encode(Register(stamp, text)).decode())
+            write_register = Put(key, msgspec.json.encode(CasRegister(stamp, text)).decode())
             if (await self._kv.txn((unchanged,), (write_register,))).succeeded:
                 return await self._write_cell(user, column, Cell(stamp, text, _timestamp_of(cells, column)))
 
-    async def _read(self, user: str, level: str) -> dict[str, Cell]:
-        while (reply := await self._store.read(self._node, user, level, TIMEOUT_MS)).outcome != "ok":
+    async def _read_cells(self, user: str, consistency_level: str) -> dict[str, Cell]:
+        while (reply := await self._store.read(self._node, user, consistency_level, TIMEOUT_MS)).outcome != "ok":
             await self._store.back_off()
         return reply.cells
 
@@ -98,18 +101,18 @@ class Profiles:
 
 def _encode_update(cells: dict[str, Cell], field: str, value: str, granularity: str) -> tuple[str, str]:
     """Return the column and value to write for a field update at the given granularity."""
-    if granularity == COLUMN:
+    if granularity == COLUMN_GRANULARITY:
         return field, value
-    return PROFILE_COLUMN, msgspec.json.encode({**_row_fields(cells), field: value}).decode()
+    return PROFILE_COLUMN, msgspec.json.encode({**_decode_profile(cells), field: value}).decode()
 
 
 def _field_value(cells: dict[str, Cell], field: str, granularity: str) -> str:
-    if granularity == ROW:
-        return _row_fields(cells).get(field, "")
+    if granularity == ROW_GRANULARITY:
+        return _decode_profile(cells).get(field, "")
     return cells[field].value or "" if field in cells else ""
 
 
-def _row_fields(cells: dict[str, Cell]) -> dict[str, str]:
+def _decode_profile(cells: dict[str, Cell]) -> dict[str, str]:
     return (
         msgspec.json.decode(cells[PROFILE_COLUMN].value or "{}", type=dict[str, str]) if PROFILE_COLUMN in cells else {}
     )

@@ -26,13 +26,13 @@ from functools import partial
 
 from cluster.core.ringstore.timestamps import NTP
 from cluster.workload.run_clock import wall_us
-from scenarios.convergence.lww_lost_update.profiles import Profiles
-from scenarios.convergence.lww_lost_update.timeserver import sync_clock
+from scenarios.convergence.lww_lost_update.profiles import ProfileStore
+from scenarios.convergence.lww_lost_update.timeserver import poll_clock_offset
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 from scenarios.kit.store import RingStoreClient
 
-BACKEND = "db"
+PROFILE_BACKEND = "db"  # the last-write-wins store
 REGISTER_BACKEND = "kv"  # the Raft backend, which holds the registers for conditional updates
 EUROPE = "eu"
 _POLL_S = 0.05
@@ -40,14 +40,14 @@ _POLL_S = 0.05
 
 async def main(process: Process) -> None:
     clock = process.setting("clock")
-    store = RingStoreClient(process, BACKEND, clock)
+    store = RingStoreClient(process, PROFILE_BACKEND, clock)
     kv = await open_kv(process, REGISTER_BACKEND) if process.setting("cas") != "none" else None
-    region = Region(process, Profiles(store, process.args["node"], kv))
+    region = Region(process, ProfileStore(store, process.args["node"], kv))
     await process.wait_for_start()
     clock_sync = None
     if clock == NTP:
         set_offset = partial(setattr, store.timestamps, "offset_us")
-        clock_sync = process.tasks.create_task(sync_clock(process, "timed", set_offset))
+        clock_sync = process.tasks.create_task(poll_clock_offset(process, "timed", set_offset))
     await region.run()
     if clock_sync is not None:
         clock_sync.cancel()
@@ -56,7 +56,7 @@ async def main(process: Process) -> None:
 class Region:
     """Runs one region's profile updates and records them in the history."""
 
-    def __init__(self, process: Process, profiles: Profiles) -> None:
+    def __init__(self, process: Process, profiles: ProfileStore) -> None:
         self._process = process
         self._profiles = profiles
         self._region: str = process.args["region"]
@@ -70,18 +70,19 @@ class Region:
                 for number, user in enumerate(args["users"]):
                     await _sleep_until(start_s + (args[start_arg] + number * args["every_ms"]) / 1_000)
                     updates.create_task(
-                        self._update_own_field(user["user"]) if round_ == 1 else self._update_email(user["user"])
+                        self._run_first_round(user["user"]) if round_ == 1 else self._run_second_round(user["user"])
                     )
                 if self._region == EUROPE:
                     await _sleep_until(start_s + args["first_look_ms" if round_ == 1 else "later_look_ms"] / 1_000)
                     for user in args["users"]:
                         updates.create_task(self._read_back(user["user"], round_))
 
-    async def _update_own_field(self, user: str) -> None:
+    async def _run_first_round(self, user: str) -> None:
+        """Update the field of a user's profile that only this region writes in round 1."""
         await self._update_field(user, self._process.args["field"], f"{self._region}-1", 1)
 
-    async def _update_email(self, user: str) -> None:
-        """Run round 2 for one user. Europe first waits until it has read America's update."""
+    async def _run_second_round(self, user: str) -> None:
+        """Update a user's email address. Europe first waits until it has read America's update."""
         if self._region == EUROPE:
             await asyncio.sleep(self._process.args["behind_ms"] / 1_000)
             await self._wait_for_email(user, "us-2")
@@ -89,28 +90,31 @@ class Region:
 
     async def _wait_for_email(self, user: str, address: str) -> None:
         while True:
-            if await self._profiles.read(user, "email", self._process.setting("granularity")) == address:
+            if await self._profiles.read_field(user, "email", self._process.setting("granularity")) == address:
                 return
             await asyncio.sleep(_POLL_S)
 
-    async def _read_back(self, user: str, round_: int) -> None:
-        """Read a profile back for the live view. The oracle uses the replica dumps instead."""
+    async def _read_back(self, user: str, round_number: int) -> None:
+        """Read a profile back, only for display in the dashboard. The oracle reads the replicas' disks instead."""
         history = self._process.history
         granularity = self._process.setting("granularity")
-        index = history.invoke("see", {"user": user, "round": round_})
+        index = history.invoke("see", {"user": user, "round": round_number})
         profile = {
-            field: await self._profiles.read(user, field, granularity) or "nothing" for field in ("email", "phone")
+            field: await self._profiles.read_field(user, field, granularity) or "nothing"
+            for field in ("email", "phone")
         }
-        history.ok(index, "see", {"user": user, "round": round_, **profile})
+        history.ok(index, "see", {"user": user, "round": round_number, **profile})
 
-    async def _update_field(self, user: str, field: str, value: str, round_: int) -> None:
+    async def _update_field(self, user: str, field: str, value: str, round_number: int) -> None:
         """Update one field of a profile and record the write in the history."""
         process = self._process
-        details = {"user": user, "field": field, "value": value, "round": round_}
+        details = {"user": user, "field": field, "value": value, "round": round_number}
         index = process.history.invoke("set", details)
         conditional = process.setting("cas") == field
         sent_us = wall_us()
-        reply = await self._profiles.update(user, field, value, process.setting("granularity"), conditional=conditional)
+        reply = await self._profiles.update_field(
+            user, field, value, process.setting("granularity"), conditional=conditional
+        )
         # For display only: how far the timestamp lies outside the real time interval of the write.
         ahead_us = max(0, reply.stamp - wall_us()) + min(0, reply.stamp - sent_us)
         process.history.ok(index, "set", {**details, "acks": list(reply.nodes), "ahead_s": round(ahead_us / 1e6, 1)})

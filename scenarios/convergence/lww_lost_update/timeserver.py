@@ -32,9 +32,9 @@ async def measure_offset_us(process: Process, server: RpcClient) -> int:
     return (sent_us + process.wall_us()) // 2 - int(response.body["wall_us"])
 
 
-async def sync_clock(process: Process, server: str, on_offset: Any) -> None:
+async def poll_clock_offset(process: Process, server_name: str, on_offset: Any) -> None:
     """Poll the server forever and pass each measured offset to the `on_offset` callback."""
-    caller = RpcClient(process.socket_path(server))
+    caller = RpcClient(process.socket_path(server_name))
     while True:
         on_offset(await measure_offset_us(process, caller))
         await asyncio.sleep(POLL_INTERVAL_S)

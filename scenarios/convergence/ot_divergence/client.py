@@ -5,15 +5,13 @@ Part of the ot-divergence incident, in which the copies of a shared document div
 Transforming an operation shifts its positions to account for a concurrent edit. An editor sends one operation at a time
 to the server (`operation_log.py`), and buffers later edits until that operation is acknowledged:
 
-| state | in flight | buffer | on local edit | on acknowledgment | on remote operation |
-|---|---|---|---|---|---|
-| synchronized | – | – | send it | | apply it |
-| awaiting | one | – | buffer it | synchronized | transform |
-| awaiting with a buffer | one | some | buffer it | send the buffer | transform |
+- With nothing in flight, a local edit is sent, and a remote operation is applied as it is.
+- With an operation in flight, a local edit is added to the buffer, and a remote operation is transformed first.
+- When the server acknowledges the operation in flight, the buffered edits are sent as the next operation.
 
 Invariants:
 - A remote operation and the pending local operations are transformed against each other before either is used. The
-  broken variant skips this step (see `Policy`).
+  broken variant skips this step (see `ClientPolicy`).
 - At most one operation is in flight, so the server always knows which of the author's operations it builds on.
 - Local echo shows an edit before the server acknowledges it. Without local echo, the text is never ahead of the
   server's and only the server transforms. An operation then carries the revision (the length of the server's log) at
@@ -25,10 +23,10 @@ from __future__ import annotations
 import msgspec
 
 from scenarios.convergence.ot_divergence.operation import NO_OP, Operation, apply, compose, transform
-from scenarios.convergence.ot_divergence.operation_log import Entry, Submission
+from scenarios.convergence.ot_divergence.operation_log import LogEntry, Submission
 
 
-class Policy(msgspec.Struct, frozen=True):
+class ClientPolicy(msgspec.Struct, frozen=True):
     """Client behavior, including the injected bugs.
 
     Attributes:
@@ -43,73 +41,76 @@ class Policy(msgspec.Struct, frozen=True):
     has_local_echo: bool = True
 
 
-class Client:
+class OtClient:
     """One editor's copy of the text, and its unacknowledged edits.
 
     Args:
         revision: The number of entries of the server's log that `text` includes.
-        sequence: The sequence number of this editor's last operation that the server has accepted.
+        last_sequence: The sequence number of this editor's last operation that the server has accepted.
     """
 
-    def __init__(self, name: str, text: str, revision: int = 0, sequence: int = 0) -> None:
+    def __init__(self, name: str, text: str, revision: int = 0, last_sequence: int = 0) -> None:
         self.name = name
         self.text = text
         self.revision = revision
-        self._sequence = sequence
+        self._sequence = last_sequence
         self._in_flight: Submission | None = None
         self._buffer: Operation = NO_OP
         self._base_revision: int | None = None  # base revision of the buffer when there is no local echo
         self._buffered_keystrokes = 0
-        self._is_leaving = False
+        self._has_unsent_finish = False
 
     @property
-    def is_sending(self) -> bool:
+    def has_operation_in_flight(self) -> bool:
         return self._in_flight is not None
 
     @property
-    def pending(self) -> int:
+    def unacked_keystroke_count(self) -> int:
         """The number of keystrokes that the server has not acknowledged."""
         return self._buffered_keystrokes + (self._in_flight.keystroke_count if self._in_flight is not None else 0)
 
     @property
-    def is_leaving(self) -> bool:
-        """Whether the user has left and the server has not been notified yet."""
-        return self._is_leaving
+    def has_unsent_finish(self) -> bool:
+        """Whether the user has finished typing and no submission has reported that to the server yet."""
+        return self._has_unsent_finish
 
     @property
-    def is_busy(self) -> bool:
+    def has_unacked_edits(self) -> bool:
         """Whether an operation is in flight or buffered."""
         return self._in_flight is not None or self._buffered_keystrokes > 0
 
-    def edit(self, operation: Operation, policy: Policy, keystroke_count: int = 1) -> None:
-        """Buffer a local edit. Without local echo, the caller must first wait until `is_busy` is False."""
-        assert policy.has_local_echo or not self.is_busy
+    def edit(self, operation: Operation, policy: ClientPolicy, keystroke_count: int = 1) -> None:
+        """Buffer a local edit. Without local echo, the caller must first wait for all acknowledgments."""
+        assert policy.has_local_echo or not self.has_unacked_edits
         if policy.has_local_echo:
             self.text = apply(self.text, operation)
         self._base_revision = None if policy.has_local_echo else self.revision
         self._buffer = compose(self._buffer, operation)
         self._buffered_keystrokes += keystroke_count
 
-    def leave(self) -> None:
+    def finish_typing(self) -> None:
         """Record that the user has finished typing."""
-        self._is_leaving = True
+        self._has_unsent_finish = True
 
-    def submit(self) -> Submission | None:
-        """Return the next submission, or None if there is nothing to send or one is already in flight."""
-        if self._in_flight is not None or not (self._buffered_keystrokes or self._is_leaving):
+    def take_submission(self) -> Submission | None:
+        """Move the buffer into flight and return it as a submission for the caller to send.
+
+        Return None if there is nothing to send, or if a submission is already in flight.
+        """
+        if self._in_flight is not None or not (self._buffered_keystrokes or self._has_unsent_finish):
             return None
         self._sequence += 1
         revision = self.revision if self._base_revision is None else self._base_revision
         self._in_flight = Submission(
-            self.name, self._sequence, revision, self._buffer, self._buffered_keystrokes, self._is_leaving
+            self.name, self._sequence, revision, self._buffer, self._buffered_keystrokes, self._has_unsent_finish
         )
         self._buffer = NO_OP
         self._base_revision = None
         self._buffered_keystrokes = 0
-        self._is_leaving = False
+        self._has_unsent_finish = False
         return self._in_flight
 
-    def receive(self, entry: Entry, policy: Policy) -> Operation:
+    def receive(self, entry: LogEntry, policy: ClientPolicy) -> Operation:
         """Apply the next entry of the server's log and return the operation that was applied to the text."""
         self.revision += 1
         if self._in_flight is not None and (entry.author, entry.sequence) == (self.name, self._in_flight.sequence):
@@ -122,14 +123,14 @@ class Client:
         self.text = apply(self.text, operation)
         return operation
 
-    def _transform_against_pending(self, operation: Operation, policy: Policy) -> Operation:
+    def _transform_against_pending(self, operation: Operation, policy: ClientPolicy) -> Operation:
         """Transform a remote operation and the pending ones against each other. The remote insert wins ties."""
         if self._in_flight is not None:
             in_flight = self._in_flight.operation
-            transformed = transform(in_flight, operation, first=not policy.uses_server_tie_break)
-            operation = transform(operation, in_flight, first=policy.uses_server_tie_break)
+            transformed = transform(in_flight, operation, wins_ties=not policy.uses_server_tie_break)
+            operation = transform(operation, in_flight, wins_ties=policy.uses_server_tie_break)
             self._in_flight = msgspec.structs.replace(self._in_flight, operation=transformed)
-        transformed = transform(self._buffer, operation, first=not policy.uses_server_tie_break)
-        operation = transform(operation, self._buffer, first=policy.uses_server_tie_break)
+        transformed = transform(self._buffer, operation, wins_ties=not policy.uses_server_tie_break)
+        operation = transform(operation, self._buffer, wins_ties=policy.uses_server_tie_break)
         self._buffer = transformed
         return operation

@@ -9,7 +9,7 @@ Broken variant (`save=last_wins`): any saved text overwrites the document. Fixed
 save is accepted only if it matches the server's text. With `topology=p2p`, the server has no current text to compare
 with.
 
-An operation is recorded in the ledger before the editors can fetch it with `follow`.
+An operation is recorded in the ledger before the editors can fetch it.
 
 Process args: `workload` (contains the initial draft).
 """
@@ -25,14 +25,20 @@ from scenarios.convergence.ot_divergence.keystrokes import active_editors, initi
 from scenarios.convergence.ot_divergence.operation_log import OperationLog, Submission
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
-from scenarios.kit.rpc import CONFLICT, OK, serve
+from scenarios.kit.rpc import CONFLICT, OK, Handler, serve
 
-Reply = tuple[int, dict[str, Any]]
+StatusAndBody = tuple[int, dict[str, Any]]
 
 
 async def main(process: Process) -> None:
     server = DocServer(process, Ledger.open(process.ledger_path, process.tasks))
-    methods = {name: getattr(server, name) for name in ("open", "submit", "follow", "save", "until_saved")}
+    methods: dict[str, Handler] = {
+        "open": server.open_document,
+        "submit": server.submit,
+        "follow": server.poll_log,
+        "save": server.save,
+        "until_saved": server.wait_until_saved,
+    }
     await serve(process.socket_path(process.name), methods, process.tasks)
     await process.serve_forever()
 
@@ -50,7 +56,7 @@ class DocServer:
         self._changed = asyncio.Condition()
         self._trace_text()
 
-    async def open(self, args: dict[str, Any]) -> Reply:
+    async def open_document(self, args: dict[str, Any]) -> StatusAndBody:
         """Return the state from which an editor starts or resumes.
 
         The response has the `text`, its `revision`, the sequence `number` of the caller's last accepted operation, and
@@ -64,8 +70,8 @@ class DocServer:
             "left": sorted(self._finished_editors),
         }
 
-    async def submit(self, args: dict[str, Any]) -> Reply:
-        """Append an editor's operation to the log and make it available to `follow`. Duplicates are ignored."""
+    async def submit(self, args: dict[str, Any]) -> StatusAndBody:
+        """Append an editor's operation to the log and make it available to all editors. Duplicates are ignored."""
         submission = msgspec.convert(args["submission"], Submission)
         entry = self._log.append(submission)
         if entry is None:
@@ -76,7 +82,7 @@ class DocServer:
         await self._ledger.append(
             "edit",
             revision=revision,
-            written_for=submission.revision,
+            written_for=submission.base_revision,
             by=entry.author,
             number=entry.sequence,
             operation=entry.operation,
@@ -87,22 +93,23 @@ class DocServer:
             self._finished_editors.add(entry.author)
             if self._finished_editors >= {*active_editors(self._process.setting("edits"))}:
                 await self._ledger.append("settled", revision=revision, text=text)
-        await self._publish(revision)
+        await self._publish_up_to(revision)
         return OK, {}
 
-    async def _publish(self, revision: int) -> None:
+    async def _publish_up_to(self, revision: int) -> None:
+        """Make the log entries up to `revision` available to the editors, and wake their waiting polls."""
         async with self._changed:
             self._published_count = max(self._published_count, revision)
             self._changed.notify_all()
 
-    async def follow(self, args: dict[str, Any]) -> Reply:
+    async def poll_log(self, args: dict[str, Any]) -> StatusAndBody:
         """Return the log entries after the revision `after`, waiting until there is one (long polling)."""
         after = args["after"]
         async with self._changed:
             await self._changed.wait_for(lambda: self._published_count > after)
         return OK, {"entries": msgspec.to_builtins(self._log.entries[after : self._published_count])}
 
-    async def save(self, args: dict[str, Any]) -> Reply:
+    async def save(self, args: dict[str, Any]) -> StatusAndBody:
         """Save an editor's text. Respond with a conflict if the `save` setting rejects it."""
         editor = args["by"]
         text = args["text"]
@@ -114,7 +121,7 @@ class DocServer:
             self._changed.notify_all()
         return (OK if accepted else CONFLICT), {}
 
-    async def until_saved(self, args: dict[str, Any]) -> Reply:
+    async def wait_until_saved(self, args: dict[str, Any]) -> StatusAndBody:
         """Wait until the given editor has attempted to save."""
         async with self._changed:
             await self._changed.wait_for(lambda: args["by"] in self._editors_that_saved)

@@ -41,11 +41,11 @@ from scenarios.convergence.ot_divergence.session import Session
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, RpcClient
 
-SERVER = "docs"
+SERVER_PROCESS = "docs"
 
 
 async def main(process: Process) -> None:
-    server = RpcClient(process.socket_path(SERVER))
+    server = RpcClient(process.socket_path(SERVER_PROCESS))
     session: Session = (
         ServerSession(process, server) if process.setting("topology") == "server" else PeerSession(process)
     )
@@ -53,12 +53,12 @@ async def main(process: Process) -> None:
     typist = Typist(process, session)
     session.on_change = typist.on_remote_change
     session.on_edits_dropped = typist.requeue_unacked
-    process.on_typed_text = typist.type_text
+    process.on_typed_text = typist.type_manual_text
     await process.wait_for_start()
-    await typist.type_all()
+    await typist.type_planned_keystrokes()
     process.on_typed_text = lambda text: process.trace("text.too_late", text=text)
-    session.leave()
-    await session.settled.wait()
+    session.finish_typing()
+    await session.all_edits_received.wait()
     await _save(process, session.text, server)
 
 
@@ -75,23 +75,27 @@ class _PendingKeystroke:
     """A keystroke that has not been acknowledged yet.
 
     Attributes:
-        index: The index of its record in the history.
+        history_index: The index of its record in the history.
         was_echoed: Whether it was shown without waiting for the server.
     """
 
-    def __init__(self, index: int, keystroke: Keystroke, typed_s: float) -> None:
-        self.index = index
+    def __init__(self, history_index: int, keystroke: Keystroke, typed_at_s: float) -> None:
+        self.history_index = history_index
         self.keystroke = keystroke
-        self.typed_s = typed_s
+        self.typed_at_s = typed_at_s
         self.was_echoed = True
 
     @property
-    def value(self) -> dict[str, Any]:
+    def history_value(self) -> dict[str, Any]:
         return {"do": self.keystroke.action, "word": self.keystroke.word}
 
 
 class Typist:
-    """The simulated user, with the keystrokes that are still queued or unacknowledged."""
+    """The simulated user.
+
+    A keystroke is first queued, until the session allows editing. It is then applied as an operation, and stays
+    unacknowledged until the session confirms it. The caret is the position in the text at which words are inserted.
+    """
 
     def __init__(self, process: Process, session: Session) -> None:
         self._process = process
@@ -105,7 +109,7 @@ class Typist:
         self._all_applied.set()
         self._clock = asyncio.get_running_loop().time
 
-    async def type_all(self) -> None:
+    async def type_planned_keystrokes(self) -> None:
         """Type the planned keystrokes at a steady pace, and wait until all have been applied."""
         args = self._process.args
         before = self._session.text
@@ -116,20 +120,20 @@ class Typist:
                 continue
             await asyncio.sleep(due_s - self._clock())
             due_s += args["every_ms"] / 1_000
-            self.type(keystroke)
+            self.type_keystroke(keystroke)
         await self._all_applied.wait()
 
-    def type_text(self, text: str) -> None:
+    def type_manual_text(self, text: str) -> None:
         """Type words that the person running the incident entered at the keyboard."""
         for word in text.split():
-            self.type(Keystroke("insert", word))
+            self.type_keystroke(Keystroke("insert", word))
 
-    def type(self, keystroke: Keystroke) -> None:
+    def type_keystroke(self, keystroke: Keystroke) -> None:
         """Record a keystroke in the history and queue it."""
         index = self._process.history.invoke("type", {"do": keystroke.action, "word": keystroke.word})
         self._queued.append(_PendingKeystroke(index, keystroke, self._clock()))
         self._all_applied.clear()
-        self._advance()
+        self._process_keystrokes()
 
     def requeue_unacked(self) -> None:
         """Requeue unacknowledged keystrokes, to be typed again after the document is reloaded."""
@@ -141,23 +145,25 @@ class Typist:
     def on_remote_change(self, operation: Operation) -> None:
         """Adjust the caret for an operation that the session applied to the text, and continue typing."""
         self._caret = None if self._caret is None else map_position(self._caret, operation)
-        self._advance()
+        self._process_keystrokes()
 
-    def _advance(self) -> None:
+    def _process_keystrokes(self) -> None:
         """Record acknowledgments, apply queued keystrokes if editing is allowed, and trace the text."""
         session = self._session
         self._record_acks()
-        if self._queued and not session.is_locked:
+        if self._queued and not session.is_editing_blocked:
             self._apply_queued()
             self._record_acks()  # without a server, edits are acknowledged immediately
-        self._process.trace("text.shown", text=session.text, revision=session.revision, pending=session.pending)
+        self._process.trace(
+            "text.shown", text=session.text, revision=session.revision, pending=session.unacked_keystroke_count
+        )
 
     def _record_acks(self) -> None:
         """Complete the history entries of the keystrokes that are no longer pending."""
-        while len(self._unacked) > self._session.pending:
+        while len(self._unacked) > self._session.unacked_keystroke_count:
             word = self._unacked.popleft()
-            unseen_ms = 0 if word.was_echoed else round((self._clock() - word.typed_s) * 1_000)
-            self._process.history.ok(word.index, "type", {**word.value, "unseen_ms": unseen_ms})
+            unseen_ms = 0 if word.was_echoed else round((self._clock() - word.typed_at_s) * 1_000)
+            self._process.history.ok(word.history_index, "type", {**word.history_value, "unseen_ms": unseen_ms})
 
     def _apply_queued(self) -> None:
         """Apply all queued keystrokes as one operation."""
@@ -170,7 +176,7 @@ class Typist:
             caret = find_caret(text, self._plan, self._inserted) if caret is None else caret
             operation = to_operation(word.keystroke, text, caret)
             if operation is None:
-                self._process.history.fail(word.index, "type", word.value)
+                self._process.history.fail(word.history_index, "type", word.history_value)
                 continue
             text = apply(text, operation)
             combined = compose(combined, operation)

@@ -15,12 +15,12 @@ import msgspec
 
 from scenarios.convergence.ot_divergence.operation import Operation, normalize
 
-Workload = Iterable[Mapping[str, str]]
+Workload = Iterable[Mapping[str, str]]  # items with `by` (an editor or "draft"), `do` (the action) and `word`
 
 
-def active_editors(edits: str) -> tuple[str, ...]:
-    """Return the editors that take part for a value of the `edits` setting."""
-    return ("alice", "bob", "carol") if edits == "one_word" else ("alice", "bob")
+def active_editors(edits_setting: str) -> tuple[str, ...]:
+    """Return the editors that take part. `edits_setting` selects where they type (see `editor.py`)."""
+    return ("alice", "bob", "carol") if edits_setting == "one_word" else ("alice", "bob")
 
 
 class Keystroke(msgspec.Struct, frozen=True):
@@ -30,12 +30,16 @@ class Keystroke(msgspec.Struct, frozen=True):
     word: str
 
 
-class Plan(msgspec.Struct, frozen=True):
-    """An editor's keystrokes and starting position: after the word `after_word`, or else at the start or end."""
+class TypingPlan(msgspec.Struct, frozen=True):
+    """An editor's keystrokes, and where the editor starts typing.
+
+    The caret starts after `starts_after_word` if that word is in the text. Otherwise it starts at the end of the text
+    if `starts_at_end` is set, or else at the beginning.
+    """
 
     keystrokes: tuple[Keystroke, ...]
-    after_word: str = ""
-    at_end: bool = False
+    starts_after_word: str = ""
+    starts_at_end: bool = False
 
 
 def initial_text(workload: Workload) -> str:
@@ -43,46 +47,46 @@ def initial_text(workload: Workload) -> str:
     return "".join(f"{item['word']} " for item in workload if item["by"] == "draft")
 
 
-def build_plan(workload: Workload, author: str, edits: str) -> Plan:
+def build_plan(workload: Workload, author: str, edits_setting: str) -> TypingPlan:
     """Return an author's plan for a value of the `edits` setting.
 
     With "one_word", alice inserts after the draft's first word, bob deletes that word, and carol inserts before it.
     """
     keystrokes = tuple(Keystroke(item["do"], item["word"]) for item in workload if item["by"] == author)
-    if edits == "both_ends":
-        return Plan(keystrokes, at_end=author == "bob")
+    if edits_setting == "both_ends":
+        return TypingPlan(keystrokes, starts_at_end=author == "bob")
     inserted = tuple(keystroke for keystroke in keystrokes if keystroke.action == "insert")
-    if edits == "one_place":
-        return Plan(inserted)
+    if edits_setting == "one_place":
+        return TypingPlan(inserted)
     first = next((item["word"] for item in workload if item["by"] == "draft"), "")
     if author == "bob":
-        return Plan((Keystroke("delete", first),))
-    return Plan(inserted[:1], after_word=first if author == "alice" else "")
+        return TypingPlan((Keystroke("delete", first),))
+    return TypingPlan(inserted[:1], starts_after_word=first if author == "alice" else "")
 
 
-def find_caret(text: str, plan: Plan, inserted: Sequence[str]) -> int:
-    """Return the position after the last written word that is still in the text, or else the starting position."""
-    for word in (*reversed(inserted), plan.after_word):
-        offset = _find(text, word) if word else None
+def find_caret(text: str, plan: TypingPlan, inserted_words: Sequence[str]) -> int:
+    """Return the position after the last inserted word that is still in the text, or else the plan's start."""
+    for word in (*reversed(inserted_words), plan.starts_after_word):
+        offset = _find_word(text, word) if word else None
         if offset is not None:
             return offset + len(word) + 1
-    return len(text) if plan.at_end else 0
+    return len(text) if plan.starts_at_end else 0
 
 
 def to_operation(keystroke: Keystroke, text: str, caret: int) -> Operation | None:
     """Convert a keystroke into an operation. Return None if the word to delete is not in the text."""
     if keystroke.action == "insert":
         return normalize((caret, f"{keystroke.word} "))
-    offset = _find(text, keystroke.word)
+    offset = _find_word(text, keystroke.word)
     return None if offset is None else normalize((offset, -len(keystroke.word) - 1))
 
 
 def is_applied(keystroke: Keystroke, text: str) -> bool:
     """Return whether the text already reflects the keystroke."""
-    return (_find(text, keystroke.word) is None) == (keystroke.action == "delete")
+    return (_find_word(text, keystroke.word) is None) == (keystroke.action == "delete")
 
 
-def _find(text: str, word: str) -> int | None:
+def _find_word(text: str, word: str) -> int | None:
     """Return the offset of a whole word followed by a space, or None."""
     offset = f" {text}".find(f" {word} ")
     return None if offset < 0 else offset

@@ -7,7 +7,7 @@ and `-2` deletes two. The text after the last part is kept. `(3, "ab", -2)` turn
 
 Invariants:
 - Transformation property 1 (TP1): two concurrent operations give the same text in either order, provided that the
-  second is transformed over the first.
+  second is transformed to account for the first.
 - Operations are normalized: no empty parts, no adjacent parts of the same kind, and inserts before deletes.
 - Parts that extend past the end of the text are clipped, like string slices. Correct editors never produce them.
 
@@ -32,7 +32,7 @@ def normalize(parts: Iterable[Part]) -> Operation:
             continue
         last = result[-1] if result else ""
         if isinstance(part, str):
-            _insert(result, part)
+            _append_insert(result, part)
         elif isinstance(last, int) and (last < 0) == (part < 0):
             result[-1] = last + part
         else:
@@ -42,15 +42,15 @@ def normalize(parts: Iterable[Part]) -> Operation:
     return tuple(result)
 
 
-def _insert(result: list[Part], text: str) -> None:
+def _append_insert(parts: list[Part], text: str) -> None:
     """Append an insert to normalized parts, placing it before a trailing delete and merging it with an insert."""
-    ends_with_delete = bool(result) and isinstance(result[-1], int) and result[-1] < 0
-    offset = len(result) - ends_with_delete
-    before = result[offset - 1] if offset else 0
+    ends_with_delete = bool(parts) and isinstance(parts[-1], int) and parts[-1] < 0
+    offset = len(parts) - ends_with_delete
+    before = parts[offset - 1] if offset else 0
     if isinstance(before, str):
-        result[offset - 1] = before + text
+        parts[offset - 1] = before + text
     else:
-        result.insert(offset, text)
+        parts.insert(offset, text)
 
 
 def apply(text: str, operation: Operation) -> str:
@@ -83,34 +83,35 @@ def map_position(position: int, operation: Operation) -> int:
     return offset + remaining
 
 
-def transform(operation: Operation, over: Operation, *, first: bool) -> Operation:
-    """Rewrite `operation` to apply after `over`. Both must be based on the same text.
+def transform(operation: Operation, concurrent: Operation, *, wins_ties: bool) -> Operation:
+    """Rewrite `operation` so that it can be applied after `concurrent`. Both must be based on the same text.
 
-    `first` puts this operation's insert first when both insert at the same position. TP1 requires it to be true for
-    exactly one of the two.
+    With `wins_ties`, this operation's insert goes first when both insert at the same position. For the two texts to
+    converge, it must be true for exactly one of the two operations.
     """
     own = _PartCursor(operation)
-    other = _PartCursor(over)
+    other = _PartCursor(concurrent)
     result: list[Part] = []
     while own.has_more:
-        if isinstance(other.head, str) and not (first and isinstance(own.head, str)):
-            result.append(other.size)
+        if isinstance(other.head, str) and not (wins_ties and isinstance(own.head, str)):
+            result.append(other.current_length)
             other.take()
         elif isinstance(own.head, str):
             result.append(own.take())
         else:
-            length = min(own.size, other.size)
+            length = min(own.current_length, other.current_length)
             part = own.take(length)
             other_part = other.take(length)
-            if isinstance(other_part, int) and other_part > 0:  # otherwise `over` already deleted these characters
+            # Skip the characters that `concurrent` has already deleted.
+            if isinstance(other_part, int) and other_part > 0:
                 result.append(part)
     return normalize(result)
 
 
-def compose(operation: Operation, then: Operation) -> Operation:
-    """Return one operation that is equivalent to `operation` followed by `then`."""
-    earlier = _PartCursor(operation)
-    later = _PartCursor(then)
+def compose(first: Operation, second: Operation) -> Operation:
+    """Return one operation that is equivalent to `first` followed by `second`."""
+    earlier = _PartCursor(first)
+    later = _PartCursor(second)
     result: list[Part] = []
     while earlier.has_more or later.has_more:
         if isinstance(earlier.head, int) and earlier.head < 0:
@@ -118,7 +119,7 @@ def compose(operation: Operation, then: Operation) -> Operation:
         elif isinstance(later.head, str):
             result.append(later.take())
         else:
-            length = min(earlier.size, later.size)
+            length = min(earlier.current_length, later.current_length)
             first_part = earlier.take(length)
             second_part = later.take(length)
             if isinstance(first_part, int):
@@ -129,7 +130,7 @@ def compose(operation: Operation, then: Operation) -> Operation:
 
 
 class _PartCursor:
-    """A cursor over an operation's parts. After the last part it yields an unbounded keep."""
+    """A cursor over an operation's parts. Past the last part, it acts as a part that keeps all remaining text."""
 
     def __init__(self, operation: Operation) -> None:
         self._parts = operation
@@ -142,14 +143,14 @@ class _PartCursor:
         return self._next < len(self._parts)
 
     @property
-    def size(self) -> int:
+    def current_length(self) -> int:
         """The number of characters that the current part covers."""
         return len(self.head) if isinstance(self.head, str) else abs(self.head)
 
     def take(self, length: int = sys.maxsize) -> Part:
         """Consume and return the current part, or at most `length` characters of it."""
         head = self.head
-        length = min(length, self.size)
+        length = min(length, self.current_length)
         taken: Part
         rest: Part
         if isinstance(head, str):

@@ -4,8 +4,9 @@ Part of the ot-divergence incident, in which the copies of a shared document div
 
 Invariants:
 - Revision n is the text after the first n entries, and every editor receives the same entries in the same order.
-- An operation based on an older revision is transformed over all later entries. No pair of operations is ever
-  transformed in two different orders, so the property TP1 (see `operation.py`) is sufficient for convergence.
+- An operation based on an older revision is transformed (its positions are shifted) to account for all later entries.
+- No pair of operations is ever transformed in two different orders, so transformation property 1 (see `operation.py`)
+  is sufficient for convergence.
 - A resubmitted operation is applied only once.
 
 Source: Nichols, Curtis, Dixon and Lamping, "High-latency, low-bandwidth windowing in the Jupiter collaboration system"
@@ -24,20 +25,20 @@ class Submission(msgspec.Struct, frozen=True, array_like=True):
 
     Attributes:
         sequence: The author's sequence number, starting at 1.
-        revision: The revision that the operation is based on.
+        base_revision: The revision that the operation is based on.
         keystroke_count: The number of keystrokes in the operation.
         is_final: Whether the author has finished editing.
     """
 
     author: str
     sequence: int
-    revision: int
+    base_revision: int
     operation: Operation
     keystroke_count: int
     is_final: bool = False
 
 
-class Entry(msgspec.Struct, frozen=True, array_like=True):
+class LogEntry(msgspec.Struct, frozen=True, array_like=True):
     """A submission after transformation, as broadcast to all editors."""
 
     author: str
@@ -52,26 +53,26 @@ class OperationLog:
 
     def __init__(self, text: str) -> None:
         self.text = text
-        self.entries: list[Entry] = []
+        self.entries: list[LogEntry] = []
         self._last_sequences: dict[str, int] = {}
 
     @property
     def revision(self) -> int:
         return len(self.entries)
 
-    def append(self, submission: Submission) -> Entry | None:
+    def append(self, submission: Submission) -> LogEntry | None:
         """Transform and append a submission. Return None if it is a duplicate."""
         last_sequence = self._last_sequences.get(submission.author, 0)
         assert submission.sequence <= last_sequence + 1, "an editor must submit operations in sequence"
-        assert submission.revision <= self.revision, "an operation cannot be based on a future revision"
+        assert submission.base_revision <= self.revision, "an operation cannot be based on a future revision"
         if submission.sequence <= last_sequence:
             return None
         operation = submission.operation
-        for entry in self.entries[submission.revision :]:
-            operation = transform(operation, entry.operation, first=False)
+        for entry in self.entries[submission.base_revision :]:
+            operation = transform(operation, entry.operation, wins_ties=False)
         self.text = apply(self.text, operation)
         self._last_sequences[submission.author] = submission.sequence
-        entry = Entry(
+        entry = LogEntry(
             submission.author, submission.sequence, operation, submission.keystroke_count, submission.is_final
         )
         self.entries.append(entry)

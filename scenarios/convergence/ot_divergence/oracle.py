@@ -2,7 +2,7 @@
 
 Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
 
-The oracle reads the editors' histories (keystrokes and saves) and the ledger of the document server, `server_ledger`.
+The oracle reads the editors' histories (keystrokes and saves) and the ledger of the document server.
 Editors trace each remote operation as "text.heard", where `keys` is the number of keystrokes in it and `pending` the
 number of unacknowledged local ones.
 
@@ -18,10 +18,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping
 
-from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
+from scenarios.records import Line, OracleResult, Records, RunParams, Violation
 
 CONCURRENT_WORDS_MIN = 20  # minimum number of remote words that must arrive while local edits are pending
-SERVER = "the server"
+SERVER_LABEL = "the server"  # names the server's copy in violations
 CONTEXT_CHARS = 12  # characters of context on each side of the first difference
 
 
@@ -63,22 +63,22 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         if (line["f"], line["type"]) == ("save", "invoke")
     }
     if settled := [line for line in server_ledger if line["kind"] == "settled"]:
-        final_texts[SERVER] = settled[0]
+        final_texts[SERVER_LABEL] = settled[0]
     saves = [line for line in server_ledger if line["kind"] in ("saved", "refused")]
     finished = {
         "every editor saved its copy and exited": records.all_clients_finished()
         and len(final_texts) == len(editors) + uses_server,
         "every edit was acknowledged, unless its editor was killed": all(
-            _all_completed(lines) or records.exit_times_ns(name, killed=True) for name, lines in typed.items()
+            _all_have_outcomes(lines) or records.exit_times_ns(name, killed=True) for name, lines in typed.items()
         ),
         "the server logged every save": {line["by"] for line in saves} == {*editors},
     }
-    violations: tuple[Evidence, ...] = ()
+    violations: tuple[Violation, ...] = ()
     if all(finished.values()):
-        violations = (*_diverged_texts(final_texts), *_wrong_words(workload, typed, saves[-1]))
+        violations = (*_find_diverged_texts(final_texts), *_find_wrong_words(workload, typed, saves[-1]))
     echo_delays_ms = [line["value"]["unseen_ms"] for lines in typed.values() for line in lines if line["type"] == "ok"]
     metrics: dict[str, int | float] = {
-        "texts": len({_text(line) for line in final_texts.values()}),
+        "texts": len({_document_text(line) for line in final_texts.values()}),
         "wrong_words": sum(violation.rule != "diverged" for violation in violations),
         "words_at_once": concurrent_words,
         "typing_latency_ms": max(echo_delays_ms, default=0),
@@ -87,23 +87,23 @@ def judge(records: Records, params: RunParams) -> OracleResult:
 
 
 def _expected_keystrokes(
-    workload: list[dict[str, str]], editors: tuple[str, ...], edits: str
+    workload: list[dict[str, str]], editors: tuple[str, ...], edits_setting: str
 ) -> set[tuple[str, str, str]]:
     """Return the (editor, action, word) keystrokes that the `edits` setting selects from the workload."""
-    if edits == "one_word":
+    if edits_setting == "one_word":
         first = {
             (name, "insert", next((item["word"] for item in workload if item["by"] == name), ""))
             for name in ("alice", "carol")
         }
         return first | {("bob", "delete", next((item["word"] for item in workload if item["by"] == "draft"), ""))}
     keystrokes = {(item["by"], item["do"], item["word"]) for item in workload if item["by"] in editors}
-    return {keystroke for keystroke in keystrokes if edits == "both_ends" or keystroke[1] == "insert"}
+    return {keystroke for keystroke in keystrokes if edits_setting == "both_ends" or keystroke[1] == "insert"}
 
 
-def _typed_keystrokes(typed: Mapping[str, list[Line]]) -> set[tuple[str, str, str]]:
+def _typed_keystrokes(typing_by_editor: Mapping[str, list[Line]]) -> set[tuple[str, str, str]]:
     return {
         (name, line["value"]["do"], line["value"]["word"])
-        for name, lines in typed.items()
+        for name, lines in typing_by_editor.items()
         for line in lines
         if line["type"] == "invoke"
     }
@@ -115,29 +115,34 @@ def _has_no_duplicates(server_ledger: list[Line]) -> bool:
     return set(counts.values()) == {1}
 
 
-def _all_completed(typed: list[Line]) -> bool:
-    kinds = Counter(line["type"] for line in typed)
+def _all_have_outcomes(typing_records: list[Line]) -> bool:
+    kinds = Counter(line["type"] for line in typing_records)
     return kinds["invoke"] == kinds["ok"] + kinds["fail"]
 
 
-def _typed_before_receiving(typed: Mapping[str, list[Line]], received: Mapping[str, list[Line]]) -> bool:
+def _typed_before_receiving(
+    typing_by_editor: Mapping[str, list[Line]], remote_edits_by_editor: Mapping[str, list[Line]]
+) -> bool:
     """Return whether every editor made its first edit before it received a remote one."""
     return all(
-        typed[name] and received[name] and typed[name][0]["time"] < received[name][0]["mono_ns"] for name in typed
+        typing_by_editor[name]
+        and remote_edits_by_editor[name]
+        and typing_by_editor[name][0]["time"] < remote_edits_by_editor[name][0]["mono_ns"]
+        for name in typing_by_editor
     )
 
 
-def _text(line: Line) -> str:
+def _document_text(line: Line) -> str:
     """Return the document text in an editor's history record or in a server's ledger record."""
     text = line["value"]["text"] if "value" in line.data else line["text"]
     return str(text)
 
 
-def _diverged_texts(final_texts: Mapping[str, Line]) -> Iterator[Evidence]:
+def _find_diverged_texts(final_texts: Mapping[str, Line]) -> Iterator[Violation]:
     """Yield one violation for each distinct text after the first."""
     owner_by_text: dict[str, str] = {}
     for name, line in reversed([*final_texts.items()]):  # the server's text comes first and is the reference
-        text = _text(line)
+        text = _document_text(line)
         if text not in owner_by_text and owner_by_text:
             other, other_name = next(iter(owner_by_text.items()))
             offset = next(
@@ -146,7 +151,7 @@ def _diverged_texts(final_texts: Mapping[str, Line]) -> Iterator[Evidence]:
             )
             excerpt = slice(max(0, offset - CONTEXT_CHARS), offset + CONTEXT_CHARS)
             where = (line.where, final_texts[other_name].where)
-            yield Evidence(
+            yield Violation(
                 "diverged",
                 where,
                 f"at character {offset}, {name} has {text[excerpt]!r} but {other_name} has {other[excerpt]!r}",
@@ -155,40 +160,42 @@ def _diverged_texts(final_texts: Mapping[str, Line]) -> Iterator[Evidence]:
         owner_by_text.setdefault(text, name)
 
 
-def _wrong_words(workload: list[dict[str, str]], typed: Mapping[str, list[Line]], saved: Line) -> Iterator[Evidence]:
-    """Yield the words whose count in the last save differs from their inserts minus their deletes.
+def _find_wrong_words(
+    workload: list[dict[str, str]], typing_by_editor: Mapping[str, list[Line]], last_save: Line
+) -> Iterator[Violation]:
+    """Yield a violation for each word that occurs too often or too rarely in the last saved text.
 
-    The expected count is at most 1 unless the word was also typed at the keyboard.
+    A word's expected count is the number of times that it was inserted minus the number of times that it was deleted.
     """
-    actual = Counter(saved["text"].split())
+    actual = Counter(last_save["text"].split())
     inserted = Counter(item["word"] for item in workload if item["by"] == "draft")
     deleted = Counter[str]()
     where: dict[str, str] = {}
-    for lines in typed.values():
+    for lines in typing_by_editor.values():
         for line in (line for line in lines if line["type"] == "ok"):
             word = line["value"]["word"]
             where[word] = line.where
             (inserted if line["value"]["do"] == "insert" else deleted)[word] += 1
     for word, count in inserted.items():
         expected = count - deleted[word]
-        locations = (saved.where, *([where[word]] if word in where else []))
+        locations = (last_save.where, *([where[word]] if word in where else []))
         if actual[word] < expected:
-            yield Evidence(
+            yield Violation(
                 "lost_word",
                 locations,
-                f"{word!r} was never deleted but is missing from the copy saved by {saved['by']}",
-                subjects=(saved["by"],),
+                f"{word!r} was never deleted but is missing from the copy saved by {last_save['by']}",
+                subjects=(last_save["by"],),
             )
         elif actual[word] > expected:
             rule = "undeleted_word" if deleted[word] else "word_twice"
-            yield Evidence(
+            yield Violation(
                 rule,
                 locations,
-                f"{word!r} appears {_format_times(actual[word])} in the copy saved by {saved['by']}, "
-                f"expected {_format_times(expected)}",
-                subjects=(saved["by"],),
+                f"{word!r} appears {_format_occurrences(actual[word])} in the copy saved by {last_save['by']}, "
+                f"expected {_format_occurrences(expected)}",
+                subjects=(last_save["by"],),
             )
 
 
-def _format_times(count: int) -> str:
+def _format_occurrences(count: int) -> str:
     return "once" if count == 1 else f"{count} times"

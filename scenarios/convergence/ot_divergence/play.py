@@ -15,23 +15,23 @@ from typing import Any
 
 from scenarios.metamorphic import MetamorphicCase
 
-DRAFT = """
+DRAFT_TEXT = """
 the night train left late and nobody on board knew why until rain began to hammer against every window while our
 driver slowed down near an old bridge where water had risen over both rails so he stopped"""
-ALICE = """
+ALICE_WORDS = """
 LOG OF SUNDAY EVENING WRITTEN BY ALICE FOR THE NEXT SHIFT PLEASE READ ALL THIS BEFORE YOU TAKE ANY CALL TWO SIGNALS
 ARE DARK ONE PUMP HAS FAILED AND SPARE PARTS WILL COME ON MONDAY ASK FRED ABOUT HIS KEYS DO NOT LEND MY RADIO THANKS
 GOOD NIGHT SLEEP WELL"""
-BOB = """
+BOB_WORDS = """
 flooded a tunnel ahead passengers walked back through mud with lamps singing cold but safe toward some village whose
 baker opened early just for them"""
-CAROL = "Yesterday"
+CAROL_WORD = "Yesterday"
 
 
 def workload(_rng: random.Random) -> list[dict[str, Any]]:
     """Return one item per word: the draft, alice's preface, bob's rewrite of the ending, and carol's single word."""
-    draft = DRAFT.split()
-    bob = BOB.split()
+    draft = DRAFT_TEXT.split()
+    bob = BOB_WORDS.split()
     revised = [
         (action, word)
         for pair in zip(reversed(draft), bob, strict=False)
@@ -39,9 +39,9 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
     ]
     return [
         *({"by": "draft", "do": "insert", "word": word} for word in draft),
-        *({"by": "alice", "do": "insert", "word": word} for word in ALICE.split()),
+        *({"by": "alice", "do": "insert", "word": word} for word in ALICE_WORDS.split()),
         *({"by": "bob", "do": action, "word": word} for action, word in revised),
-        {"by": "carol", "do": "insert", "word": CAROL},
+        {"by": "carol", "do": "insert", "word": CAROL_WORD},
     ]
 
 

@@ -2,7 +2,7 @@
 
 Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
 
-This module does the networking between one editor and `docserver.py`, and `client.Client` transforms and applies the
+This module does the networking between one editor and `docserver.py`, and `client.OtClient` transforms and applies the
 operations. An operation is one edit of the text. Transforming an operation shifts its positions to account for
 concurrent edits.
 
@@ -22,10 +22,10 @@ from collections.abc import Callable
 
 import msgspec
 
-from scenarios.convergence.ot_divergence.client import Client, Policy
+from scenarios.convergence.ot_divergence.client import ClientPolicy, OtClient
 from scenarios.convergence.ot_divergence.keystrokes import active_editors
 from scenarios.convergence.ot_divergence.operation import NO_OP, Operation
-from scenarios.convergence.ot_divergence.operation_log import Entry
+from scenarios.convergence.ot_divergence.operation_log import LogEntry
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import RpcClient
 
@@ -36,10 +36,10 @@ class ServerSession:
     def __init__(self, process: Process, server: RpcClient) -> None:
         self.on_change: Callable[[Operation], None] = lambda _operation: None
         self.on_edits_dropped: Callable[[], None] = lambda: None
-        self.settled = asyncio.Event()
+        self.all_edits_received = asyncio.Event()
         self._process = process
         self._server = server
-        self._client = Client(process.name, "")
+        self._client = OtClient(process.name, "")
         self._finished_editors: set[str] = set()
         self._send_wakeup = asyncio.Event()
         self._has_diverged = False
@@ -54,80 +54,84 @@ class ServerSession:
         return self._client.revision
 
     @property
-    def pending(self) -> int:
-        return self._client.pending
+    def unacked_keystroke_count(self) -> int:
+        return self._client.unacked_keystroke_count
 
     @property
-    def is_locked(self) -> bool:
-        return self._is_loading or (not self._policy.has_local_echo and self._client.is_busy)
+    def is_editing_blocked(self) -> bool:
+        return self._is_loading or (not self._policy.has_local_echo and self._client.has_unacked_edits)
 
     @property
-    def _policy(self) -> Policy:
+    def _policy(self) -> ClientPolicy:
         setting = self._process.setting
-        return Policy(
+        return ClientPolicy(
             transforms_remote_ops=setting("client_buffer") == "on",
             uses_server_tie_break=setting("transform") == "tp1",
             has_local_echo=setting("wait_ack") == "off",
         )
 
     async def open(self) -> None:
-        await self._load()
+        await self._load_document()
         self._process.tasks.create_task(self._send_submissions())
         self._process.tasks.create_task(self._follow_log())
 
-    async def _load(self) -> None:
+    async def _load_document(self) -> None:
         body = (await self._server.call_until_answered("open", by=self._process.name)).body
-        self._client = Client(self._process.name, body["text"], body["revision"], body["number"])
+        self._client = OtClient(self._process.name, body["text"], body["revision"], body["number"])
         self._finished_editors.update(body["left"])
 
-    async def _reload(self) -> None:
+    async def _reload_document(self) -> None:
         """Reload the document after diverging. No submission may be in flight, or it would be applied twice."""
-        is_leaving = self._client.is_leaving
+        is_leaving = self._client.has_unsent_finish
         self._has_diverged = False
         self._is_loading = True
         self.on_edits_dropped()
-        self._client = Client(self._process.name, self.text, self.revision)
-        await self._load()
+        self._client = OtClient(self._process.name, self.text, self.revision)
+        await self._load_document()
         self._is_loading = False
         self._process.trace("text.loaded", revision=self.revision)
         self.on_change(NO_OP)
         if is_leaving:
-            self._client.leave()
-        self._check_settled()
+            self._client.finish_typing()
+        self._check_all_edits_received()
 
     def edit(self, operation: Operation, keystroke_count: int) -> None:
         self._client.edit(operation, self._policy, keystroke_count)
         self._send_wakeup.set()
 
-    def leave(self) -> None:
-        self._client.leave()
+    def finish_typing(self) -> None:
+        self._client.finish_typing()
         self._send_wakeup.set()
 
     async def _send_submissions(self) -> None:
         while True:
             await self._send_wakeup.wait()
             self._send_wakeup.clear()
-            while (submission := self._client.submit()) is not None:
+            while (submission := self._client.take_submission()) is not None:
                 await self._server.call_until_answered("submit", submission=msgspec.to_builtins(submission))
 
     async def _follow_log(self) -> None:
         """Poll the server's log forever and apply each entry."""
         while True:
             response = await self._server.call_until_answered("follow", after=self._client.revision)
-            for entry in msgspec.convert(response.body["entries"], list[Entry]):
-                self._receive(entry)
-            self._check_settled()
-            if self._has_diverged and self._policy.transforms_remote_ops and not self._client.is_sending:
-                await self._reload()
+            for entry in msgspec.convert(response.body["entries"], list[LogEntry]):
+                self._apply_log_entry(entry)
+            self._check_all_edits_received()
+            if self._has_diverged and self._policy.transforms_remote_ops and not self._client.has_operation_in_flight:
+                await self._reload_document()
             self._send_wakeup.set()
 
-    def _receive(self, entry: Entry) -> None:
+    def _apply_log_entry(self, entry: LogEntry) -> None:
         """Apply one entry of the server's log, and note whether doing so makes this editor diverge."""
         if entry.author != self._process.name:
             self._has_diverged |= (
-                self._client.pending > 0 and self._policy.has_local_echo and not self._policy.transforms_remote_ops
+                self._client.unacked_keystroke_count > 0
+                and self._policy.has_local_echo
+                and not self._policy.transforms_remote_ops
             )
-            self._process.trace("text.heard", by=entry.author, keys=entry.keystroke_count, pending=self._client.pending)
+            self._process.trace(
+                "text.heard", by=entry.author, keys=entry.keystroke_count, pending=self._client.unacked_keystroke_count
+            )
         words_before = Counter(self.text.split())
         operation = self._client.receive(entry, self._policy)
         if removed := words_before - Counter(self.text.split()):
@@ -136,7 +140,7 @@ class ServerSession:
             self._finished_editors.add(entry.author)
         self.on_change(operation)
 
-    def _check_settled(self) -> None:
-        """Set `settled` once every editor has finished."""
+    def _check_all_edits_received(self) -> None:
+        """Set `all_edits_received` once every editor has finished."""
         if self._finished_editors >= {*active_editors(self._process.setting("edits"))}:
-            self.settled.set()
+            self.all_edits_received.set()

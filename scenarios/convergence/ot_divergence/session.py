@@ -18,12 +18,12 @@ class Session(Protocol):
     Attributes:
         on_change: Called with the operation that a remote edit or an acknowledgment applied to the text.
         on_edits_dropped: Called when the pending edits are discarded and will never be sent.
-        settled: Set once all editors have finished typing and all their operations have arrived.
+        all_edits_received: Set once all editors have finished typing and all their operations have arrived.
     """
 
     on_change: Callable[[Operation], None]
     on_edits_dropped: Callable[[], None]
-    settled: asyncio.Event
+    all_edits_received: asyncio.Event
 
     @property
     def text(self) -> str: ...
@@ -33,11 +33,11 @@ class Session(Protocol):
         """The number of operations applied to the text."""
 
     @property
-    def pending(self) -> int:
+    def unacked_keystroke_count(self) -> int:
         """The number of unacknowledged local keystrokes."""
 
     @property
-    def is_locked(self) -> bool:
+    def is_editing_blocked(self) -> bool:
         """Whether local edits are currently blocked."""
 
     async def open(self) -> None:
@@ -46,5 +46,5 @@ class Session(Protocol):
     def edit(self, operation: Operation, keystroke_count: int) -> None:
         """Submit a local edit that combines `keystroke_count` keystrokes."""
 
-    def leave(self) -> None:
+    def finish_typing(self) -> None:
         """Announce that the user has finished typing."""

@@ -26,25 +26,27 @@ Counts = dict[str, int]  # replica -> grow-only count
 
 
 class PnCounter(msgspec.Struct, frozen=True):
-    """A counter that tracks each replica's increments (`added`) and decrements (`taken`)."""
+    """A positive-negative counter: its value is all replicas' increments minus all their decrements."""
 
-    added: Counts = {}
-    taken: Counts = {}
+    increments: Counts = msgspec.field(default_factory=dict, name="added")
+    decrements: Counts = msgspec.field(default_factory=dict, name="taken")
 
     @property
     def value(self) -> int:
-        return sum(self.added.values()) - sum(self.taken.values())
+        return sum(self.increments.values()) - sum(self.decrements.values())
 
-    def add(self, replica: str, count: int) -> Self:
-        return msgspec.structs.replace(self, added=_add_count(self.added, replica, count))
+    def increment(self, replica: str, count: int) -> Self:
+        return msgspec.structs.replace(self, increments=_add_count(self.increments, replica, count))
 
-    def take(self, replica: str, count: int = 1) -> Self:
+    def decrement(self, replica: str, count: int = 1) -> Self:
         """Decrement unconditionally: a replica cannot know about concurrent decrements elsewhere."""
-        return msgspec.structs.replace(self, taken=_add_count(self.taken, replica, count))
+        return msgspec.structs.replace(self, decrements=_add_count(self.decrements, replica, count))
 
     def merge(self, other: Self) -> Self:
         return msgspec.structs.replace(
-            self, added=_merge_counts(self.added, other.added), taken=_merge_counts(self.taken, other.taken)
+            self,
+            increments=_merge_counts(self.increments, other.increments),
+            decrements=_merge_counts(self.decrements, other.decrements),
         )
 
 
@@ -52,47 +54,48 @@ class BoundedCounter(msgspec.Struct, frozen=True):
     """A counter that stays non-negative by dividing the rights to decrement it among the replicas.
 
     Attributes:
-        rights: Giver -> receiver -> total rights transferred. Rights that a replica gives to itself are new stock.
-        taken: The rights that each replica has consumed.
+        rights: `rights[giver][receiver]` is the total number of rights that one replica has transferred to another.
+            `rights[replica][replica]` is the stock that the replica has added.
+        decrements: The rights that each replica has consumed.
     """
 
     rights: dict[str, Counts] = {}
-    taken: Counts = {}
+    decrements: Counts = msgspec.field(default_factory=dict, name="taken")
 
     @property
     def value(self) -> int:
-        return sum(given.get(replica, 0) for replica, given in self.rights.items()) - sum(self.taken.values())
+        return sum(given.get(replica, 0) for replica, given in self.rights.items()) - sum(self.decrements.values())
 
-    def rights_of(self, replica: str) -> int:
+    def available_rights(self, replica: str) -> int:
         """Return how much a replica may decrement without coordination.
 
         For the local replica, the result can be too low if a transfer has not been merged yet, but never too high.
         """
         received = sum(given.get(replica, 0) for given in self.rights.values())
         transferred = sum(count for receiver, count in self.rights.get(replica, {}).items() if receiver != replica)
-        return received - transferred - self.taken.get(replica, 0)
+        return received - transferred - self.decrements.get(replica, 0)
 
-    def add(self, replica: str, count: int) -> Self:
+    def increment(self, replica: str, count: int) -> Self:
         """Add stock and give the replica the rights to it."""
-        return self._give(replica, replica, count)
+        return self._add_rights(replica, replica, count)
 
-    def take(self, replica: str, count: int = 1) -> Self | None:
+    def decrement(self, replica: str, count: int = 1) -> Self | None:
         """Decrement the counter. Return None if the replica has too few rights."""
-        if self.rights_of(replica) < count:
+        if self.available_rights(replica) < count:
             return None
-        return msgspec.structs.replace(self, taken=_add_count(self.taken, replica, count))
+        return msgspec.structs.replace(self, decrements=_add_count(self.decrements, replica, count))
 
-    def transfer(self, giver: str, receiver: str, count: int) -> Self | None:
+    def transfer_rights(self, giver: str, receiver: str, count: int) -> Self | None:
         """Transfer rights, usable once the receiver merges this state. Return None if the giver has too few."""
         assert giver != receiver
-        return self._give(giver, receiver, count) if self.rights_of(giver) >= count else None
+        return self._add_rights(giver, receiver, count) if self.available_rights(giver) >= count else None
 
     def merge(self, other: Self) -> Self:
         givers = {**self.rights, **other.rights}
         rights = {giver: _merge_counts(self.rights.get(giver, {}), other.rights.get(giver, {})) for giver in givers}
-        return msgspec.structs.replace(self, rights=rights, taken=_merge_counts(self.taken, other.taken))
+        return msgspec.structs.replace(self, rights=rights, decrements=_merge_counts(self.decrements, other.decrements))
 
-    def _give(self, giver: str, receiver: str, count: int) -> Self:
+    def _add_rights(self, giver: str, receiver: str, count: int) -> Self:
         return msgspec.structs.replace(
             self, rights={**self.rights, giver: _add_count(self.rights.get(giver, {}), receiver, count)}
         )

@@ -9,7 +9,7 @@ behave the same in both variants.
 
 Process args:
     orders: The workload, with `order` and `shop`.
-    customers: The number of customers, as "Europe+America".
+    customers: The numbers of customers in Europe and America, such as "20+15".
     from_ms, lasts_ms: The start and duration of the first attempts.
     look_ms: The interval between product page reads.
     stay_ms: How long to keep reading the pages after the last order.
@@ -24,21 +24,21 @@ from scenarios.convergence.pn_counter_oversell.shop import SHOPS, SOLD_OUT
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, Response, RpcClient
 
-Order = dict[str, str]
+Order = dict[str, str]  # has `order` (an ID) and `shop`
 _POLL_S = 0.05
 
 
 async def main(process: Process) -> None:
     customers = Customers(process)
     await process.wait_for_start()
-    polling = process.tasks.create_task(customers.poll_pages())
+    polling = process.tasks.create_task(customers.poll_product_pages())
     await customers.place_orders()
     await customers.wait_for_sync()
     await customers.retry_orders()
     await customers.wait_for_sync()
     await asyncio.sleep(process.args["stay_ms"] / 1_000)
     polling.cancel()
-    await customers.read_pages()
+    await customers.read_product_pages()
 
 
 class Customers:
@@ -55,11 +55,11 @@ class Customers:
         clock = asyncio.get_running_loop().time
         start_s = clock() + self._args["from_ms"] / 1_000
         async with asyncio.TaskGroup() as orders_in_flight:
-            for due_s, order in self._schedule():
+            for due_s, order in self._build_schedule():
                 await asyncio.sleep(start_s + due_s - clock())
                 orders_in_flight.create_task(self._buy(order, "first"))
 
-    def _schedule(self) -> Iterable[tuple[float, Order]]:
+    def _build_schedule(self) -> Iterable[tuple[float, Order]]:
         """Return (seconds from the start, order) pairs in chronological order."""
         result = []
         duration_s = self._args["lasts_ms"] / 1_000
@@ -73,8 +73,9 @@ class Customers:
         for order in tuple(self._orders_to_retry):
             await self._buy(order, "again")
 
-    async def _buy(self, order: Order, attempt: str) -> None:
-        value = {**order, "time": attempt}
+    async def _buy(self, order: Order, attempt_label: str) -> None:
+        """Send one order, and queue it for a retry unless it is confirmed. `attempt_label` is "first" or "again"."""
+        value = {**order, "time": attempt_label}
         index = self._history.invoke("buy", value)
         response = await self._shops[order["shop"]].call_until_answered("buy", order=order["order"])
         if response.status == OK:
@@ -86,20 +87,20 @@ class Customers:
         else:
             self._history.info(index, "buy", "the shop could not determine the outcome of the order")
 
-    async def poll_pages(self) -> None:
+    async def poll_product_pages(self) -> None:
         while True:
-            await self.read_pages()
+            await self.read_product_pages()
             await asyncio.sleep(self._args["look_ms"] / 1_000)
 
-    async def read_pages(self) -> dict[str, int]:
+    async def read_product_pages(self) -> dict[str, int]:
         """Read both product pages and return each shop's sync count, omitting shops that report an error."""
         result = {}
-        for shop, response in zip(SHOPS, await asyncio.gather(*map(self._read_page, SHOPS)), strict=True):
+        for shop, response in zip(SHOPS, await asyncio.gather(*map(self._read_product_page, SHOPS)), strict=True):
             if response.status == OK:
                 result[shop] = response.body["exchanges"]
         return result
 
-    async def _read_page(self, shop: str) -> Response:
+    async def _read_product_page(self, shop: str) -> Response:
         index = self._history.invoke("look", {"shop": shop})
         response = await self._shops[shop].call_until_answered("look")
         record = self._history.ok if response.status == OK else self._history.fail
@@ -108,8 +109,8 @@ class Customers:
 
     async def wait_for_sync(self) -> None:
         """Wait for two more syncs per shop. The first may already be in progress and miss the latest sales."""
-        before = await self.read_pages()
+        before = await self.read_product_pages()
         sync_counts = dict[str, int]()
         while any(sync_counts.get(shop, 0) < before.get(shop, 0) + 2 for shop in SHOPS):
             await asyncio.sleep(_POLL_S)
-            sync_counts = await self.read_pages()
+            sync_counts = await self.read_product_pages()

@@ -18,7 +18,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from scenarios.records import MANUAL_TRIGGER, Evidence, Line, OracleResult, Records, RunParams
+from scenarios.records import MANUAL_TRIGGER, Line, OracleResult, Records, RunParams, Violation
 
 SHOPS = ("europe", "america")
 INITIAL_STOCK = 20
@@ -52,11 +52,11 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     }
     unshippable = [line for line in warehouse_ledger if line["kind"] == "missing"]
     units_left = INITIAL_STOCK - sum(line["kind"] == "packed" for line in warehouse_ledger)
-    violations = (*map(_oversold_evidence, unshippable), *_negative_stock(page_reads))
+    violations = (*map(_build_oversold_violation, unshippable), *_find_negative_stock(page_reads))
     if all(finished.values()):
         violations += (
-            *_wrong_final_stock(page_reads, INITIAL_STOCK - len(confirmed)),
-            *_rejected_with_stock_left(last_responses, units_left),
+            *_find_wrong_final_stock(page_reads, INITIAL_STOCK - len(confirmed)),
+            *_find_rejections_with_stock_left(last_responses, units_left),
         )
     metrics: dict[str, int | float] = {
         "confirmed": len(confirmed),
@@ -72,10 +72,10 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     return OracleResult(violations, coverage, metrics, fixed=fix_checks, finished=finished)
 
 
-def _expected_orders(workload: list[dict[str, str]], customers: str) -> dict[str, str]:
+def _expected_orders(workload: list[dict[str, str]], customers_setting: str) -> dict[str, str]:
     """Map each expected order to its shop, for a `customers` setting such as "20+15"."""
     shops = dict[str, str]()
-    for shop, count in zip(SHOPS, customers.split("+"), strict=True):
+    for shop, count in zip(SHOPS, customers_setting.split("+"), strict=True):
         shops |= {
             order["order"]: shop for order in [order for order in workload if order["shop"] == shop][: int(count)]
         }
@@ -87,7 +87,7 @@ def _is_page_read(line: Line) -> bool:
 
 
 def _last_responses(history: list[Line]) -> dict[str, Line]:
-    """Map each order to its last response. Responses are matched by index, since unknown outcomes name no order."""
+    """Map each order ID to the history record with the outcome of its last attempt."""
     orders: dict[int, str] = {}
     responses: dict[str, Line] = {}
     for line in history:
@@ -100,46 +100,50 @@ def _last_responses(history: list[Line]) -> dict[str, Line]:
     return responses
 
 
-def _all_during_partition(records: Records, placed: list[Line]) -> bool:
-    """Return whether all orders were placed after the spec's partition took effect ("landed") and before it ended."""
+def _all_during_partition(records: Records, order_invocations: list[Line]) -> bool:
+    """Return whether all orders were placed while the incident's scheduled partition was in effect."""
     phases = {
         line["phase"]: line["mono_ns"]
         for line in records.fault_log()
         if line["do"] == "cut" and line["on"] != MANUAL_TRIGGER
     }
-    times = [line["time"] for line in placed]
+    times = [line["time"] for line in order_invocations]
     return bool(times) and phases.get("landed", max(times)) < min(times) and max(times) < phases.get("ended", 0)
 
 
-def _stock_before_first_order(page_reads: list[Line], placed: list[Line]) -> int | None:
+def _stock_before_first_order(page_reads: list[Line], order_invocations: list[Line]) -> int | None:
     """Return the stock that a page last showed before the first order."""
-    shown = [line["value"]["stock"] for line in page_reads if placed and line["time"] < placed[0]["time"]]
+    shown = [
+        line["value"]["stock"]
+        for line in page_reads
+        if order_invocations and line["time"] < order_invocations[0]["time"]
+    ]
     return shown[-1] if shown else None
 
 
-def _oversold_evidence(line: Line) -> Evidence:
-    return Evidence(
+def _build_oversold_violation(warehouse_record: Line) -> Violation:
+    return Violation(
         "oversold",
-        (line.where,),
-        f"{line['order']}: confirmed by {line['shop']}, but the warehouse is out of stock",
+        (warehouse_record.where,),
+        f"{warehouse_record['order']}: confirmed by {warehouse_record['shop']}, but the warehouse is out of stock",
         subjects=(),
     )
 
 
-def _negative_stock(page_reads: dict[str, list[Line]]) -> Iterator[Evidence]:
+def _find_negative_stock(page_reads_by_shop: dict[str, list[Line]]) -> Iterator[Violation]:
     """Yield at most one violation per shop: the earliest of its page reads that show a negative stock."""
-    for shop, lines in page_reads.items():
+    for shop, lines in page_reads_by_shop.items():
         for line in [line for line in lines if line["value"]["stock"] < 0][:1]:
-            yield Evidence(
+            yield Violation(
                 "below_zero", (line.where,), f"{shop} shows a stock of {line['value']['stock']}", subjects=(shop,)
             )
 
 
-def _wrong_final_stock(page_reads: dict[str, list[Line]], units_left: int) -> Iterator[Evidence]:
+def _find_wrong_final_stock(page_reads_by_shop: dict[str, list[Line]], units_left: int) -> Iterator[Violation]:
     """Yield a violation for each shop whose last page read does not show `units_left`."""
-    for shop, lines in page_reads.items():
+    for shop, lines in page_reads_by_shop.items():
         if (shown := lines[-1]["value"]["stock"]) != units_left:
-            yield Evidence(
+            yield Violation(
                 "miscounted",
                 (lines[-1].where,),
                 f"{shop} shows a stock of {shown}, expected {units_left} (initial stock minus confirmed orders)",
@@ -147,10 +151,10 @@ def _wrong_final_stock(page_reads: dict[str, list[Line]], units_left: int) -> It
             )
 
 
-def _rejected_with_stock_left(last_responses: dict[str, Line], units_left: int) -> Iterator[Evidence]:
+def _find_rejections_with_stock_left(last_responses: dict[str, Line], units_left: int) -> Iterator[Violation]:
     """Yield a violation for each order that was rejected on its last attempt, up to the number of remaining units."""
     for line in [line for line in last_responses.values() if line["type"] != "ok"][: max(0, units_left)]:
-        yield Evidence(
+        yield Violation(
             "sent_away",
             (line.where,),
             f"an order was rejected although stock was available (units left: {units_left})",

@@ -15,12 +15,12 @@ from typing import Any
 
 from scenarios.metamorphic import MetamorphicCase
 
-CUSTOMERS = {"europe": 25, "america": 25}
+MAX_CUSTOMERS_BY_SHOP = {"europe": 25, "america": 25}
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return all possible orders. By default, 20 are placed in Europe and 15 in America, 15 more than the stock."""
-    shops = [shop for shop, count in CUSTOMERS.items() for _ in range(count)]
+    shops = [shop for shop, count in MAX_CUSTOMERS_BY_SHOP.items() for _ in range(count)]
     return [
         {"order": f"order-{number:03}", "shop": shop}
         for number, shop in zip(rng.sample(range(1_000), len(shops)), shops, strict=True)

@@ -46,7 +46,10 @@ class RaftInventory:
         return True
 
     async def read_stock(self) -> dict[str, Any]:
-        """Return the fields of `shop.Inventory.read_stock`. A read is never stale, so `exchanges` counts the reads."""
+        """Return the stock, in the format of `shop.Inventory.read_stock`.
+
+        There is no replica to sync, so every read is current and counts as one completed sync in `exchanges`.
+        """
         entry = await self._kv.get(self._stock_key)
         assert entry is not None
         self._reads += 1

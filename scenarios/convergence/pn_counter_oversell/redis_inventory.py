@@ -57,7 +57,10 @@ class RedisInventory:
             raise OutcomeUnknown(f"no response from Redis: {error}") from None
 
     async def read_stock(self) -> dict[str, Any]:
-        """Return the fields of `shop.Inventory.read_stock`. A read is never stale, so `exchanges` counts the reads."""
+        """Return the stock, in the format of `shop.Inventory.read_stock`.
+
+        There is no replica to sync, so every read is current and counts as one completed sync in `exchanges`.
+        """
         try:
             async with asyncio.timeout(self._timeout_s):
                 remaining = int(await self._redis.get(self._stock_key) or 0)

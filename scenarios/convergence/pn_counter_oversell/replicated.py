@@ -32,51 +32,53 @@ from scenarios.convergence.pn_counter_oversell.shop_database import ShopDatabase
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, Handler, OutcomeUnknown, RequestNotSent, RpcClient
 
-C = TypeVar("C", PnCounter, BoundedCounter)
+CounterT = TypeVar("CounterT", PnCounter, BoundedCounter)
 
 
-class Replica(Generic[C]):
-    """One shop's replica of the counter. `initial` is the initial state, and `sync_count` counts completed syncs."""
+class Replica(Generic[CounterT]):
+    """One shop's replica of the stock counter. `initial_counter` is used only if the database has no saved state."""
 
-    def __init__(self, process: Process, database: ShopDatabase, initial: C) -> None:
+    def __init__(self, process: Process, database: ShopDatabase, initial_counter: CounterT) -> None:
         self.name = process.name
         self.sync_count = 0
         self._process = process
         self._database = database
         self._peer = RpcClient(process.socket_path(process.args["peer"]))
-        self._saved_state = database.state()
-        self.counter: C = (
-            initial if self._saved_state is None else msgspec.json.decode(self._saved_state, type=type(initial))
+        self._saved_state = database.load_counter()
+        self.counter: CounterT = (
+            initial_counter
+            if self._saved_state is None
+            else msgspec.json.decode(self._saved_state, type=type(initial_counter))
         )
 
     @property
-    def methods(self) -> dict[str, Handler]:
+    def peer_handlers(self) -> dict[str, Handler]:
         """The RPC handlers for the peer shop."""
-        return {"merge": self.merge}
+        return {"merge": self.merge_peer_state}
 
     async def sync_forever(self) -> None:
         """Sync with the peer every `exchange_ms`. A failed attempt is only traced."""
         while True:
             try:
-                await self._sync()
+                await self._sync_once()
                 self.sync_count += 1
             except (OutcomeUnknown, RequestNotSent):
                 self._process.trace("sync.failed", peer=self._process.args["peer"])
             await asyncio.sleep(self._process.args["exchange_ms"] / 1_000)
 
-    async def merge(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def merge_peer_state(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Merge the peer's state and respond with the result."""
         self._merge_state(args["state"])
-        return OK, self._state()
+        return OK, self._encode_state()
 
-    async def _sync(self) -> None:
-        self._merge_state((await self._call_peer("merge", **self._state())).body["state"])
+    async def _sync_once(self) -> None:
+        self._merge_state((await self._call_peer("merge", **self._encode_state())).body["state"])
 
     async def _call_peer(self, method: str, **args: Any) -> Any:
         """Call the peer shop. Raise `OutcomeUnknown` or `RequestNotSent` if it does not respond."""
         return await self._peer.call(method, self._process.args["patience_ms"], **args)
 
-    def _state(self) -> dict[str, Any]:
+    def _encode_state(self) -> dict[str, Any]:
         return {"state": msgspec.to_builtins(self.counter)}
 
     def _merge_state(self, state: Any) -> None:
@@ -85,20 +87,20 @@ class Replica(Generic[C]):
         if self.counter.value != stock_before:
             self._process.trace("stock.merged", before=stock_before, stock=self.counter.value)
 
-    def _update_and_save(self, counter: C) -> None:
+    def _update_and_save(self, counter: CounterT) -> None:
         self.counter = counter
         state = msgspec.json.encode(counter)
         if state != self._saved_state:
-            self._database.save_state(state)
+            self._database.save_counter(state)
             self._saved_state = state
 
-    def _sell(self, order: str, decremented: C) -> None:
-        """Adopt the `decremented` counter, and persist it with the order if `saves=each_sale`."""
-        self.counter = decremented
-        self._process.trace("stock.sold", order=order, stock=decremented.value)
+    def _record_sale(self, order: str, decremented_counter: CounterT) -> None:
+        """Replace the counter with its state after a sale. With `saves=each_sale`, persist it with the order."""
+        self.counter = decremented_counter
+        self._process.trace("stock.sold", order=order, stock=decremented_counter.value)
         if self._process.setting("saves") == "each_sale":
-            self._saved_state = msgspec.json.encode(decremented)
-            self._database.confirm(order, self._saved_state)
+            self._saved_state = msgspec.json.encode(decremented_counter)
+            self._database.confirm_order(order, self._saved_state)
 
 
 class PnCounterReplica(Replica[PnCounter]):
@@ -109,26 +111,26 @@ class PnCounterReplica(Replica[PnCounter]):
     async def sell(self, order: str) -> bool:
         if self._process.setting("local_check") == "on" and self.counter.value <= 0:
             return False
-        self._sell(order, self.counter.take(self.name))
+        self._record_sale(order, self.counter.decrement(self.name))
         return True
 
     async def read_stock(self) -> dict[str, Any]:
         return {"stock": self.counter.value, "may_sell": max(0, self.counter.value), "exchanges": self.sync_count}
 
     @property
-    def methods(self) -> dict[str, Handler]:
-        return {**super().methods, "add_up": self.add_sales}
+    def peer_handlers(self) -> dict[str, Handler]:
+        return {**super().peer_handlers, "add_up": self.add_sales}
 
     async def add_sales(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Apply the peer's unacknowledged sales as an increment. This is not idempotent."""
-        self._update_and_save(self.counter.take(args["shop"], args["sold"]))
+        """Subtract the new sales that the peer reports (`tells=news`). A repeated report subtracts them again."""
+        self._update_and_save(self.counter.decrement(args["shop"], args["sold"]))
         return OK, {}
 
-    async def _sync(self) -> None:
+    async def _sync_once(self) -> None:
         if self._process.setting("tells") == "state":
-            await super()._sync()
+            await super()._sync_once()
             return
-        sold = self.counter.taken.get(self.name, 0) - self._acked_sales
+        sold = self.counter.decrements.get(self.name, 0) - self._acked_sales
         await self._call_peer("add_up", shop=self.name, sold=sold)
         self._acked_sales += sold
 
@@ -137,23 +139,23 @@ class BoundedCounterReplica(Replica[BoundedCounter]):
     """A replica backed by a bounded counter (escrow). The shop sells only units that it has rights to."""
 
     async def sell(self, order: str) -> bool:
-        if self.counter.rights_of(self.name) == 0 and self._process.setting("rights_transfer") == "on":
+        if self.counter.available_rights(self.name) == 0 and self._process.setting("rights_transfer") == "on":
             await self._request_rights()
-        decremented = self.counter.take(self.name)
+        decremented = self.counter.decrement(self.name)
         if decremented is not None:
-            self._sell(order, decremented)
+            self._record_sale(order, decremented)
         return decremented is not None
 
     async def read_stock(self) -> dict[str, Any]:
         return {
             "stock": self.counter.value,
-            "may_sell": self.counter.rights_of(self.name),
+            "may_sell": self.counter.available_rights(self.name),
             "exchanges": self.sync_count,
         }
 
     @property
-    def methods(self) -> dict[str, Handler]:
-        return {**super().methods, "lend": self.grant_rights}
+    def peer_handlers(self) -> dict[str, Handler]:
+        return {**super().peer_handlers, "lend": self.grant_rights}
 
     async def _request_rights(self) -> None:
         """Request more rights from the peer."""
@@ -165,13 +167,15 @@ class BoundedCounterReplica(Replica[BoundedCounter]):
 
     def _take_over_rights(self, peer: str) -> None:
         """Take over the peer's last known rights. This is unsafe: the peer may be running and spending them."""
-        updated = self.counter.transfer(peer, self.name, self.counter.rights_of(peer))
+        updated = self.counter.transfer_rights(peer, self.name, self.counter.available_rights(peer))
         assert updated is not None
         self._update_and_save(updated)
 
     async def grant_rights(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Transfer half of the local rights, rounded up, to the peer. The transfer is persisted before the response."""
-        updated = self.counter.transfer(self.name, args["to"], (self.counter.rights_of(self.name) + 1) // 2)
+        updated = self.counter.transfer_rights(
+            self.name, args["to"], (self.counter.available_rights(self.name) + 1) // 2
+        )
         assert updated is not None
         self._update_and_save(updated)
-        return OK, self._state()
+        return OK, self._encode_state()

@@ -26,13 +26,13 @@ from cluster.backends.etcd.interface import Refused
 from cluster.core.errors import OutcomeUnknown
 from scenarios.convergence.pn_counter_oversell.counters import BoundedCounter, PnCounter
 from scenarios.convergence.pn_counter_oversell.raft_inventory import RaftInventory
-from scenarios.convergence.pn_counter_oversell.replicated import BoundedCounterReplica, C, PnCounterReplica
+from scenarios.convergence.pn_counter_oversell.replicated import BoundedCounterReplica, CounterT, PnCounterReplica
 from scenarios.convergence.pn_counter_oversell.shop_database import ShopDatabase
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, Handler, RpcClient, serve
 
-SOLD_OUT = 410
+SOLD_OUT = 410  # an RPC status, like `UNAVAILABLE`
 UNAVAILABLE = 503  # the central store is unreachable
 SHOPS = ("europe", "america")
 RAFT_BACKEND = "kv"
@@ -47,7 +47,11 @@ class Inventory(Protocol):
         """Sell one unit for an order. Return False if none is available."""
 
     async def read_stock(self) -> dict[str, Any]:
-        """Return the `stock`, the units that this shop `may_sell`, and the number of completed syncs (`exchanges`)."""
+        """Return the data for the product page.
+
+        `stock` is the total that this shop knows of, and `may_sell` the units that it may sell itself. `exchanges` is
+        the number of completed syncs with the other shop.
+        """
 
 
 class CentralInventory(Inventory, Protocol):
@@ -70,7 +74,7 @@ async def _open_inventory(process: Process, database: ShopDatabase) -> tuple[Inv
     """Open the inventory that the `inventory` setting selects. Return it with its RPC handlers for the peer."""
     args = process.args
     units = dict(zip(SHOPS, map(int, args["split"].split("+")), strict=True))
-    if (central := await _open_central(process)) is not None:
+    if (central := await _open_central_inventory(process)) is not None:
         await central.initialize(sum(units.values()))
         return central, {}
     replica = (
@@ -79,10 +83,10 @@ async def _open_inventory(process: Process, database: ShopDatabase) -> tuple[Inv
         else BoundedCounterReplica(process, database, _with_initial_stock(BoundedCounter(), units))
     )
     process.tasks.create_task(replica.sync_forever())
-    return replica, replica.methods
+    return replica, replica.peer_handlers
 
 
-async def _open_central(process: Process) -> CentralInventory | None:
+async def _open_central_inventory(process: Process) -> CentralInventory | None:
     """Connect to the central inventory. Return None if each shop has its own replica."""
     timeout_ms = process.args["patience_ms"]
     if process.setting("inventory") == "cp":
@@ -98,10 +102,10 @@ async def _open_central(process: Process) -> CentralInventory | None:
     return None
 
 
-def _with_initial_stock(counter: C, units: dict[str, int]) -> C:
+def _with_initial_stock(counter: CounterT, units_by_shop: dict[str, int]) -> CounterT:
     """Return the counter with every shop's initial allocation added."""
-    for shop, count in units.items():
-        counter = counter.add(shop, count)
+    for shop, count in units_by_shop.items():
+        counter = counter.increment(shop, count)
     return counter
 
 
@@ -116,7 +120,10 @@ class Shop:
         self._order_confirmed.set()  # orders from before a restart may still be unsent
 
     async def buy(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Confirm an order if a unit is available. In a 503 response, `certain` means that nothing was sold."""
+        """Confirm an order if a unit is available.
+
+        A 503 response has the field `certain`: True if nothing was sold, and False if the outcome is unknown.
+        """
         order = args["order"]
         try:
             sold = self._database.has_order(order) or await self._inventory.sell(order)
@@ -126,7 +133,7 @@ class Shop:
             return UNAVAILABLE, {"certain": False}
         if not sold:
             return SOLD_OUT, {}
-        self._database.confirm(order)
+        self._database.confirm_order(order)
         self._order_confirmed.set()
         await self._process.failpoint("shop.before_answer", order=order)
         return OK, {}

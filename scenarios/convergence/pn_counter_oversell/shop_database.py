@@ -27,21 +27,21 @@ class ShopDatabase:
     def __init__(self, path: Path | str) -> None:
         self._db = open_db(path, *_SCHEMA)
 
-    def state(self) -> bytes | None:
+    def load_counter(self) -> bytes | None:
         """Return the saved counter state, or None on the first start."""
         row = self._db.execute("SELECT state FROM counter").fetchone()
         return None if row is None else row[0]
 
-    def save_state(self, state: bytes) -> None:
+    def save_counter(self, counter_json: bytes) -> None:
         """Save the counter state."""
-        self._db.execute("INSERT OR REPLACE INTO counter VALUES (1, ?)", (state,))
+        self._db.execute("INSERT OR REPLACE INTO counter VALUES (1, ?)", (counter_json,))
 
-    def confirm(self, order: str, state: bytes | None = None) -> None:
-        """Record an order and the new counter state atomically. `state` is None if the stock is kept centrally."""
+    def confirm_order(self, order: str, counter_json: bytes | None = None) -> None:
+        """Record an order and the new counter state atomically. Without `counter_json`, only the order is recorded."""
         with transaction(self._db):
             self._db.execute("INSERT OR IGNORE INTO orders (id) VALUES (?)", (order,))
-            if state is not None:
-                self.save_state(state)
+            if counter_json is not None:
+                self.save_counter(counter_json)
 
     def has_order(self, order: str) -> bool:
         """Return whether an order is already confirmed."""

@@ -26,8 +26,8 @@ async def main(process: Process) -> None:
 class Warehouse:
     """The warehouse's RPC handler and its remaining units."""
 
-    def __init__(self, units: int, ledger: Ledger) -> None:
-        self._available_units = [f"unit-{number:02}" for number in range(1, units + 1)]
+    def __init__(self, unit_count: int, ledger: Ledger) -> None:
+        self._available_units = [f"unit-{number:02}" for number in range(1, unit_count + 1)]
         self._orders: set[str] = set()
         self._ledger = ledger
 

@@ -11,7 +11,7 @@ Invariants:
 - Every written value is unique, so each read can be matched to its write.
 
 Process args:
-    operations: The workload of all writers: `writer`, `f` ("put" or "get") and `key`.
+    operations: The workload of all writers: `writer` (a process name), `f` (the operation: "put" or "get") and `key`.
     every_ms: The interval between operations.
     timeout_ms: The timeout per operation.
 """
@@ -63,7 +63,7 @@ class Writer:
         value = {"key": operation["key"], "value": operation["value"]}
         index = history.invoke("put", value)
         try:
-            revision = await self._kv.put(self._key(operation), operation["value"])
+            revision = await self._kv.put(self._prefixed_key(operation), operation["value"])
         except OutcomeUnknown as error:
             history.info(index, "put", str(error))
         except Refused as error:
@@ -76,11 +76,11 @@ class Writer:
         value = {"key": operation["key"]}
         index = history.invoke("get", value)
         try:
-            entry = await self._kv.get(self._key(operation))
+            entry = await self._kv.get(self._prefixed_key(operation))
         except Refused as error:
             history.fail(index, "get", {**value, "error": str(error)})
         else:
             history.ok(index, "get", {**value, "value": None if entry is None else entry.value})
 
-    def _key(self, operation: dict[str, Any]) -> str:
+    def _prefixed_key(self, operation: dict[str, Any]) -> str:
         return f"{self._process.key_prefix}{operation['key']}"

@@ -24,10 +24,12 @@ READ_EVERY = 5  # every fifth operation is a read
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return each writer's operations in order. Values contain the writer's name and a sequence number."""
-    return [_operation(writer, number, rng) for writer in WRITERS for number in range(1, OPERATIONS_PER_WRITER + 1)]
+    return [
+        _build_operation(writer, number, rng) for writer in WRITERS for number in range(1, OPERATIONS_PER_WRITER + 1)
+    ]
 
 
-def _operation(writer: str, number: int, rng: random.Random) -> dict[str, Any]:
+def _build_operation(writer: str, number: int, rng: random.Random) -> dict[str, Any]:
     key = f"k{rng.randrange(KEY_COUNT)}"
     if number % READ_EVERY == 0:
         return {"writer": writer, "f": "get", "key": key}

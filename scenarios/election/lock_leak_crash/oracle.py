@@ -20,16 +20,16 @@ and w1's product was requested repeatedly afterwards.
 from __future__ import annotations
 
 from cluster.check.once import repeats
-from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
+from scenarios.records import Line, OracleResult, Records, RunParams, Violation
 
 CRASHED_WORKER = "w1"
-SKU = "sku3"  # the product whose units w1 holds when it crashes
-UNITS = 5  # units per product
+LEAKED_SKU = "sku3"  # the product whose units w1 holds when it crashes
+UNITS_PER_PRODUCT = 5
 EXPIRY_GRACE_NS = 3_000_000_000  # time allowed for the holds of an exited process to expire
-TTL_NS = 2_000_000_000  # the TTL of a hold
-LATE_REQUESTS_MIN = 10  # required requests for `SKU` later than `EXPIRY_GRACE_NS` after the crash
+HOLD_TTL_NS = 2_000_000_000  # at time scale 1
+LATE_REQUESTS_MIN = 10  # purchases of `LEAKED_SKU` that must be attempted after the grace period
 _HOLD_END_KINDS = ("sold", "released", "lost", "reaped")
-_NEVER = 2**63
+_NEVER_NS = 2**63  # the time of an event that did not happen; later than any real time
 
 
 def judge(records: Records, params: RunParams) -> OracleResult:
@@ -37,14 +37,14 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     ledger = records.ledger("inventory")
     dump = records.ledger("dump")
     grace_ns = round(EXPIRY_GRACE_NS * params.scale)
-    exit_times = _exit_times(records)
-    spans = _hold_spans(ledger)
+    exit_times = _exit_times_by_worker(records)
+    spans = _build_hold_spans(ledger)
     violations = (
-        *_leaked_holds(dump, exit_times, grace_ns),
-        *_rejected_for_leaked_hold(ledger, spans, exit_times, grace_ns),
-        *_sold_twice(ledger),
-        *_held_twice(spans, exit_times),
-        *_mismatched_sales(records.history("shopper"), ledger),
+        *_find_leaked_holds(dump, exit_times, grace_ns),
+        *_find_rejections_for_leaked_holds(ledger, spans, exit_times, grace_ns),
+        *_find_double_sales(ledger),
+        *_find_overlapping_holds(spans, exit_times),
+        *_find_mismatched_sales(records.history("shopper"), ledger),
     )
     crash_ns = _crash_time_ns(records)
     late_requests = [
@@ -52,11 +52,13 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     ]
     coverage = {
         "w1 exited with all five units of sku3 reserved, and no others": _units_held_at_crash(records, crash_ns)
-        == _all_units_of_sku(),
+        == _units_of_leaked_sku(),
         "a checkout took more than twice the reservation TTL": any(
-            span.length_ns > 2 * TTL_NS * params.scale for span in spans
+            span.duration_ns > 2 * HOLD_TTL_NS * params.scale for span in spans
         ),
-        "a shopper tried to buy sku3 well after the crash": sum(line["value"]["sku"] == SKU for line in late_requests)
+        "a shopper tried to buy sku3 well after the crash": sum(
+            line["value"]["sku"] == LEAKED_SKU for line in late_requests
+        )
         >= LATE_REQUESTS_MIN,
         "the remaining Redis keys were recorded": any(line["kind"] == "dumped" for line in dump),
     }
@@ -66,26 +68,29 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         "keys_at_end": sum(line["kind"] == "key" for line in dump),
     }
     expected = {purchase["id"] for purchase in records.generated_input()["workload"]}
-    finished = {"every purchase has a recorded outcome": expected <= _outcomes(records.history("shopper")).keys()}
+    finished = {
+        "every purchase has a recorded outcome": expected <= _outcomes_by_purchase(records.history("shopper")).keys()
+    }
     return OracleResult(violations, coverage, metrics, finished=finished)
 
 
 class _HoldSpan:
     """The interval of one hold in the ledger, from its "held" record to the record that ended it, if any."""
 
-    def __init__(self, held: Line) -> None:
-        self.held = held
-        self.unit = held["unit"]
-        self.owner = held["owner"]
-        self.start_ns = held["mono_ns"]
-        self.end_ns = _NEVER
+    def __init__(self, held_record: Line) -> None:
+        self.held_record = held_record
+        self.unit = held_record["unit"]
+        self.owner = held_record["owner"]
+        self.start_ns = held_record["mono_ns"]
+        self.end_ns = _NEVER_NS
 
     @property
-    def length_ns(self) -> int:
-        return 0 if self.end_ns == _NEVER else self.end_ns - self.start_ns
+    def duration_ns(self) -> int:
+        """How long the hold lasted, or 0 if it never ended."""
+        return 0 if self.end_ns == _NEVER_NS else self.end_ns - self.start_ns
 
 
-def _hold_spans(ledger: list[Line]) -> list[_HoldSpan]:
+def _build_hold_spans(ledger: list[Line]) -> list[_HoldSpan]:
     spans: list[_HoldSpan] = []
     active: dict[tuple[str, str], _HoldSpan] = {}
     for line in ledger:
@@ -97,7 +102,7 @@ def _hold_spans(ledger: list[Line]) -> list[_HoldSpan]:
     return spans
 
 
-def _exit_times(records: Records) -> dict[str, int]:
+def _exit_times_by_worker(records: Records) -> dict[str, int]:
     """Map each worker process (`w1/4711`) to the time at which the supervisor recorded its exit."""
     return {
         f"{line['process']}/{line['pid']}": line["mono_ns"]
@@ -107,21 +112,21 @@ def _exit_times(records: Records) -> dict[str, int]:
 
 
 def _owner_exit_ns(owner: str, exit_times: dict[str, int]) -> int:
-    """Return the exit time of the process that an owner token names, or `_NEVER`."""
-    return exit_times.get(owner.rpartition("/")[0], _NEVER)
+    """Return the exit time of the process that an owner token names, or `_NEVER_NS`."""
+    return exit_times.get(owner.rpartition("/")[0], _NEVER_NS)
 
 
 def _crash_time_ns(records: Records) -> int:
-    """Return w1's first exit time, or `_NEVER` if no fault was injected into it."""
+    """Return w1's first exit time, or `_NEVER_NS` if no fault was injected into it."""
     was_faulted = any(line["target"] == CRASHED_WORKER and line["phase"] == "landed" for line in records.fault_log())
     exits = records.exit_times_ns(CRASHED_WORKER)
-    return exits[0] if was_faulted and exits else _NEVER
+    return exits[0] if was_faulted and exits else _NEVER_NS
 
 
 def _units_held_at_crash(records: Records, crash_ns: int) -> set[str]:
     """Return the units that w1 had acquired but not sold before its first exit."""
     taken = {
-        line["unit"] for line in records.trace(CRASHED_WORKER, "hold.taken") if line["mono_ns"] < crash_ns < _NEVER
+        line["unit"] for line in records.trace(CRASHED_WORKER, "hold.taken") if line["mono_ns"] < crash_ns < _NEVER_NS
     }
     sold = {
         line["unit"] for line in records.ledger("inventory") if line["kind"] == "sold" and line["mono_ns"] < crash_ns
@@ -129,29 +134,29 @@ def _units_held_at_crash(records: Records, crash_ns: int) -> set[str]:
     return taken - sold
 
 
-def _all_units_of_sku() -> set[str]:
-    return {f"{SKU}.u{number}" for number in range(1, UNITS + 1)}
+def _units_of_leaked_sku() -> set[str]:
+    return {f"{LEAKED_SKU}.u{number}" for number in range(1, UNITS_PER_PRODUCT + 1)}
 
 
-def _leaked_holds(dump: list[Line], exit_times: dict[str, int], grace_ns: int) -> list[Evidence]:
+def _find_leaked_holds(redis_dump: list[Line], exit_times: dict[str, int], grace_ns: int) -> list[Violation]:
     """Return a violation for each remaining hold whose owner exited more than `grace_ns` before the dump."""
     return [
-        Evidence(
+        Violation(
             "stranded_unit",
             (line.where,),
             f"{line['key']}: held by exited process {line['value']} (PTTL {line['left_ms']})",
             subjects=(line["key"].removeprefix("hold:"),),
         )
-        for line in dump
+        for line in redis_dump
         if line["kind"] == "key"
         and line["key"].startswith("hold:")
         and line["mono_ns"] - _owner_exit_ns(line["value"], exit_times) > grace_ns
     ]
 
 
-def _rejected_for_leaked_hold(
+def _find_rejections_for_leaked_holds(
     ledger: list[Line], spans: list[_HoldSpan], exit_times: dict[str, int], grace_ns: int
-) -> list[Evidence]:
+) -> list[Violation]:
     """Return a violation for each purchase that was rejected while a unit of its product had a leaked hold."""
     violations = []
     for line in ledger:
@@ -170,22 +175,24 @@ def _rejected_for_leaked_hold(
                 f"{line['purchase']}: purchase of {line['sku']} rejected "
                 f"while {span.unit} was held by exited process {span.owner}"
             )
-            violations.append(Evidence("refused_for_a_stranded_unit", (line.where, span.held.where), text, subjects=()))
+            violations.append(
+                Violation("refused_for_a_stranded_unit", (line.where, span.held_record.where), text, subjects=())
+            )
     return violations
 
 
-def _blocks_purchase(span: _HoldSpan, spans: list[_HoldSpan], rejection: Line, leaked_ns: int) -> bool:
+def _blocks_purchase(hold: _HoldSpan, all_holds: list[_HoldSpan], rejection: Line, leaked_since_ns: int) -> bool:
     """Return whether a dead owner's hold blocked a purchase: it had not ended, and the unit was not held again."""
     now_ns = rejection["mono_ns"]
-    if not span.unit.startswith(f"{rejection['sku']}.") or not leaked_ns < now_ns < span.end_ns:
+    if not hold.unit.startswith(f"{rejection['sku']}.") or not leaked_since_ns < now_ns < hold.end_ns:
         return False
-    return not any(other.unit == span.unit and span.start_ns < other.start_ns < now_ns for other in spans)
+    return not any(other.unit == hold.unit and hold.start_ns < other.start_ns < now_ns for other in all_holds)
 
 
-def _sold_twice(ledger: list[Line]) -> list[Evidence]:
+def _find_double_sales(ledger: list[Line]) -> list[Violation]:
     sold = (line for line in ledger if line["kind"] == "sold")
     return [
-        Evidence(
+        Violation(
             "sold_twice",
             (first.where, duplicate.where),
             f"{first['unit']}: sold by {first['owner']}, and again by {duplicate['owner']}",
@@ -195,7 +202,7 @@ def _sold_twice(ledger: list[Line]) -> list[Evidence]:
     ]
 
 
-def _held_twice(spans: list[_HoldSpan], exit_times: dict[str, int]) -> list[Evidence]:
+def _find_overlapping_holds(spans: list[_HoldSpan], exit_times: dict[str, int]) -> list[Violation]:
     """Return a violation for each hold that began while a running owner still held the same unit."""
     violations = []
     for i, span in enumerate(spans):
@@ -204,12 +211,14 @@ def _held_twice(spans: list[_HoldSpan], exit_times: dict[str, int]) -> list[Evid
             if other.unit == span.unit and other.start_ns < end_ns:
                 text = f"{span.unit}: held by {other.owner} while {span.owner} was running and had not released it"
                 violations.append(
-                    Evidence("held_twice", (span.held.where, other.held.where), text, subjects=(span.unit,))
+                    Violation(
+                        "held_twice", (span.held_record.where, other.held_record.where), text, subjects=(span.unit,)
+                    )
                 )
     return violations
 
 
-def _outcomes(history: list[Line]) -> dict[str, Line]:
+def _outcomes_by_purchase(history: list[Line]) -> dict[str, Line]:
     """Map each purchase to its completion record, including unknown outcomes. Purchases are not retried."""
     requested = {line["index"]: line["value"]["purchase"] for line in history if line["type"] == "invoke"}
     return {
@@ -217,13 +226,13 @@ def _outcomes(history: list[Line]) -> dict[str, Line]:
     }
 
 
-def _mismatched_sales(history: list[Line], ledger: list[Line]) -> list[Evidence]:
+def _find_mismatched_sales(history: list[Line], ledger: list[Line]) -> list[Violation]:
     """Compare the shoppers' responses with the ledger's sales. Purchases that are still pending are skipped."""
     requested = {line["value"]["purchase"] for line in history if line["type"] == "invoke"}
-    outcomes = _outcomes(history)
+    outcomes = _outcomes_by_purchase(history)
     sold = {line["purchase"]: line for line in ledger if line["kind"] == "sold"}
     violations = [
-        Evidence(
+        Violation(
             "sale_without_a_line",
             (line.where,),
             f"{purchase}: confirmed by the worker, but missing from the ledger",
@@ -235,12 +244,12 @@ def _mismatched_sales(history: list[Line], ledger: list[Line]) -> list[Evidence]
     for purchase, line in sold.items():
         if purchase not in requested:
             violations.append(
-                Evidence("sale_without_a_buyer", (line.where,), f"{purchase}: sold but never requested", subjects=())
+                Violation("sale_without_a_buyer", (line.where,), f"{purchase}: sold but never requested", subjects=())
             )
         elif purchase in outcomes and outcomes[purchase]["type"] != "ok":
             received = "an error" if outcomes[purchase]["type"] == "fail" else "no response"
             text = f"{purchase}: sold, but the shopper received {received}"
             violations.append(
-                Evidence("sale_without_a_buyer", (line.where, outcomes[purchase].where), text, subjects=())
+                Violation("sale_without_a_buyer", (line.where, outcomes[purchase].where), text, subjects=())
             )
     return violations

@@ -17,29 +17,31 @@ from typing import Any
 
 from scenarios.metamorphic import MetamorphicCase
 
-UNITS = 5
-HELD_SKU = "sku3"
+UNITS_PER_PRODUCT = 5
+LEAKED_SKU = "sku3"  # the product whose units w1 holds when it crashes
 LONG_CHECKOUT_SKU = "sku5"
 CRASH_TICK = 10
 # Two purchases before the crashed worker's holds can have expired, and 18 well afterwards.
-TICKS_AFTER_CRASH = (15, 25, *(45 + 4 * i for i in range(18)))
-LONG_CHECKOUT_TICK = 20
-LONG_CHECKOUT_DURATION = 50
-TICKS_DURING_LONG_CHECKOUT = (50, 60)
-OTHER_PURCHASES = 52
+LEAKED_SKU_PURCHASE_TICKS = (15, 25, *(45 + 4 * i for i in range(18)))
+LONG_CHECKOUT_START_TICK = 20
+LONG_CHECKOUT_DURATION_TICKS = 50
+PURCHASE_TICKS_DURING_LONG_CHECKOUT = (50, 60)
+OTHER_PURCHASE_COUNT = 52
 _LAST_TICK = 118
-_SURVIVORS = ("w2", "w3", "w4")
+_SURVIVING_WORKERS = ("w2", "w3", "w4")
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return the purchases in time order. Before its crash, w1 receives only the five for sku3."""
-    purchases: list[tuple[int, str, str, int]] = [(CRASH_TICK, HELD_SKU, "w1", 3)] * UNITS
-    purchases += [(tick, HELD_SKU, rng.choice(_SURVIVORS), rng.randint(2, 4)) for tick in TICKS_AFTER_CRASH]
-    purchases += [(LONG_CHECKOUT_TICK, LONG_CHECKOUT_SKU, "w2", LONG_CHECKOUT_DURATION)]
-    purchases += [(tick, LONG_CHECKOUT_SKU, "w3", 2) for tick in TICKS_DURING_LONG_CHECKOUT]
-    for _ in range(OTHER_PURCHASES):
+    purchases: list[tuple[int, str, str, int]] = [(CRASH_TICK, LEAKED_SKU, "w1", 3)] * UNITS_PER_PRODUCT
+    purchases += [
+        (tick, LEAKED_SKU, rng.choice(_SURVIVING_WORKERS), rng.randint(2, 4)) for tick in LEAKED_SKU_PURCHASE_TICKS
+    ]
+    purchases += [(LONG_CHECKOUT_START_TICK, LONG_CHECKOUT_SKU, "w2", LONG_CHECKOUT_DURATION_TICKS)]
+    purchases += [(tick, LONG_CHECKOUT_SKU, "w3", 2) for tick in PURCHASE_TICKS_DURING_LONG_CHECKOUT]
+    for _ in range(OTHER_PURCHASE_COUNT):
         tick = rng.randint(0, _LAST_TICK)
-        worker = rng.choice(_SURVIVORS if tick < LONG_CHECKOUT_DURATION else ("w1", *_SURVIVORS))
+        worker = rng.choice(_SURVIVING_WORKERS if tick < LONG_CHECKOUT_DURATION_TICKS else ("w1", *_SURVIVING_WORKERS))
         purchases.append((tick, f"sku{rng.choice((1, 2, 4, 6, 7, 8))}", worker, rng.randint(2, 4)))
     purchases.sort(key=lambda purchase: purchase[0])
     return [
@@ -80,7 +82,7 @@ METAMORPHIC = (
         name="exit handler and SIGKILL",
         overrides={"crash_cleanup": "atexit"},
         expect="FAIL",
-        min_violations=UNITS,
+        min_violations=UNITS_PER_PRODUCT,
         why="no cleanup code runs after SIGKILL",
     ),
     MetamorphicCase(
@@ -93,7 +95,7 @@ METAMORPHIC = (
         name="SIGTERM without an exit handler",
         overrides={"crash": "term"},
         expect="FAIL",
-        min_violations=UNITS,
+        min_violations=UNITS_PER_PRODUCT,
         why="the worker does not handle the signal, so its reservations are never released",
     ),
     MetamorphicCase(
@@ -106,7 +108,7 @@ METAMORPHIC = (
         name="separate SETNX and EXPIRE",
         overrides={"ttl": "2s", "heartbeat": "on", "atomic": "off", "crash": "midway"},
         expect="FAIL",
-        min_violations=UNITS,
+        min_violations=UNITS_PER_PRODUCT,
         why="a crash between the two commands leaves the lock without a TTL",
     ),
 )

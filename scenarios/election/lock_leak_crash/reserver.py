@@ -39,14 +39,14 @@ from scenarios.election.lock_leak_crash.reaper import Reaper
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, RpcClient, serve
 
-NO_UNIT_AVAILABLE = 409
+NO_UNIT_AVAILABLE = 409  # an RPC status, like `HOLD_LOST`
 HOLD_LOST = 410
 
 
 async def main(process: Process) -> None:
     holds = await Holds.open(process.backends["redis"][0], process.key_prefix)
     inventory = RpcClient(process.socket_path("inventory"))  # connects lazily, because servers start in any order
-    worker = Reserver(process, holds, inventory)
+    worker = CheckoutWorker(process, holds, inventory)
     if process.setting("crash_cleanup") == "reaper":
         await Reaper(worker.worker_id, holds, inventory, process.args["alive_ms"]).open(process.tasks)
     if process.setting("crash_cleanup") == "atexit":
@@ -55,7 +55,7 @@ async def main(process: Process) -> None:
     await process.serve_forever()
 
 
-class Reserver:
+class CheckoutWorker:
     """The worker's RPC handler for shoppers, and the holds that it has in progress."""
 
     def __init__(self, process: Process, holds: Holds, inventory: RpcClient) -> None:
@@ -84,18 +84,18 @@ class Reserver:
         finally:
             del self._held[unit]
 
-    async def _hold_free_unit(self, sku: str, owner: str, purchase: str) -> str | None:
+    async def _hold_free_unit(self, sku: str, owner: str, purchase_id: str) -> str | None:
         """Hold the first free unit of a product and return it, or return None if none is free."""
         for unit in (await self._inventory.call("stock", sku=sku)).body["units"]:
-            if not await self._take_hold(unit, owner):
+            if not await self._try_acquire_hold(unit, owner):
                 continue
-            if (await self._inventory.call("held", unit=unit, owner=owner, purchase=purchase)).status == OK:
+            if (await self._inventory.call("held", unit=unit, owner=owner, purchase=purchase_id)).status == OK:
                 return str(unit)
             # The unit was sold between reading the stock and taking the hold.
             await self._holds.release(unit, self._owner_to_compare(owner))
         return None
 
-    async def _take_hold(self, unit: str, owner: str) -> bool:
+    async def _try_acquire_hold(self, unit: str, owner: str) -> bool:
         """Try to acquire a hold, in one command or two as the `atomic` setting specifies."""
         ttl_ms = self._ttl_ms()
         atomic = self._process.setting("atomic") == "on"
@@ -108,15 +108,17 @@ class Reserver:
                 await self._holds.extend(unit, ttl_ms, self._owner_to_compare(owner))
         return True
 
-    async def _check_out(self, unit: str, owner: str, purchase: str, checkout: int) -> tuple[int, dict[str, Any]]:
-        """Wait `checkout` ticks, then sell the unit and release the hold."""
+    async def _check_out(
+        self, unit: str, owner: str, purchase_id: str, duration_ticks: int
+    ) -> tuple[int, dict[str, Any]]:
+        """Wait for the duration of the shopper's checkout, then sell the unit and release the hold."""
         async with self._keep_hold_alive(unit, owner):
             await self._process.failpoint("inv.after_hold", unit=unit, owner=owner)
-            await asyncio.sleep(checkout * self._process.args["tick_ms"] / 1_000)
+            await asyncio.sleep(duration_ticks * self._process.args["tick_ms"] / 1_000)
         if self._owner_to_compare(owner) is not None and await self._holds.owner_of(unit) != owner:
-            await self._inventory.call("end", how="lost", unit=unit, owner=owner, purchase=purchase)
+            await self._inventory.call("end", how="lost", unit=unit, owner=owner, purchase=purchase_id)
             return HOLD_LOST, {}
-        await self._inventory.call("sell", unit=unit, owner=owner, purchase=purchase)
+        await self._inventory.call("sell", unit=unit, owner=owner, purchase=purchase_id)
         await self._holds.release(unit, self._owner_to_compare(owner))
         return OK, {"unit": unit}
 

@@ -5,7 +5,10 @@ reservations locked.
 
 The traffic is the same in both variants.
 
-Process args: `purchases` (each with `id`, `at`, `sku`, `worker` and `checkout`), `tick_ms` (the unit of their times).
+Process args:
+    purchases: The workload. Each item has `id`, `sku` (the product), `worker`, `at` (its start, in ticks) and
+        `checkout` (its duration, in ticks).
+    tick_ms: The length of a tick.
 """
 
 from __future__ import annotations
@@ -23,13 +26,13 @@ async def main(process: Process) -> None:
     async with asyncio.TaskGroup() as shoppers:
         for purchase in process.args["purchases"]:
             shoppers.create_task(
-                _purchase(process, purchase, start_s + purchase["at"] * process.args["tick_ms"] / 1_000)
+                _send_purchase(process, purchase, start_s + purchase["at"] * process.args["tick_ms"] / 1_000)
             )
     process.trace("shopper.done")
 
 
-async def _purchase(process: Process, purchase: dict[str, Any], at_s: float) -> None:
-    await asyncio.sleep(at_s - asyncio.get_running_loop().time())
+async def _send_purchase(process: Process, purchase: dict[str, Any], due_s: float) -> None:
+    await asyncio.sleep(due_s - asyncio.get_running_loop().time())
     value = {"purchase": purchase["id"], "sku": purchase["sku"], "worker": purchase["worker"]}
     index = process.history.invoke("purchase", value)
     worker = RpcClient(process.socket_path(purchase["worker"]))

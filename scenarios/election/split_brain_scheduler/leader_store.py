@@ -36,10 +36,10 @@ class LeaderStore(Protocol):
         """Return the lock's current owner, or None."""
 
     async def record(self, entry: str) -> None:
-        """Add an entry to the job log."""
+        """Add a completed job to the job log. `entry` is the job's ID, such as "tick@4"."""
 
     async def recorded(self) -> set[str]:
-        """Return all entries of the job log."""
+        """Return the IDs of all completed jobs in the job log."""
 
 
 class KvLeaderStore:
@@ -70,7 +70,10 @@ class KvLeaderStore:
 
 
 async def open_leader_store(process: Process, lock: str, *, replicated: bool) -> LeaderStore:
-    """Open the "redis" or "raft" store. With `replicated`, a Redis write counts only once a replica has it."""
+    """Open the store that `lock` names: "redis" or "raft".
+
+    With `replicated`, a Redis write counts only once a replica has it.
+    """
     if lock == "raft":
         return KvLeaderStore(await open_kv(process, "kv", timeout_ms=TIMEOUT_MS), process.key_prefix)
     # Imported lazily: the Redis client takes about 250 ms to load.

@@ -5,10 +5,10 @@ send the same email.
 
 This process does not deduplicate, so a repeated request is sent again. Broken variant: it accepts requests from any
 scheduler. Fixed variant (`fencing=on`): it rejects fencing tokens lower than the highest it has seen. A new leader can
-register its token with `fence` and then read `state` without racing the old leader.
+register its token first and then list the sent batches, without racing the old leader.
 
 Each job is due in a numbered slot, a one-second period (see `scheduler.py`). A ledger record is durable before it is
-acknowledged or appears in `state`.
+acknowledged or listed as sent.
 
 Settings: `fencing`, read on every request.
 """
@@ -22,37 +22,46 @@ from typing import Any
 from scenarios.kit import fence
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
-from scenarios.kit.rpc import OK, STALE, serve
+from scenarios.kit.rpc import OK, STALE, Handler, serve
 from scenarios.record_writer import now_ns
 
-RESOURCE = "mail"
+FENCED_RESOURCE = "mail"  # the name under which the highest fencing token is stored
 
 
 async def main(process: Process) -> None:
     ledger = Ledger.open(process.ledger_path, process.tasks)
-    mailer = Mailer(ledger, fencing=lambda: process.setting("fencing") == "on")
-    methods = {name: getattr(mailer, name) for name in ("began", "fence", "state", "execute")}
-    await serve(process.socket_path(process.name), methods, process.tasks)
+    mailer = Mailer(ledger, is_fencing_on=lambda: process.setting("fencing") == "on")
+    await serve(process.socket_path(process.name), mailer.rpc_handlers, process.tasks)
     await process.serve_forever()
 
 
 class Mailer:
     """The mail service's RPC handlers for schedulers."""
 
-    def __init__(self, ledger: Ledger, *, fencing: Callable[[], bool]) -> None:
+    def __init__(self, ledger: Ledger, *, is_fencing_on: Callable[[], bool]) -> None:
         self._ledger = ledger
-        self._fencing = fencing
+        self._is_fencing_on = is_fencing_on
         self._db = sqlite3.connect(":memory:", isolation_level=None)
         self._db.execute(fence.SCHEMA)
         self._sent: dict[str, list[int]] = {}  # "job@slot" -> batches sent
         self._start_ns: int | None = None
 
-    async def began(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    @property
+    def rpc_handlers(self) -> dict[str, Handler]:
+        """The handlers by RPC method name."""
+        return {
+            "began": self.report_start_time,
+            "fence": self.register_token,
+            "state": self.list_sent_batches,
+            "execute": self.send_batch,
+        }
+
+    async def report_start_time(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Return the start time of slot 0, which the first call sets for all schedulers."""
         self._start_ns = self._start_ns or now_ns()
         return OK, {"mono_ns": self._start_ns}
 
-    async def fence(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def register_token(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Register a fencing token, so that lower tokens are rejected from now on. With fencing off, only record it."""
         higher_token = self._check_token(args["token"])
         if higher_token is not None:
@@ -60,11 +69,11 @@ class Mailer:
         await self._ledger.append("fenced", token=args["token"], caller=args["caller"])
         return OK, {}
 
-    async def state(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Return the batches sent for each job and slot, with keys such as "tick@4"."""
+    async def list_sent_batches(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+        """Return the numbers of the batches sent so far, by "JOB@SLOT", such as "tick@4"."""
         return OK, {"sent": self._sent}
 
-    async def execute(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def send_batch(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Send one batch to recipients `first` to `last`. With fencing on, respond with 412 if the token is stale."""
         fields = {name: args[name] for name in ("job", "slot", "batch", "first", "last", "token", "caller")}
         higher_token = self._check_token(args["token"])
@@ -80,4 +89,4 @@ class Mailer:
 
         With fencing off, accept any token without registering it.
         """
-        return fence.admit(self._db, RESOURCE, token) if self._fencing() else None
+        return fence.admit(self._db, FENCED_RESOURCE, token) if self._is_fencing_on() else None

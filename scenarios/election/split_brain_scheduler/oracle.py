@@ -17,7 +17,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from cluster.check.once import repeats
-from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
+from scenarios.records import Line, OracleResult, Records, RunParams, Violation
 
 OLD_LEADER = "s1"
 
@@ -37,7 +37,9 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         ),
     }
     if params.settings["lock"] == "raft" or params.settings["replication"] == "async":
-        coverage["another scheduler sent email while s1 was paused"] = bool(_sent_during_pause(records, delivered))
+        coverage["another scheduler sent email while s1 was paused"] = bool(
+            _deliveries_during_pause(records, delivered)
+        )
     if params.settings["stop"] == "before_execute":
         coverage["s1 sent a request after it resumed"] = bool(records.sent_after_pause(OLD_LEADER))
     if params.settings["lock"] == "redis" and params.settings["replication"] == "async":
@@ -51,7 +53,10 @@ def judge(records: Records, params: RunParams) -> OracleResult:
             line["caller"] == OLD_LEADER for line in rejected
         )
     all_done = records.all_clients_finished()
-    violations = (*_duplicate_emails(delivered), *_missing_and_unexpected(jobs, delivered, all_done=all_done))
+    violations = (
+        *_find_duplicate_emails(delivered),
+        *_find_missing_and_unexpected(jobs, delivered, schedulers_finished=all_done),
+    )
     callers = {line["caller"] for line in delivered}
     metrics: dict[str, int | float] = {
         "mails": sum(line["last"] - line["first"] + 1 for line in delivered),
@@ -62,11 +67,11 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     return OracleResult(violations, coverage, metrics, fixed=fix_checks, finished={"all schedulers finished": all_done})
 
 
-def _duplicate_emails(delivered: list[Line]) -> list[Evidence]:
+def _find_duplicate_emails(deliveries: list[Line]) -> list[Violation]:
     """Return one violation for each repeated email to the same recipient."""
-    emails = ((key, line) for line in delivered for key in _emails_in_batch(line))
+    emails = ((key, line) for line in deliveries for key in _emails_in_batch(line))
     return [
-        Evidence(
+        Violation(
             "mailed_twice",
             (first.where, duplicate.where),
             f"{key}: sent by {first['caller']} with token {first['token']}, "
@@ -88,28 +93,33 @@ class _Email(NamedTuple):
         return f"{self.job}@{self.slot} to {self.recipient}"
 
 
-def _emails_in_batch(line: Line) -> list[_Email]:
-    return [_Email(line["job"], line["slot"], recipient) for recipient in range(line["first"], line["last"] + 1)]
+def _emails_in_batch(delivery: Line) -> list[_Email]:
+    return [
+        _Email(delivery["job"], delivery["slot"], recipient)
+        for recipient in range(delivery["first"], delivery["last"] + 1)
+    ]
 
 
-def _missing_and_unexpected(jobs: list[dict[str, object]], delivered: list[Line], *, all_done: bool) -> list[Evidence]:
-    """Return violations for unexpected email and, once the schedulers have finished (`all_done`), for missing email."""
+def _find_missing_and_unexpected(
+    jobs: list[dict[str, object]], deliveries: list[Line], *, schedulers_finished: bool
+) -> list[Violation]:
+    """Return violations for unexpected email and, once the schedulers have finished, for missing email."""
     planned = [
         _Email(str(job["job"]), int(str(job["slot"])), recipient)
         for job in jobs
         for recipient in range(1, int(str(job["batches"])) * int(str(job["recipients"])) + 1)
     ]
-    sent = dict.fromkeys(key for line in delivered for key in _emails_in_batch(line))
+    sent = dict.fromkeys(key for line in deliveries for key in _emails_in_batch(line))
     missing = [key for key in dict.fromkeys(planned) if key not in sent]
     expected = set(planned)
     unexpected = [key for key in sent if key not in expected]
     missed = [
-        Evidence("never_mailed", ("truth.json",), f"{key}: never sent", subjects=(str(key.slot),))
+        Violation("never_mailed", ("truth.json",), f"{key}: never sent", subjects=(str(key.slot),))
         for key in missing
-        if all_done
+        if schedulers_finished
     ]
     extra = [
-        Evidence(
+        Violation(
             "strange_mail", ("ledger/mailer.jsonl",), f"{key}: sent, but never scheduled", subjects=(str(key.slot),)
         )
         for key in unexpected
@@ -118,6 +128,7 @@ def _missing_and_unexpected(jobs: list[dict[str, object]], delivered: list[Line]
 
 
 def _pauses_of_old_leader(records: Records) -> list[tuple[int, int]]:
+    """Return the start and end, in nanoseconds, of each completed pause of s1."""
     return [(pause.from_ns, pause.until_ns) for pause in records.pauses(OLD_LEADER) if pause.until_ns is not None]
 
 
@@ -125,18 +136,19 @@ def _longest_pause_ms(records: Records) -> float:
     return max(((until - since) / 1e6 for since, until in _pauses_of_old_leader(records)), default=0.0)
 
 
-def _sent_during_pause(records: Records, delivered: list[Line]) -> list[Line]:
+def _deliveries_during_pause(records: Records, deliveries: list[Line]) -> list[Line]:
+    """Return the batches that other schedulers sent while s1 was paused."""
     return [
         line
-        for line in delivered
+        for line in deliveries
         if line["caller"] != OLD_LEADER
         and any(start_ns < line["mono_ns"] < end_ns for start_ns, end_ns in _pauses_of_old_leader(records))
     ]
 
 
-def _senders_alternated(delivered: list[Line]) -> bool:
-    """Return whether senders alternated (A, B, A), which consecutive leader terms do not produce."""
+def _senders_alternated(deliveries: list[Line]) -> bool:
+    """Return whether two schedulers other than s1 sent email in the order A, B, A, so both led at once."""
     # Ignore s1: it sends once when it resumes, regardless of the current leader.
-    callers = [line["caller"] for line in delivered if line["caller"] != OLD_LEADER]
+    callers = [line["caller"] for line in deliveries if line["caller"] != OLD_LEADER]
     sender_sequence = [caller for i, caller in enumerate(callers) if i == 0 or callers[i - 1] != caller]
     return len(sender_sequence) > len(set(sender_sequence))

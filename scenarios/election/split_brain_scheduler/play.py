@@ -18,23 +18,23 @@ from typing import Any
 
 from scenarios.metamorphic import MetamorphicCase
 
-PERIODIC_JOBS = 19
+PERIODIC_JOB_COUNT = 19
 NEWSLETTER_SLOT = 11
-BATCHES = 20
+NEWSLETTER_BATCHES = 20
 RECIPIENTS_PER_BATCH = 100
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return the jobs, each with the one-second slot in which it is due. Only the newsletter's name is random."""
     periodic_jobs = [
-        {"job": "tick", "slot": slot, "batches": 1, "recipients": 1} for slot in range(1, PERIODIC_JOBS + 1)
+        {"job": "tick", "slot": slot, "batches": 1, "recipients": 1} for slot in range(1, PERIODIC_JOB_COUNT + 1)
     ]
     return [
         *periodic_jobs,
         {
             "job": f"newsletter-{rng.randint(10, 99)}",
             "slot": NEWSLETTER_SLOT,
-            "batches": BATCHES,
+            "batches": NEWSLETTER_BATCHES,
             "recipients": RECIPIENTS_PER_BATCH,
         },
     ]
@@ -56,7 +56,7 @@ METAMORPHIC = (
         name="fencing with Redis tokens",
         overrides={"fencing": "on"},
         expect="FAIL",
-        min_violations=BATCHES * RECIPIENTS_PER_BATCH,
+        min_violations=NEWSLETTER_BATCHES * RECIPIENTS_PER_BATCH,
         why=(
             "both Redis primaries increment the token from the same value, so the two leaders get equal tokens "
             "and neither is rejected"
@@ -76,14 +76,14 @@ METAMORPHIC = (
         name="longer lock TTL",
         overrides={"ttl_ms": "6000"},
         expect="FAIL",
-        min_violations=BATCHES * RECIPIENTS_PER_BATCH,
+        min_violations=NEWSLETTER_BATCHES * RECIPIENTS_PER_BATCH,
         why="a longer TTL delays the split brain but does not prevent it",
     ),
     MetamorphicCase(
         name="phi accrual failure detector",
         overrides={"detector": "phi"},
         expect="FAIL",
-        min_violations=BATCHES * RECIPIENTS_PER_BATCH,
+        min_violations=NEWSLETTER_BATCHES * RECIPIENTS_PER_BATCH,
         why="no failure detector can distinguish a crashed primary from a partitioned one",
     ),
     MetamorphicCase(

@@ -37,18 +37,18 @@ from cluster.workload.run_clock import now_us
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, RpcClient, serve
 
-PRIMARY = "redis"
-DETECTOR_ALGORITHMS = {"fixed": "timeout", "phi": "akka"}  # `detector` setting -> failure detector algorithm
+PRIMARY = "redis"  # the name of the Redis backend, and of its primary in the failure detectors
+ALGORITHM_BY_DETECTOR_SETTING = {"fixed": "timeout", "phi": "akka"}  # "akka" is Akka's phi accrual detector
 
 
 async def main(process: Process) -> None:
-    promoter = Promoter(process)
-    await serve(process.socket_path(process.name), {"opinion": promoter.opinion}, process.tasks)
+    promoter = FailoverMonitor(process)
+    await serve(process.socket_path(process.name), {"opinion": promoter.report_suspicion}, process.tasks)
     process.tasks.create_task(promoter.monitor_primary())
     await process.serve_forever()
 
 
-class Promoter:
+class FailoverMonitor:
     """One monitor: its failure detectors, its probe loop and its RPC handler for the other monitors."""
 
     def __init__(self, process: Process) -> None:
@@ -62,13 +62,13 @@ class Promoter:
         self._other_monitors = [RpcClient(process.socket_path(name)) for name in args["others"]]
         self._detectors = {
             kind: _build_detector(decider, args["probe_ms"], args["timeout_ms"])
-            for kind, decider in DETECTOR_ALGORITHMS.items()
+            for kind, decider in ALGORITHM_BY_DETECTOR_SETTING.items()
         }
         self._promoted = False
 
-    async def opinion(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def report_suspicion(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Report to another monitor whether this one suspects the primary."""
-        return OK, {"down": self._is_primary_down()}
+        return OK, {"down": self._suspects_primary()}
 
     async def monitor_primary(self) -> None:
         """Probe the primary forever. Promote the replica once a majority of monitors suspect the primary.
@@ -76,12 +76,12 @@ class Promoter:
         When the old primary responds again, the monitor with the `speaks` arg demotes it.
         """
         while True:
-            is_primary = await self._probe()
+            is_primary = await self._probe_old_primary()
             if is_primary is not None:
                 for detector in self._detectors.values():
                     detector.record_heartbeat(PRIMARY, now_us())
-            if not self._promoted and self._is_primary_down() and await self._majority_agrees():
-                await self._promote()
+            if not self._promoted and self._suspects_primary() and await self._majority_agrees():
+                await self._promote_replica()
             elif self._promoted and is_primary and self._process.args["speaks"]:
                 await self._old_primary.replicate_from(
                     str(self._replica_address.hostname), int(self._replica_address.port or 0)
@@ -93,7 +93,7 @@ class Promoter:
         await self._old_primary.close()
         await self._replica.close()
 
-    async def _probe(self) -> bool | None:
+    async def _probe_old_primary(self) -> bool | None:
         """Return whether the old primary reports the primary role, or None if it does not respond."""
         try:
             async with asyncio.timeout(self._probe_s):
@@ -101,12 +101,12 @@ class Promoter:
         except (RedisError, OSError, TimeoutError):
             return None
 
-    async def _promote(self) -> None:
+    async def _promote_replica(self) -> None:
         await self._replica.promote()
         self._promoted = True
         self._process.trace("monitor.promoted")
 
-    def _is_primary_down(self) -> bool:
+    def _suspects_primary(self) -> bool:
         detector = self._detectors[self._process.setting("detector")]
         detector.check(now_us())
         return not detector.alive(PRIMARY)
@@ -115,15 +115,15 @@ class Promoter:
         votes = await asyncio.gather(*map(self._request_vote, self._other_monitors))
         return 2 * (1 + sum(votes)) > 1 + len(self._other_monitors)
 
-    async def _request_vote(self, other: RpcClient) -> bool:
+    async def _request_vote(self, other_monitor: RpcClient) -> bool:
         """Return whether another monitor suspects the primary. A missing response counts as no."""
         try:
-            return bool((await other.call("opinion", within_ms=1_000 * self._probe_s)).body["down"])
+            return bool((await other_monitor.call("opinion", within_ms=1_000 * self._probe_s)).body["down"])
         except FaultlineError:
             return False
 
 
 def _build_detector(algorithm: str, probe_ms: float, timeout_ms: float) -> FailureDetector:
-    """Build a failure detector for the primary. `algorithm` is a value of `DETECTOR_ALGORITHMS`."""
+    """Build a failure detector for the primary. `algorithm` is a value of `ALGORITHM_BY_DETECTOR_SETTING`."""
     policy = DetectPolicy(decider=algorithm, first_estimate_us=round(probe_ms * MS), timeout_us=round(timeout_ms * MS))
     return FailureDetector(policy, [PRIMARY])

@@ -26,7 +26,7 @@ from scenarios.kit.redis_lock import ACQUIRE
 
 # Timeout per server: long enough for a busy machine, but short compared with the lock TTL.
 TIMEOUT_S = 0.5
-WAIT_MS = 100
+WAIT_MS = 100  # how long a write waits for the replica's acknowledgment
 _ADD_LOG_ENTRY = "return redis.call('sadd', KEYS[1], ARGV[1])"
 _READ_LOG = "return redis.call('smembers', KEYS[1])"
 T = TypeVar("T")
@@ -53,45 +53,50 @@ class RedisLeaderStore:
         self._replicated = replicated
 
     async def acquire(self, owner: str, ttl_ms: int) -> int | None:
-        token, is_replicated = await self._write(ACQUIRE, self._keys, owner, ttl_ms)
+        token, is_replicated = await self._run_write_script(ACQUIRE, self._keys, owner, ttl_ms)
         if token and not is_replicated:
             await self.release(owner)
             return None
         return cast(int, token) or None
 
     async def extend(self, owner: str, ttl_ms: int) -> bool:
-        succeeded, is_replicated = await self._write(EXTEND, self._keys[:1], owner, ttl_ms)
+        succeeded, is_replicated = await self._run_write_script(EXTEND, self._keys[:1], owner, ttl_ms)
         return bool(succeeded) and is_replicated
 
     async def release(self, owner: str) -> bool:
-        succeeded, _ = await self._write(RELEASE, self._keys[:1], owner)
+        succeeded, _ = await self._run_write_script(RELEASE, self._keys[:1], owner)
         return bool(succeeded)
 
     async def holder(self) -> str | None:
-        return await self._on_primary(lambda server: server.get(self._keys[0]))
+        return await self._run_on_primary(lambda server: server.get(self._keys[0]))
 
     async def record(self, entry: str) -> None:
-        await self._write(_ADD_LOG_ENTRY, (self._log_key,), entry)
+        await self._run_write_script(_ADD_LOG_ENTRY, (self._log_key,), entry)
 
     async def recorded(self) -> set[str]:
-        return set(await self._on_primary(lambda server: server.script(_READ_LOG, (self._log_key,))))
+        return set(await self._run_on_primary(lambda server: server.script(_READ_LOG, (self._log_key,))))
 
     async def close(self) -> None:
         for server in self._servers:
             await server.close()
 
-    async def _write(self, script: str, keys: tuple[str, ...], *values: str | int) -> tuple[Any, bool]:
-        """Run a script on the primary. Return its result, and False only if the wait for the replica timed out."""
+    async def _run_write_script(self, script: str, keys: tuple[str, ...], *script_args: str | int) -> tuple[Any, bool]:
+        """Run a script on the primary, and return `(result, is_replicated)`.
+
+        `is_replicated` is False only if the wait for the replica timed out.
+        """
 
         async def write(server: RedisClient) -> tuple[Any, bool]:
             if not self._replicated:
-                return await server.script(script, keys, *values), True
-            result, replicas = await server.script_on_replicas(script, keys, *values, replicas=1, timeout_ms=WAIT_MS)
+                return await server.script(script, keys, *script_args), True
+            result, replicas = await server.script_on_replicas(
+                script, keys, *script_args, replicas=1, timeout_ms=WAIT_MS
+            )
             return result, replicas >= 1
 
-        return await self._on_primary(write)
+        return await self._run_on_primary(write)
 
-    async def _on_primary(self, request: Callable[[RedisClient], Awaitable[T]]) -> T:
+    async def _run_on_primary(self, request: Callable[[RedisClient], Awaitable[T]]) -> T:
         """Run `request` on the primary. Check the role on every call, since clients are not notified of failovers."""
         for server in tuple(self._servers):
             try:

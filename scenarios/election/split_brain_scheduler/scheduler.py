@@ -79,9 +79,9 @@ class Scheduler:
     async def _run_term(self, owner: str, token: int) -> None:
         """Run one leader term: renew the lock, run jobs, and release the lock."""
         self._process.trace("sched.leading", token=token)
-        renewal = self._process.tasks.create_task(self._extend_lease(owner))
+        renewal = self._process.tasks.create_task(self._renew_lock_periodically(owner))
         try:
-            await self.lead(owner, token)
+            await self.run_outstanding_jobs(owner, token)
         finally:
             renewal.cancel()
             self._process.trace("sched.resigned", token=token)
@@ -90,7 +90,7 @@ class Scheduler:
         except FaultlineError:
             pass  # the lock expires on its own
 
-    async def _extend_lease(self, owner: str) -> None:
+    async def _renew_lock_periodically(self, owner: str) -> None:
         """Renew the lock every TTL/3. A lost lock is detected by the check before the next job."""
         while True:
             await asyncio.sleep(self._ttl_ms / 3_000)
@@ -99,13 +99,13 @@ class Scheduler:
             except FaultlineError:
                 self._process.trace("sched.not_extended")
 
-    async def lead(self, owner: str, token: int) -> None:
+    async def run_outstanding_jobs(self, owner: str, token: int) -> None:
         """Run the outstanding jobs in order. Return when leadership is lost or the last slot has ended."""
         sent_batches = await self._load_sent_batches(token)
         if sent_batches is None:
             return
         for job in self._jobs:
-            missing = set(range(job["batches"])) - sent_batches.get(_log_entry(job), set())
+            missing = set(range(job["batches"])) - sent_batches.get(_job_id(job), set())
             if missing and not await self._run_job(job, missing, owner, token):
                 return
         await asyncio.sleep((self._end_ns - now_ns()) / 1e9)
@@ -120,20 +120,20 @@ class Scheduler:
             recorded = await self._store.recorded()
         except FaultlineError:
             return None
-        return {_log_entry(job): set(range(job["batches"])) for job in self._jobs if _log_entry(job) in recorded}
+        return {_job_id(job): set(range(job["batches"])) for job in self._jobs if _job_id(job) in recorded}
 
-    async def _run_job(self, job: dict[str, Any], batches: set[int], owner: str, token: int) -> bool:
+    async def _run_job(self, job: dict[str, Any], unsent_batches: set[int], owner: str, token: int) -> bool:
         """Wait for the job's slot and run it. Return False if leadership is lost or cannot be confirmed."""
         await asyncio.sleep((self._start_ns + job["slot"] * self._slot_ns - now_ns()) / 1e9)
         if not await self._is_leader(owner):
             return False
         await self._process.failpoint("sched.after_check_before_execute", job=job["job"], slot=job["slot"])
-        for batch in sorted(batches):
+        for batch in sorted(unsent_batches):
             if not await self._send_batch(job, batch, token):
                 return False
         await self._process.failpoint("sched.after_execute_before_record", job=job["job"], slot=job["slot"])
         try:
-            await self._store.record(_log_entry(job))
+            await self._store.record(_job_id(job))
         except FaultlineError:
             return False
         return True
@@ -166,6 +166,6 @@ class Scheduler:
         return False
 
 
-def _log_entry(job: dict[str, Any]) -> str:
+def _job_id(job: dict[str, Any]) -> str:
     """Return the ID of a job in the job log and in the mailer's state, such as "tick@4"."""
     return f"{job['job']}@{job['slot']}"

@@ -11,7 +11,7 @@ pause.
 from __future__ import annotations
 
 from cluster.check.once import exactly_once, repeats
-from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
+from scenarios.records import Line, OracleResult, Records, RunParams, Violation
 
 OLD_HOLDER = "w1"
 NEW_HOLDER = "w2"
@@ -34,10 +34,10 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         fenced = {line["order"] for line in rejected if line["caller"] == OLD_HOLDER}
         fix_checks["payd received and rejected every late charge"] = bool(orders) and set(orders) == fenced
     finished = {"both workers finished all orders": records.all_clients_finished()}
-    violations = _violations(
+    violations = _find_violations(
         orders,
         charged,
-        expected_charged=set(orders) if records.all_clients_finished() else _orders_reported_charged(records),
+        must_be_charged=set(orders) if records.all_clients_finished() else _orders_reported_charged(records),
     )
     metrics = {
         "orders": len(orders),
@@ -48,26 +48,26 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     return OracleResult(violations, coverage, metrics | _pause_metric(records), fixed=fix_checks, finished=finished)
 
 
-def _violations(orders: list[str], charged: list[Line], *, expected_charged: set[str]) -> tuple[Evidence, ...]:
-    """Return all violations. An uncharged order is a violation only if it is in `expected_charged`."""
-    tally = exactly_once(orders, (line["order"] for line in charged))
+def _find_violations(orders: list[str], charges: list[Line], *, must_be_charged: set[str]) -> tuple[Violation, ...]:
+    """Return all violations. An uncharged order is a violation only if it is in `must_be_charged`."""
+    tally = exactly_once(orders, (line["order"] for line in charges))
     duplicates = [
-        Evidence(
+        Violation(
             "duplicate_charge",
             (first.where, duplicate.where),
             f"{first['order']}: charged by {_describe_duplicate(first, duplicate)}",
             subjects=(str(first["order"]),),
         )
-        for first, duplicate in repeats(charged, lambda line: line["order"])
+        for first, duplicate in repeats(charges, lambda line: line["order"])
     ]
     missed = [
-        Evidence("missed_charge", ("truth.json",), f"{order}: never charged", subjects=(str(order),))
+        Violation("missed_charge", ("truth.json",), f"{order}: never charged", subjects=(str(order),))
         for order in tally.missing
-        if order in expected_charged
+        if order in must_be_charged
     ]
-    first_charge = {line["order"]: line for line in reversed(charged)}
+    first_charge = {line["order"]: line for line in reversed(charges)}
     unexpected = [
-        Evidence(
+        Violation(
             "strange_charge",
             (first_charge[order].where,),
             f"{order}: charged, but no such order was placed",
@@ -108,6 +108,7 @@ def _orders_with_two_holders(records: Records) -> set[str]:
 
 
 def _pause_metric(records: Records) -> dict[str, int | float]:
+    """Return w1's longest pause as the metric `pause_ms`, or no metric if it never resumed from a pause."""
     durations_ms = [
         (pause.until_ns - pause.from_ns) / 1e6 for pause in records.pauses(OLD_HOLDER) if pause.until_ns is not None
     ]

@@ -32,13 +32,17 @@ async def main(process: Process) -> None:
     lock = await open_lock(process.args["lock"], process)
     payd = await RpcClient.connect(process.socket_path("payd"))
     fraud = await RpcClient.connect(process.socket_path("fraud"))
-    worker = Worker(process, lock, payd, fraud)
+    worker = PaymentWorker(process, lock, payd, fraud)
     await process.wait_for_start()
     await worker.run()
 
 
-class Worker:
-    """Processes all orders concurrently, one task per order."""
+class PaymentWorker:
+    """Processes all orders concurrently, one task per order.
+
+    Each order's lock is named after the order's ID. `owner` is the unique ID of one acquisition, and `token` is its
+    fencing token. `payd` is the payment service.
+    """
 
     def __init__(self, process: Process, lock: Lock, payd: RpcClient, fraud: RpcClient) -> None:
         self._process = process
@@ -56,21 +60,22 @@ class Worker:
     async def _retry_until_charged(self, order: dict[str, Any]) -> None:
         """Retry one order until it is charged.
 
-        Orders retry independently, because an attempt that holds one lock may wait for the other orders.
+        Each order has its own retry loop, because the incident's failpoint blocks an attempt until the worker has
+        locked all other orders too.
         """
         while True:
-            if await self._attempt(order):
+            if await self._try_lock_and_charge(order):
                 return
             await asyncio.sleep(self._poll_s)
 
-    async def _attempt(self, order: dict[str, Any]) -> bool:
+    async def _try_lock_and_charge(self, order: dict[str, Any]) -> bool:
         """Try once to lock and charge an order. Return True if the order is now charged."""
         name = order["id"]
         owner = f"{self._process.name}-{secrets.token_hex(8)}"
         token = await self._lock.acquire(name, owner, self._ttl_ms)
         if token is None:
             return False
-        self._record_acquired(name, token)
+        self._trace_lock_acquired(name, token)
         try:
             return await self._charge_under_lock(order, owner, token)
         finally:
@@ -78,9 +83,9 @@ class Worker:
             self._locks_held -= 1
             self._process.trace("lock.released" if released else "lock.lost", order=name, token=token)
 
-    def _record_acquired(self, name: str, token: int) -> None:
+    def _trace_lock_acquired(self, order_id: str, token: int) -> None:
         self._locks_held += 1
-        self._process.trace("lock.acquired", order=name, token=token)
+        self._process.trace("lock.acquired", order=order_id, token=token)
         if self._locks_held == len(self._orders):
             self._process.trace("worker.holds_all")
 
@@ -89,7 +94,7 @@ class Worker:
         name = order["id"]
         if (await self._payd.call_until_answered("status", order=name)).body["charged"]:
             return True
-        async with self._watchdog(name, owner):
+        async with self._keep_lock_alive(name, owner):
             await self._fraud.call_until_answered("check", order=name)
             if self._process.args["check_before_write"] == "on" and await self._lock.holder(name) != owner:
                 self._process.trace("worker.gave_up", order=name)
@@ -112,20 +117,20 @@ class Worker:
         return False
 
     @asynccontextmanager
-    async def _watchdog(self, name: str, owner: str) -> AsyncIterator[None]:
+    async def _keep_lock_alive(self, order_id: str, owner: str) -> AsyncIterator[None]:
         """Renew the lock every TTL/3 while the body runs, if `watchdog` is on."""
         if self._process.args["watchdog"] != "on":
             yield
             return
-        watchdog = self._process.tasks.create_task(self._renew_periodically(name, owner))
+        watchdog = self._process.tasks.create_task(self._renew_periodically(order_id, owner))
         try:
             yield
         finally:
             watchdog.cancel()
 
-    async def _renew_periodically(self, name: str, owner: str) -> None:
+    async def _renew_periodically(self, order_id: str, owner: str) -> None:
         while True:
             await asyncio.sleep(self._ttl_ms / 3_000)
-            if not await self._lock.extend(name, owner, self._ttl_ms):
-                self._process.trace("watchdog.too_late", order=name)
+            if not await self._lock.extend(order_id, owner, self._ttl_ms):
+                self._process.trace("watchdog.too_late", order=order_id)
                 return

@@ -15,13 +15,15 @@ from typing import Any
 
 from scenarios.metamorphic import MetamorphicCase
 
-ORDERS = 10
+ORDER_COUNT = 10
 _FIRST_ORDER_NUMBER = 1_001
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return orders with random amounts in cents."""
-    return [{"id": f"order-{_FIRST_ORDER_NUMBER + i}", "cents": rng.randrange(100, 100_000)} for i in range(ORDERS)]
+    return [
+        {"id": f"order-{_FIRST_ORDER_NUMBER + i}", "cents": rng.randrange(100, 100_000)} for i in range(ORDER_COUNT)
+    ]
 
 
 # Each case starts from the broken variant.
@@ -36,42 +38,42 @@ METAMORPHIC = (
         name="shorter lock TTL",
         overrides={"ttl_ms": "500"},
         expect="FAIL",
-        min_violations=ORDERS,
+        min_violations=ORDER_COUNT,
         why="the worker's pause is still longer than the lock TTL, so the lock expires",
     ),
     MetamorphicCase(
         name="longer lock TTL",
         overrides={"ttl_ms": "2000"},
         expect="FAIL",
-        min_violations=ORDERS,
+        min_violations=ORDER_COUNT,
         why="pauses have no upper bound, so a pause can exceed any TTL",
     ),
     MetamorphicCase(
         name="lock renewal watchdog",
         overrides={"watchdog": "on"},
         expect="FAIL",
-        min_violations=ORDERS,
+        min_violations=ORDER_COUNT,
         why="the watchdog is paused along with the rest of the process",
     ),
     MetamorphicCase(
         name="lock check before the write",
         overrides={"check_before_write": "on"},
         expect="FAIL",
-        min_violations=ORDERS,
+        min_violations=ORDER_COUNT,
         why="the worker is paused after the lock check and before the write, so the check does not help",
     ),
     MetamorphicCase(
         name="Raft lock without fencing",
         overrides={"lock": "raft"},
         expect="FAIL",
-        min_violations=ORDERS,
+        min_violations=ORDER_COUNT,
         why="the cluster agrees that the lease expired, but the paused worker still assumes that it holds the lock",
     ),
     MetamorphicCase(
         name="Redlock on five servers",
         overrides={"lock": "redlock5"},
         expect="FAIL",
-        min_violations=ORDERS,
+        min_violations=ORDER_COUNT,
         why="Redlock tolerates server failures, but the lock still expires while the holder is paused",
     ),
 )

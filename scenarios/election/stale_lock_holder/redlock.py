@@ -25,11 +25,12 @@ from cluster.core.errors import EnvironmentFailed
 from scenarios.kit.redis_lock import RedisLock
 from scenarios.record_writer import now_ns
 
-NO_TOKEN = 0
-_DRIFT_FRACTION = 0.01
+NO_TOKEN = 0  # what a successful `acquire` returns instead of a fencing token
+_DRIFT_FRACTION = 0.01  # The allowance for clock drift is this fraction of the TTL, plus `_DRIFT_MS`.
 _DRIFT_MS = 2
+# A call to one server times out after `TIMEOUT_S`, or after `_TIMEOUT_FRACTION` of the lock TTL if that is shorter.
 TIMEOUT_S = 0.5
-_TIMEOUT_FRACTION = 0.25  # of the lock TTL
+_TIMEOUT_FRACTION = 0.25
 T = TypeVar("T")
 
 

@@ -21,8 +21,8 @@ from typing import Protocol
 import msgspec
 
 BITS_MAX = 1 << 27
-GROWTH = 2  # in a `ScalableBloom`, each filter's capacity relative to the previous filter's
-TIGHTENING = 0.5  # likewise, each filter's error rate relative to the previous filter's
+GROWTH = 2  # in a `ScalableBloom`, each new filter has this many times the previous one's capacity
+TIGHTENING = 0.5  # in a `ScalableBloom`, each new filter has this fraction of the previous one's error rate
 
 
 class Shape(msgspec.Struct, frozen=True):
@@ -33,9 +33,10 @@ class Shape(msgspec.Struct, frozen=True):
 
 
 def shape_for(expected: int, error_rate: float) -> Shape:
-    """Return the smallest shape for a false positive rate of `error_rate` (between 0 and 1) at `expected` items.
+    """Return the smallest shape that has the false positive rate `error_rate` once it holds `expected` items.
 
-    Uses m = -n ln p / ln² 2 and k = m/n ln 2. The result must not exceed `BITS_MAX` bits.
+    For n items and the rate p (between 0 and 1), the filter needs m = -n ln p / (ln 2)² bits and k = (m / n) ln 2 hash
+    functions. m must not exceed `BITS_MAX`.
     """
     assert expected > 0
     assert 0 < error_rate < 1
@@ -50,7 +51,7 @@ def expected_error_rate(shape: Shape, items: int) -> float:
 
 
 class SeenFilter(Protocol):
-    """The interface shared by `Bloom` and `ScalableBloom`."""
+    """A filter that reports whether an item may have been added before: `Bloom` or `ScalableBloom`."""
 
     @property
     def fill(self) -> float:
@@ -61,7 +62,8 @@ class SeenFilter(Protocol):
         """The current false positive rate, estimated from the fill."""
 
     @property
-    def bits(self) -> int: ...
+    def bits(self) -> int:
+        """The size of the filter in bits."""
 
     def add(self, item: str) -> bool:
         """Add an item. Return True if it was definitely new, or False, changing nothing, if it may be present."""
@@ -106,7 +108,11 @@ class Bloom:
 
 
 def positions(item: str, shape: Shape) -> list[int]:
-    """Return the item's k bit positions: h1 + i·h2 modulo m, from the halves of one digest. h2 is odd, so never 0."""
+    """Return the positions of the item's bits, one per hash function.
+
+    Position i is (h1 + i·h2) modulo the number of bits, where h1 and h2 are the halves of one digest (double hashing).
+    h2 is made odd, so it is never 0.
+    """
     digest = hashlib.blake2b(item.encode(), digest_size=16).digest()
     start = int.from_bytes(digest[:8], "little")
     step = int.from_bytes(digest[8:], "little") | 1

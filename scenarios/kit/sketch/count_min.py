@@ -1,5 +1,8 @@
 """The Count-Min sketch: approximate per-item counts in a fixed-size table.
 
+An item hashes to one counter (cell) in each row of the table. Adding the item increments those counters, and its
+estimate is the lowest of them.
+
 Invariants:
 - An estimate is never below the true count, because collisions only add to it.
 - Each row hashes with its own bytes of the digest. One hash with several moduli could make the same two items collide
@@ -22,7 +25,7 @@ from functools import lru_cache
 
 import msgspec
 
-HASH_BYTES = 8
+HASH_BYTES = 8  # the bytes of the digest that each row uses
 DEPTH_MAX = 64 // HASH_BYTES  # a BLAKE2b digest has at most 64 bytes
 
 
@@ -51,7 +54,7 @@ class CountMin:
 
     @property
     def error_bound(self) -> float:
-        """The bound εN. An estimate is too high by more than this with probability at most e^-depth."""
+        """The amount by which an estimate may be too high (εN). It is exceeded with probability at most e^-depth."""
         return math.e * self.total / self.shape.width
 
     def add(self, item: str) -> int:

@@ -4,9 +4,9 @@ An item's hash selects one of 2^precision registers. Its rank is the position of
 hash. Each register keeps the highest rank that it has seen.
 
 Invariants:
-- Merging is valid only for sketches with the same hash seed and precision. The checked merge rejects different seeds
-  and folds all sketches to the lowest precision, which only costs accuracy. The register-wise merge checks nothing,
-  and incidents use it as an injected bug.
+- Merging is valid only for sketches with the same hash seed and precision. `merge_sketches` rejects different seeds,
+  and first reduces (folds) all sketches to the lowest precision, which only costs accuracy. `merge_unchecked` checks
+  nothing, and incidents use it as an injected bug.
 - An item's register and rank depend only on its bytes and the seed, never on Python's salted `hash()`, so they are the
   same in every process.
 - The serialized form is Redis's dense encoding. Precision and seed are in three header bytes that Redis leaves zero
@@ -27,14 +27,14 @@ from collections.abc import Sequence
 from cluster.core.errors import FaultlineError
 
 HASH_BITS = 64
-MAGIC = b"HYLL"
+MAGIC = b"HYLL"  # the first bytes of a serialized sketch
 DENSE = 0  # the header's encoding byte for the dense encoding
 HEADER_BYTES = 16
 REGISTER_BITS = 6
 COUNT_STALE = 1 << 63  # marks the header's cached cardinality as invalid, so that readers recompute it
 PRECISION_MIN = 4
 PRECISION_MAX = 16
-REDIS_PRECISION = 14
+REDIS_PRECISION = 14  # the only precision that Redis supports
 SEEDS = 1 << 16  # the number of valid hash seeds; the header stores the seed in two bytes
 
 
@@ -67,10 +67,10 @@ class HyperLogLog:
         size = len(self.registers)
         ranks = Counter(self.registers)
         highest = HASH_BITS - self.precision
-        total = size * _tau(1 - ranks[highest + 1] / size)
+        total = size * _large_range_correction(1 - ranks[highest + 1] / size)
         for rank in range(highest, 0, -1):
             total = (total + ranks[rank]) / 2
-        total += size * _sigma(ranks[0] / size)
+        total += size * _small_range_correction(ranks[0] / size)
         return round(size * size / (2 * math.log(2) * total)) if math.isfinite(total) else 0
 
     @property
@@ -150,17 +150,17 @@ def merge_unchecked(sketches: Sequence[HyperLogLog]) -> HyperLogLog:
     return merged
 
 
-def _rank(bits: int, length: int) -> int:
+def _rank(hash_bits: int, bit_count: int) -> int:
     """Return the 1-based position of the lowest set bit, or `length + 1` if no bit is set."""
-    return (bits & -bits).bit_length() if bits else length + 1
+    return (hash_bits & -hash_bits).bit_length() if hash_bits else bit_count + 1
 
 
-def _sigma(fraction: float) -> float:
-    """Compute Ertl's small-range correction from the fraction of empty registers."""
-    if fraction == 1:
+def _small_range_correction(empty_fraction: float) -> float:
+    """Compute Ertl's function sigma, which corrects the estimate for empty registers."""
+    if empty_fraction == 1:
         return math.inf
-    power = fraction
-    total = fraction
+    power = empty_fraction
+    total = empty_fraction
     weight = 1.0
     while True:
         power *= power
@@ -171,16 +171,16 @@ def _sigma(fraction: float) -> float:
             return total
 
 
-def _tau(fraction: float) -> float:
-    """Compute Ertl's large-range correction from the fraction of registers that are not saturated."""
-    if fraction in (0, 1):
+def _large_range_correction(unsaturated_fraction: float) -> float:
+    """Compute Ertl's function tau, which corrects the estimate for registers that hold the highest possible rank."""
+    if unsaturated_fraction in (0, 1):
         return 0.0
-    total = 1 - fraction
+    total = 1 - unsaturated_fraction
     weight = 1.0
     while True:
-        fraction = math.sqrt(fraction)
+        unsaturated_fraction = math.sqrt(unsaturated_fraction)
         weight /= 2
         before = total
-        total = total - (1 - fraction) ** 2 * weight
+        total = total - (1 - unsaturated_fraction) ** 2 * weight
         if total == before:
             return total / 3

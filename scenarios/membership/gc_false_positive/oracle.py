@@ -3,6 +3,9 @@
 Part of the gc-false-positive incident, in which a Cassandra-style store mistakes a GC pause for a crash and removes the
 node.
 
+The incident pauses two nodes, as a long garbage collection (GC) would, and kills a third. Removing a node from the ring
+(the map of keys to nodes) gives its keys to other nodes.
+
 The auditor process dumps each node's disk at the end: a "held" record lists the node's rows, and a "removal" record
 says that node `by` removed node `of` from the ring. The oracle compares these with the writers' histories and the
 supervisor's log.
@@ -16,7 +19,7 @@ removed while paused.
 
 from __future__ import annotations
 
-from scenarios.records import Evidence, Line, OracleResult, Records, RunParams, first_dump_ns
+from scenarios.records import Line, OracleResult, Records, RunParams, Violation, first_dump_ns
 
 WRITERS = ("w1", "w2")
 PAUSED_NODES = ("db3", "db5")
@@ -38,10 +41,10 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     dump_ns = first_dump_ns(dumps)
     lost = [line for line in acked if line["time"] < dump_ns and line["value"]["key"] not in stored_keys]
     false_removals = [line for line in removals if records.is_alive_at(line["of"], line["decided_ns"])]
-    violations = [_false_removal_evidence(line) for line in false_removals] + [
-        _lost_write_evidence(line, dumps) for line in lost
+    violations = [_build_false_removal_violation(line) for line in false_removals] + [
+        _build_lost_write_violation(line, dumps) for line in lost
     ]
-    paused_writes = [_writes_during_pauses(records, writes, node) for node in PAUSED_NODES]
+    paused_writes = [_count_writes_during_pauses(records, writes, node) for node in PAUSED_NODES]
     coverage = {
         "both nodes were paused for at least 1.3 s": all(
             _longest_pause_ms(records, node) >= MIN_PAUSE_MS * params.scale for node in PAUSED_NODES
@@ -78,20 +81,23 @@ def _expects_removal(settings: dict[str, str]) -> bool:
     return times_out and settings["on_suspect"] == "decommission"
 
 
-def _false_removal_evidence(line: Line) -> Evidence:
-    return Evidence(
+def _build_false_removal_violation(removal: Line) -> Violation:
+    return Violation(
         "removed_alive",
-        (line.where,),
-        f"{line['by']} removed {line['of']}, which was still running",
-        subjects=(line["by"],),
+        (removal.where,),
+        f"{removal['by']} removed {removal['of']}, which was still running",
+        subjects=(removal["by"],),
     )
 
 
-def _lost_write_evidence(line: Line, dumps: list[Line]) -> Evidence:
-    where = (line.where, *(dump.where for dump in dumps[:1]))
-    acks = ", ".join(line["value"]["acks"])
-    return Evidence(
-        "lost_write", where, f"{line['value']['key']} was acknowledged by {acks} but is not on any disk", subjects=()
+def _build_lost_write_violation(acked_write: Line, dumps: list[Line]) -> Violation:
+    where = (acked_write.where, *(dump.where for dump in dumps[:1]))
+    acks = ", ".join(acked_write["value"]["acks"])
+    return Violation(
+        "lost_write",
+        where,
+        f"{acked_write['value']['key']} was acknowledged by {acks} but is not on any disk",
+        subjects=(),
     )
 
 
@@ -99,7 +105,7 @@ def _longest_pause_ms(records: Records, node: str) -> float:
     return max(((pause.until_ns or pause.from_ns) - pause.from_ns for pause in records.pauses(node)), default=0) / 1e6
 
 
-def _writes_during_pauses(records: Records, writes: list[Line], node: str) -> int:
+def _count_writes_during_pauses(records: Records, writes: list[Line], node: str) -> int:
     sent_ns = [line["time"] for line in writes if line["type"] == "invoke" and line["value"]["node"] == node]
     return sum(
         pause.from_ns <= time_ns < (pause.until_ns or 0) for pause in records.pauses(node) for time_ns in sent_ns
@@ -108,10 +114,10 @@ def _writes_during_pauses(records: Records, writes: list[Line], node: str) -> in
 
 def _crash_was_detected(records: Records, scale: float) -> bool:
     """Return whether every surviving node marked the crashed node down before the deadline."""
-    deaths = records.exit_times_ns(CRASHED_NODE, killed=True)
-    if not deaths:
+    kills_ns = records.exit_times_ns(CRASHED_NODE, killed=True)
+    if not kills_ns:
         return False
-    detection_window = range(deaths[0], deaths[0] + round(DETECTION_DEADLINE_MS * scale * 1e6))
+    detection_window = range(kills_ns[0], kills_ns[0] + round(DETECTION_DEADLINE_MS * scale * 1e6))
     detector_events = {node: records.trace(node, "store.verdict") for node in SURVIVORS}
     return all(
         any(line["of"] == CRASHED_NODE and line["dead"] and line["mono_ns"] in detection_window for line in lines)

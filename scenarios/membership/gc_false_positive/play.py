@@ -17,22 +17,22 @@ from cluster.core.ringstore.placement import Placement
 from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
 from scenarios.metamorphic import MetamorphicCase
 
-NODES = 6
-KEYS = 2_700
+NODE_COUNT = 6
+KEY_COUNT = 2_700
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return keys ordered round-robin by owner node, so that a paused node gets equally many writes in every run."""
-    tokens = even_tokens([f"n{i}" for i in range(1, NODES + 1)])
+    tokens = even_tokens([f"n{i}" for i in range(1, NODE_COUNT + 1)])
     placement = Placement({node: Member(1, MemberStatus.NORMAL, "dc1", node, tokens[node]) for node in tokens}, {"": 1})
     first = rng.randrange(1_000_000)
     keys_by_owner: dict[str, list[str]] = {node: [] for node in tokens}
     number = first
-    while any(len(keys) < KEYS // NODES for keys in keys_by_owner.values()):
+    while any(len(keys) < KEY_COUNT // NODE_COUNT for keys in keys_by_owner.values()):
         key = f"k{number}"
         keys_by_owner[placement.of(key).natural[0]].append(key)
         number += 1
-    return [{"key": keys_by_owner[node][index]} for index in range(KEYS // NODES) for node in tokens]
+    return [{"key": keys_by_owner[node][index]} for index in range(KEY_COUNT // NODE_COUNT) for node in tokens]
 
 
 # Each case starts from the broken variant.

@@ -13,7 +13,7 @@ Invariants:
 
 Process args:
     keys: The workload.
-    share, of: This writer takes every `of`-th key, starting at index `share`.
+    share, of: This writer's index and the number of writers. The writers take the keys in rotation.
     every_ms: The interval between writes.
     patience_ms: The write timeout.
 """

@@ -4,7 +4,7 @@ Part of the local-quorum-divergence incident, in which two datacenters stay dive
 
 The auditor process dumps each node's rows as one "held" ledger record. Keys that were written in the last four seconds
 before the dump are not compared, because repair may not have reached them yet. If there are any, a run that would
-otherwise pass gets the verdict `VACUOUS`.
+otherwise pass is inconclusive (`VACUOUS`).
 
 Violation: the newest value of a key differs between the datacenters. The stored name of this rule is "apart".
 
@@ -16,11 +16,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from scenarios.records import MANUAL_TRIGGER, Evidence, Line, OracleResult, Records, RunParams, first_dump_ns
+from scenarios.records import MANUAL_TRIGGER, Line, OracleResult, Records, RunParams, Violation, first_dump_ns
 
-WRITERS = ("weu", "wus")
-DATACENTERS = {"eu": ("db1", "db2", "db3"), "us": ("db4", "db5", "db6")}
-MIN_KEYS_WRITTEN = 140  # of each side's 150 keys
+WRITERS = ("weu", "wus")  # the applications in the datacenters "eu" and "us"
+NODES_BY_DATACENTER = {"eu": ("db1", "db2", "db3"), "us": ("db4", "db5", "db6")}
+MIN_KEYS_WRITTEN = 140  # how many of its 150 keys each datacenter must try to write during the partition
 ALARM_DEADLINE_MS = 4_000  # time allowed from the heal until the fix's inconsistency metric reports a mismatch
 REPAIR_GRACE_MS = 4_000  # time allowed for a repair round after the heal or after a write
 
@@ -49,22 +49,24 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         )
         >= MIN_KEYS_WRITTEN,
     }
-    all_dumped = sorted(line["node"] for line in dumps) == [node for nodes in DATACENTERS.values() for node in nodes]
+    all_dumped = sorted(line["node"] for line in dumps) == [
+        node for nodes in NODES_BY_DATACENTER.values() for node in nodes
+    ]
     settled_ns = first_dump_ns(dumps) - REPAIR_GRACE_MS * params.scale * 1e6
     recently_written = {
         line["value"]["key"]
         for history in histories.values()
         for line in history
-        if _is_put(line) and line["time"] > settled_ns
+        if _is_write_invocation(line) and line["time"] > settled_ns
     }
     finished = {"every node's data was recorded once at the end of the run": all_dumped and not recently_written}
     cells_by_dc = {
         dc: _newest_cells([dump_by_node[node] for node in nodes if node in dump_by_node])
-        for dc, nodes in DATACENTERS.items()
+        for dc, nodes in NODES_BY_DATACENTER.items()
     }
     keys = sorted((cells_by_dc["eu"].keys() | cells_by_dc["us"].keys()) - recently_written) if all_dumped else []
     diverged = [key for key in keys if cells_by_dc["eu"].get(key) != cells_by_dc["us"].get(key)]
-    violations = tuple(_divergence_evidence(key, cells_by_dc, dump_by_node) for key in diverged)
+    violations = tuple(_build_divergence_violation(key, cells_by_dc, dump_by_node) for key in diverged)
     alarm_ms = _alarm_delay_ms(records, healed_ns)
     inconsistent_reads = _count_inconsistent_reads(histories, healed_ns + REPAIR_GRACE_MS * params.scale * 1e6)
     metrics = {
@@ -81,17 +83,21 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     return OracleResult(violations, coverage, metrics, fixed=fix_checks, finished=finished)
 
 
-def _keys_attempted(history: list[Line], started_ns: int, healed_ns: int) -> set[str]:
+def _keys_attempted(history: list[Line], partitioned_ns: int, healed_ns: int) -> set[str]:
     """Return the keys that a datacenter tried to write during the partition."""
-    return {line["value"]["key"] for line in history if _is_put(line) and started_ns < line["time"] < healed_ns}
+    return {
+        line["value"]["key"]
+        for line in history
+        if _is_write_invocation(line) and partitioned_ns < line["time"] < healed_ns
+    }
 
 
-def _is_put(line: Line) -> bool:
+def _is_write_invocation(line: Line) -> bool:
     return bool(line["f"] == "put" and line["type"] == "invoke")
 
 
 def _newest_cells(dumps: list[Line]) -> CellsByKey:
-    """Return the newest cell of each key on any of the given disks."""
+    """Return the newest timestamp and value of each key in any of the given disk dumps."""
     newest: dict[str, tuple[int, str | None]] = {}
     for dump in dumps:
         for key, _, stamp, value in dump["cells"]:
@@ -100,18 +106,20 @@ def _newest_cells(dumps: list[Line]) -> CellsByKey:
     return newest
 
 
-def _divergence_evidence(key: str, cells_by_dc: Mapping[str, CellsByKey], dump_by_node: Mapping[str, Line]) -> Evidence:
+def _build_divergence_violation(
+    key: str, cells_by_dc: Mapping[str, CellsByKey], dump_by_node: Mapping[str, Line]
+) -> Violation:
     values = {dc: cells.get(key, (0, None))[1] for dc, cells in cells_by_dc.items()}
     described = (f"{'missing' if value is None else value} in {dc}" for dc, value in values.items())
-    where = tuple(dump_by_node[nodes[0]].where for nodes in DATACENTERS.values() if nodes[0] in dump_by_node)
-    return Evidence("apart", where, f"{key}: {', '.join(described)}", subjects=(key,))
+    where = tuple(dump_by_node[nodes[0]].where for nodes in NODES_BY_DATACENTER.values() if nodes[0] in dump_by_node)
+    return Violation("apart", where, f"{key}: {', '.join(described)}", subjects=(key,))
 
 
 def _alarm_delay_ms(records: Records, healed_ns: int) -> int:
     """Return the time from the heal to the first mismatch that a node reported, or -1 if none did."""
     reported_ns = [
         line["mono_ns"]
-        for nodes in DATACENTERS.values()
+        for nodes in NODES_BY_DATACENTER.values()
         for node in nodes
         for line in records.trace(node, "store.mismatch")
     ]

@@ -33,8 +33,8 @@ async def main(process: Process) -> None:
     await process.wait_for_start()
     start_s = asyncio.get_running_loop().time()
     async with asyncio.TaskGroup() as tasks:
-        tasks.create_task(application.write(tasks, start_s))
-        tasks.create_task(application.read(tasks, start_s))
+        tasks.create_task(application.send_writes(tasks, start_s))
+        tasks.create_task(application.send_reads(tasks, start_s))
 
 
 class Application:
@@ -49,13 +49,15 @@ class Application:
         self._nodes = cycle(process.args["nodes"])
         self._timeout_ms: float = process.args["timeout_ms"]
 
-    async def write(self, tasks: asyncio.TaskGroup, start_s: float) -> None:
+    async def send_writes(self, tasks: asyncio.TaskGroup, start_s: float) -> None:
+        """Start one write task every `every_ms`, counted from the event loop time `start_s`."""
         args = self._process.args
         for number, key in zip(range(1, int(args["until_ms"] / args["every_ms"])), cycle(self._keys), strict=False):
             tasks.create_task(self._put(key, f"{self._dc}-{number}"))
             await _sleep_until(start_s + number * args["every_ms"] / 1_000)
 
-    async def read(self, tasks: asyncio.TaskGroup, start_s: float) -> None:
+    async def send_reads(self, tasks: asyncio.TaskGroup, start_s: float) -> None:
+        """Start one read task every `read_every_ms`, counted from the event loop time `start_s`."""
         args = self._process.args
         for number, key in zip(
             range(1, int(args["reads_until_ms"] / args["read_every_ms"])), cycle(self._shared_keys), strict=False

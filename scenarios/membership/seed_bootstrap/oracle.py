@@ -2,6 +2,9 @@
 
 Part of the seed-bootstrap incident, in which a Cassandra-style store cannot restart while its only seed node is down.
 
+A seed is a node that a starting node contacts to join the cluster. A token range is one section of the hashed key
+space.
+
 The prober reads and writes one key in every token range, four times per second. Power "returns" when the first node
 restarts after the shutdown.
 
@@ -16,9 +19,9 @@ from __future__ import annotations
 
 import msgspec
 
-from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
+from scenarios.records import Line, OracleResult, Records, RunParams, Violation
 
-PROBER = "prober"
+PROBER_PROCESS = "prober"
 SEED_NODE = "db1"
 OTHER_NODES = tuple(f"db{number}" for number in range(2, 10))
 MAX_OUTAGE_MS = 10_000  # the longest tolerated outage
@@ -28,29 +31,29 @@ MIN_ROWS = 500  # rows that must be written before the shutdown
 MIN_RESTARTED_NODES = 6  # nodes that must restart within RESTART_WINDOW_MS
 MIN_NO_SEED_EXITS = 6  # required exits of nodes that could not reach a seed
 MIN_SUCCESS_FRACTION = 0.95  # share of a round's probes that must succeed
-RECOVERY_ROUNDS = 4  # consecutive successful rounds, at four rounds per second
+RECOVERY_ROUNDS = 4  # consecutive healthy probe rounds (one second) that end the outage
 NO_SEEDS_EXIT_STATUS = 1  # the exit status of a node that could not reach a seed
 
 
 class ProbeRound(msgspec.Struct):
     """The probes that were sent at the same time, one per token range, and the number of them that succeeded."""
 
-    at_ns: int
+    sent_ns: int
     probes: list[Line]
-    successes: int = 0
+    success_count: int = 0
 
     @property
     def is_healthy(self) -> bool:
-        return self.successes >= MIN_SUCCESS_FRACTION * len(self.probes)
+        return self.success_count >= MIN_SUCCESS_FRACTION * len(self.probes)
 
 
 def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that the cluster recovered in time after the power failure, with its data intact."""
-    history = records.history(PROBER)
+    history = records.history(PROBER_PROCESS)
     record_keys = [(line["index"], line["type"] == "invoke") for line in history]
     rows_written = sum(line["f"] == "put" and line["type"] == "ok" for line in history)
     power_restored_ns = _find_power_restored_ns(records)
-    rounds = [round_ for round_ in _group_rounds(history) if round_.at_ns >= power_restored_ns > 0]
+    rounds = [round_ for round_ in _group_rounds(history) if round_.sent_ns >= power_restored_ns > 0]
     recovery_index = next(
         (
             i
@@ -59,17 +62,17 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         ),
         None,
     )
-    outage_end_ns = rounds[-1 if recovery_index is None else recovery_index].at_ns if rounds else power_restored_ns
+    outage_end_ns = rounds[-1 if recovery_index is None else recovery_index].sent_ns if rounds else power_restored_ns
     second_ns = 1e9 * params.scale
     outage_s = (outage_end_ns - power_restored_ns) / second_ns
     outage_too_long = outage_s > MAX_OUTAGE_MS / 1_000
     violations = (
-        [_outage_evidence(rounds, power_restored_ns, second, second_ns) for second in range(int(outage_s))]
+        [_build_outage_violation(rounds, power_restored_ns, second, second_ns) for second in range(int(outage_s))]
         if outage_too_long
         else []
     )
     violations += [
-        _lost_row_evidence(line)
+        _build_lost_row_violation(line)
         for line in history
         if line["f"] == "probe" and line["type"] == "ok" and _has_wrong_value(line)
     ]
@@ -80,7 +83,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         tuple(violations),
         {
             f"{MIN_ROWS} rows were written before the shutdown": rows_written >= MIN_ROWS,
-            **_coverage(records, params, power_restored_ns, no_seed_exits),
+            **_check_coverage(records, params, power_restored_ns, no_seed_exits),
         },
         {
             "outage_s": round(outage_s, 2),
@@ -104,7 +107,9 @@ def _find_power_restored_ns(records: Records) -> int:
     return min((time_ns for node in OTHER_NODES for time_ns in records.start_times_ns(node)[1:2]), default=0)
 
 
-def _coverage(records: Records, params: RunParams, power_restored_ns: int, no_seed_exits: int) -> dict[str, bool]:
+def _check_coverage(
+    records: Records, params: RunParams, power_restored_ns: int, no_seed_exit_count: int
+) -> dict[str, bool]:
     scaled_ms_in_ns = 1e6 * params.scale
     restarts_ns = [time_ns for node in OTHER_NODES for time_ns in records.start_times_ns(node)[1:2]]
     seed_ns = next(iter(records.start_times_ns(SEED_NODE)[1:2]), 0)
@@ -118,7 +123,7 @@ def _coverage(records: Records, params: RunParams, power_restored_ns: int, no_se
     }
     settings = params.settings
     if (settings["seeds"], settings["on_no_seed"], settings["saved_peers"]) == ("one", "exit", "off"):
-        coverage["nodes exited because no seed was reachable"] = no_seed_exits >= MIN_NO_SEED_EXITS
+        coverage["nodes exited because no seed was reachable"] = no_seed_exit_count >= MIN_NO_SEED_EXITS
     return coverage
 
 
@@ -134,32 +139,39 @@ def _group_rounds(history: list[Line]) -> list[ProbeRound]:
             round_.probes.append(line)
             round_by_index[line["index"]] = round_
         elif line["type"] == "ok" and line["index"] in round_by_index:
-            round_by_index[line["index"]].successes += 1
+            round_by_index[line["index"]].success_count += 1
     return [rounds[number] for number in sorted(rounds)]
 
 
-def _outage_evidence(rounds: list[ProbeRound], power_restored_ns: int, second: int, second_ns: float) -> Evidence:
-    """Return the violation for one second of the outage, citing the first probe in it."""
+def _build_outage_violation(
+    rounds: list[ProbeRound], power_restored_ns: int, outage_second: int, second_ns: float
+) -> Violation:
+    """Return the violation for one second of the outage, citing the first probe in it.
+
+    `outage_second` counts from 0, and `second_ns` is the length of a second at the run's time scale.
+    """
     where = [
-        round_.probes[0].where for round_ in rounds if int((round_.at_ns - power_restored_ns) / second_ns) == second
+        round_.probes[0].where
+        for round_ in rounds
+        if int((round_.sent_ns - power_restored_ns) / second_ns) == outage_second
     ]
-    return Evidence(
+    return Violation(
         "not_served",
         tuple(where[:1]),
-        f"token ranges were unavailable from {second} s to {second + 1} s after power returned",
+        f"token ranges were unavailable from {outage_second} s to {outage_second + 1} s after power returned",
         subjects=(),
     )
 
 
-def _has_wrong_value(line: Line) -> bool:
+def _has_wrong_value(probe: Line) -> bool:
     """Return whether a probe read an unexpected value. Every row was written with its key as its value."""
-    return bool(line["value"]["value"] != line["value"]["key"])
+    return bool(probe["value"]["value"] != probe["value"]["key"])
 
 
-def _lost_row_evidence(line: Line) -> Evidence:
-    return Evidence(
+def _build_lost_row_violation(probe: Line) -> Violation:
+    return Violation(
         "lost_row",
-        (line.where,),
-        f"{line['value']['key']} returned {line['value']['value']} instead of the written value",
+        (probe.where,),
+        f"{probe['value']['key']} returned {probe['value']['value']} instead of the written value",
         subjects=(),
     )

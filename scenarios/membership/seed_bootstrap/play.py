@@ -17,19 +17,19 @@ from cluster.core.ringstore.placement import Placement
 from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
 from scenarios.metamorphic import MetamorphicCase
 
-NODES = 9
-TOKENS = 3  # ring positions per node; each one delimits a token range
-ROWS = 500
+NODE_COUNT = 9
+TOKENS_PER_NODE = 3  # a token is a position on the hash ring, and ends one range of keys (a token range)
+ROW_COUNT = 500
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return the rows. `range` is the token range's number for the first key in each range, and None for the rest."""
-    tokens = even_tokens([f"n{i}" for i in range(1, NODES + 1)], TOKENS)
+    tokens = even_tokens([f"n{i}" for i in range(1, NODE_COUNT + 1)], TOKENS_PER_NODE)
     placement = Placement({node: Member(1, MemberStatus.NORMAL, tokens=tokens[node]) for node in tokens}, {"": 1})
     first = rng.randrange(1_000_000)
     seen = set()
     rows: list[dict[str, Any]] = []
-    for number in range(first, first + ROWS):
+    for number in range(first, first + ROW_COUNT):
         token_range = placement.range_of(f"k{number}")
         rows.append({"key": f"k{number}", "range": None if token_range in seen else token_range})
         seen.add(token_range)

@@ -3,6 +3,8 @@
 Runs as the process `prober` in the seed-bootstrap incident, in which a Cassandra-style store cannot restart while its
 only seed node is down.
 
+A token range is one section of the hashed key space. A seed is a node that a starting node contacts to join.
+
 The client is the same in both variants. In the broken one, the cluster has a single seed, which starts last; in the
 fixed one, each rack has a seed, and seeds start first.
 
@@ -26,16 +28,16 @@ from scenarios.kit.process import Process
 from scenarios.kit.store import RingStoreClient
 
 BACKEND = "db"
-FILL_CONCURRENCY = 25
+INITIAL_WRITE_CONCURRENCY = 25
 HEALTHY_ROUNDS_TO_STOP = 8
 
 
 async def main(process: Process) -> None:
     prober = Prober(process)
     await process.wait_for_start()
-    await prober.fill()
+    await prober.write_initial_rows()
     process.trace("filled")
-    await prober.probe()
+    await prober.probe_until_recovered()
 
 
 class Prober:
@@ -48,7 +50,7 @@ class Prober:
         self._timeout_ms: float = process.args["timeout_ms"]
         self._healthy_rounds = 0
 
-    async def fill(self) -> None:
+    async def write_initial_rows(self) -> None:
         """Write every row to all of its replicas."""
         keys = iter([row["key"] for row in self._rows])
 
@@ -57,7 +59,7 @@ class Prober:
                 await self._put(key)
 
         async with asyncio.TaskGroup() as filling:
-            for _ in range(FILL_CONCURRENCY):
+            for _ in range(INITIAL_WRITE_CONCURRENCY):
                 filling.create_task(write_remaining())
 
     async def _put(self, key: str) -> None:
@@ -75,7 +77,7 @@ class Prober:
                 return
             await store.back_off()
 
-    async def probe(self) -> None:
+    async def probe_until_recovered(self) -> None:
         """Start a probe round every `every_ms`, until the store has recovered or `at_most_ms` has passed."""
         args = self._process.args
         loop = asyncio.get_running_loop()
@@ -90,17 +92,21 @@ class Prober:
                 number += 1
                 await asyncio.sleep(max(0.0, start_s + number * args["every_ms"] / 1_000 - loop.time()))
 
-    async def _probe_round(self, number: int, probe_rows: list[dict[str, Any]]) -> None:
+    async def _probe_round(self, round_number: int, probe_rows: list[dict[str, Any]]) -> None:
         """Probe every range once, spreading the probes over the nodes that respond."""
         history = self._process.history
         indexes = [
-            history.invoke("probe", {"round": number, "range": row["range"], "key": row["key"]}) for row in probe_rows
+            history.invoke("probe", {"round": round_number, "range": row["range"], "key": row["key"]})
+            for row in probe_rows
         ]
         nodes = await self._store.responsive_nodes(self._timeout_ms / 2)
         if nodes:
             ranges = enumerate(zip(indexes, probe_rows, strict=True))
             served = await asyncio.gather(
-                *(self._probe_key(index, row["key"], nodes[(number + i) % len(nodes)]) for i, (index, row) in ranges)
+                *(
+                    self._probe_key(index, row["key"], nodes[(round_number + i) % len(nodes)])
+                    for i, (index, row) in ranges
+                )
             )
         else:
             served = [False]
@@ -109,7 +115,7 @@ class Prober:
         self._process.trace("served", ranges=sum(served))
         self._healthy_rounds = self._healthy_rounds + 1 if all(served) else 0
 
-    async def _probe_key(self, index: int, key: str, node: str) -> bool:
+    async def _probe_key(self, history_index: int, key: str, node: str) -> bool:
         """Read a row and write another column of it, both at QUORUM. Return whether both succeeded."""
         history = self._process.history
         store = self._store
@@ -118,12 +124,18 @@ class Prober:
         replaced_stamps = {name: cell.stamp for name, cell in reply.cells.items() if name == "probed"}
         if reply.outcome == "ok":
             reply = await store.write(
-                node, key, {"probed": str(index)}, QUORUM, store.next_timestamp(), self._timeout_ms, replaced_stamps
+                node,
+                key,
+                {"probed": str(history_index)},
+                QUORUM,
+                store.next_timestamp(),
+                self._timeout_ms,
+                replaced_stamps,
             )
         if reply.outcome == "ok":
-            history.ok(index, "probe", {"key": key, "value": value, "node": node})
+            history.ok(history_index, "probe", {"key": key, "value": value, "node": node})
         elif reply.outcome == "fail":
-            history.fail(index, "probe", {"error": reply.error})
+            history.fail(history_index, "probe", {"error": reply.error})
         else:
-            history.info(index, "probe", reply.error)
+            history.info(history_index, "probe", reply.error)
         return reply.outcome == "ok"

@@ -15,10 +15,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from scenarios.records import MANUAL_TRIGGER, Evidence, Line, OracleResult, Records, RunParams
+from scenarios.records import MANUAL_TRIGGER, Line, OracleResult, Records, RunParams, Violation
 
-SHOP = "shop"
-CUSTOMERS = "visitors"
+SHOP_PROCESS = "shop"
+CUSTOMERS_PROCESS = "visitors"
 COORDINATOR = "db1"
 CRASHED_REPLICA = "db3"  # the replica that is down during the second round of writes
 ISOLATED_WRITES_MIN = 40  # carts that must be written while the coordinator can reach no other replica
@@ -27,11 +27,11 @@ READS_MIN = 60  # carts that must be requested while the coordinator is paused
 
 def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that no read returned a stale cart."""
-    saves = records.history(SHOP)
-    reads = records.history(CUSTOMERS)
+    saves = records.history(SHOP_PROCESS)
+    reads = records.history(CUSTOMERS_PROCESS)
     invoked = {line["index"]: line for line in reads if line["type"] == "invoke"}
     completed = [line for line in reads if line["type"] == "ok"]
-    stale = [evidence for line in completed for evidence in _stale_read(invoked[line["index"]], line, saves)]
+    stale = [evidence for line in completed for evidence in _check_read(invoked[line["index"]], line, saves)]
     isolated_writes = sum(
         _began_while_isolated(records, line)
         for line in saves
@@ -60,24 +60,24 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     return OracleResult(tuple(stale), coverage, metrics, finished=finished)
 
 
-def _stale_read(invoked: Line, completed: Line, saves: list[Line]) -> Iterator[Evidence]:
+def _check_read(read_invocation: Line, read_result: Line, saves: list[Line]) -> Iterator[Violation]:
     """Yield a violation if a read missed a write acknowledged before it began. Concurrent writes may be missed."""
-    cart = completed["value"]["cart"]
-    version_read = completed["value"]["version"]
+    cart = read_result["value"]["cart"]
+    version_read = read_result["value"]["version"]
     acked_before_read = [
         line
         for line in saves
-        if line["type"] == "ok" and line["value"]["cart"] == cart and line["time"] < invoked["time"]
+        if line["type"] == "ok" and line["value"]["cart"] == cart and line["time"] < read_invocation["time"]
     ]
     newest = max(acked_before_read, key=lambda line: line["value"]["version"], default=None)
     if newest is not None and version_read < newest["value"]["version"]:
         acks = ", ".join(newest["value"]["acks"])
-        responders = ", ".join(completed["value"]["responders"])
+        responders = ", ".join(read_result["value"]["responders"])
         text = (
             f"{cart}: version {newest['value']['version']} was acknowledged by {acks}, "
             f"but {responders} returned version {version_read}"
         )
-        yield Evidence("stale", (newest.where, invoked.where, completed.where), text, subjects=(cart,))
+        yield Violation("stale", (newest.where, read_invocation.where, read_result.where), text, subjects=(cart,))
 
 
 def _began_while_isolated(records: Records, save: Line) -> bool:
@@ -89,5 +89,5 @@ def _began_while_isolated(records: Records, save: Line) -> bool:
     return partitioned and not records.is_alive_at(CRASHED_REPLICA, save["time"])
 
 
-def _coordinator_was_paused(records: Records, at_ns: int) -> bool:
-    return any(pause.from_ns <= at_ns < (pause.until_ns or at_ns + 1) for pause in records.pauses(COORDINATOR))
+def _coordinator_was_paused(records: Records, time_ns: int) -> bool:
+    return any(pause.from_ns <= time_ns < (pause.until_ns or time_ns + 1) for pause in records.pauses(COORDINATOR))

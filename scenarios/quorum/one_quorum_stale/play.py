@@ -15,12 +15,12 @@ from typing import Any
 
 from scenarios.metamorphic import MetamorphicCase
 
-CARTS = 90
+CART_COUNT = 90
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return the carts in the order in which they are written and read."""
-    names = [f"cart-{number:04d}" for number in rng.sample(range(10_000), CARTS)]
+    names = [f"cart-{number:04d}" for number in rng.sample(range(10_000), CART_COUNT)]
     return [{"cart": name} for name in names]
 
 

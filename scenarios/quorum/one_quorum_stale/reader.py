@@ -57,7 +57,9 @@ class Customers:
         while True:
             reply = await self._store.read(node, cart, self._process.setting("read_level"), self._timeout_ms)
             if reply.outcome == "ok":
-                history.ok(index, "open", {"cart": cart, "version": _version(reply), "responders": list(reply.nodes)})
+                history.ok(
+                    index, "open", {"cart": cart, "version": _cart_version(reply), "responders": list(reply.nodes)}
+                )
                 return
             if loop.time() > deadline_s:
                 history.fail(index, "open", {"cart": cart, "error": reply.error})
@@ -65,7 +67,7 @@ class Customers:
             await self._store.back_off()
 
 
-def _version(reply: Reply) -> int:
+def _cart_version(reply: Reply) -> int:
     """Return the cart's version, or 0 if the cart does not exist."""
     items = reply.cells.get("items")
     return int(items.value) if items is not None and items.value else 0

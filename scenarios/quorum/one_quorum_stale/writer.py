@@ -46,16 +46,16 @@ class Shop:
         try:
             async with asyncio.timeout_at(start_s + args["patience_ms"] / 1_000), asyncio.TaskGroup() as saves:
                 for cart in args["carts"]:
-                    await self._save(cart["cart"], 1)
+                    await self._save_cart(cart["cart"], 1)
                 for number, cart in enumerate(args["carts"]):
                     await asyncio.sleep(
                         max(0.0, start_s + (args["from_ms"] + number * args["every_ms"]) / 1_000 - loop.time())
                     )
-                    saves.create_task(self._save(cart["cart"], 2))
+                    saves.create_task(self._save_cart(cart["cart"], 2))
         except TimeoutError:
             self._process.trace("shop.gave_up")
 
-    async def _save(self, cart: str, version: int) -> None:
+    async def _save_cart(self, cart: str, version: int) -> None:
         history = self._process.history
         details = {"cart": cart, "version": version}
         stamp = self._store.next_timestamp()

@@ -37,7 +37,12 @@ from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 from scenarios.quorum.stale_config_read.admin import BACKEND, KEY
 
-READ_MODES = {"serializable": SERIALIZABLE, "at_least_told": SERIALIZABLE, "lease": LEASE, "linearizable": LINEARIZABLE}
+READ_MODE_BY_SETTING = {
+    "serializable": SERIALIZABLE,
+    "at_least_told": SERIALIZABLE,
+    "lease": LEASE,
+    "linearizable": LINEARIZABLE,
+}
 MEMBER_COUNT = 5
 _RETRY_S = 0.05
 
@@ -54,7 +59,7 @@ async def main(process: Process) -> None:
             await asyncio.sleep(
                 max(0.0, start_s + (process.args["from_ms"] + number * process.args["every_ms"]) / 1_000 - loop.time())
             )
-            startups.create_task(fleet.start(service))
+            startups.create_task(fleet.start_service(service))
 
 
 class Fleet:
@@ -63,7 +68,7 @@ class Fleet:
     def __init__(self, process: Process) -> None:
         self._process = process
 
-    async def start(self, service: dict[str, Any]) -> None:
+    async def start_service(self, service: dict[str, Any]) -> None:
         """Start one service: read its configuration and record the version in the history."""
         process = self._process
         read_mode = process.setting("read")
@@ -74,24 +79,24 @@ class Fleet:
         details = {"service": service["service"], "asks": f"{BACKEND}{first}"}
         index = process.history.invoke("get", {**details, "rack": service["member"], "told": min_version})
         try:
-            entry = await self._read(first, member_count, READ_MODES[read_mode], min_version)
+            entry = await self._read_config(first, member_count, READ_MODE_BY_SETTING[read_mode], min_version)
         except Refused as error:
             process.history.fail(index, "get", {**details, "error": str(error)})
         else:
             process.history.ok(index, "get", {**details, "version": 0 if entry is None else int(entry.value)})
 
-    async def _read(self, first: int, member_count: int, mode: str, min_version: int) -> KeyValue | None:
+    async def _read_config(self, first_member: int, member_count: int, mode: str, min_version: int) -> KeyValue | None:
         """Read the configuration, retrying until a member returns at least `min_version`.
 
-        The members numbered 1 to `member_count` are tried in rotation, starting at `first`. Raise `Refused` if a read
-        fails.
+        The members numbered 1 to `member_count` are tried in rotation, starting at `first_member`. Raise `Refused` if a
+        read fails.
         """
         while True:
             kv = await open_kv(
                 self._process,
                 BACKEND,
                 timeout_ms=self._process.args["timeout_ms"],
-                first_server=first,
+                first_server=first_member,
                 known_servers=member_count,
             )
             try:
@@ -100,5 +105,5 @@ class Fleet:
                 await kv.close()
             if entry is not None and int(entry.value) >= min_version:
                 return entry
-            first = first % member_count + 1
+            first_member = first_member % member_count + 1
             await asyncio.sleep(_RETRY_S)

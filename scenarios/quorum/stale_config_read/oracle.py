@@ -20,9 +20,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from scenarios.records import MANUAL_TRIGGER, Evidence, Line, OracleResult, Records, RunParams
+from scenarios.records import MANUAL_TRIGGER, Line, OracleResult, Records, RunParams, Violation
 
-SERVICES_MIN = 20
+SERVICES_MIN = 20  # services in kv5's rack that must start between the commit and the end of the partition
 
 
 def judge(records: Records, params: RunParams) -> OracleResult:
@@ -31,7 +31,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     starts = records.history("fleet")
     invoked = {line["index"]: line for line in starts if line["type"] == "invoke"}
     completed = [line for line in starts if line["type"] == "ok"]
-    stale = [evidence for line in completed for evidence in _stale_read(invoked[line["index"]], line, config_writes)]
+    stale = [evidence for line in completed for evidence in _check_read(invoked[line["index"]], line, config_writes)]
     committed_ns = max((line["time"] for line in config_writes if line["value"]["version"] == 2), default=0)
     partitioned_ns, healed_ns = _fault_interval(records, "cut")
     killed_ns, _ = _fault_interval(records, "kill")
@@ -56,24 +56,24 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     return OracleResult(tuple(stale), coverage, {**metrics}, finished=finished)
 
 
-def _stale_read(invoked: Line, completed: Line, config_writes: list[Line]) -> Iterator[Evidence]:
+def _check_read(read_invocation: Line, read_result: Line, config_writes: list[Line]) -> Iterator[Violation]:
     """Yield a violation if a read missed a version that was committed before it began."""
     newest = max(
-        (line for line in config_writes if line["time"] < invoked["time"]),
+        (line for line in config_writes if line["time"] < read_invocation["time"]),
         key=lambda line: line["value"]["version"],
         default=None,
     )
-    version = completed["value"]["version"]
+    version = read_result["value"]["version"]
     if newest is not None and version < newest["value"]["version"]:
         text = (
-            f"{completed['value']['service']} (first endpoint "
-            f"{invoked['value']['asks']}) started with version {version}"
+            f"{read_result['value']['service']} (first endpoint "
+            f"{read_invocation['value']['asks']}) started with version {version}"
         )
-        yield Evidence(
+        yield Violation(
             "stale_start",
-            (newest.where, invoked.where, completed.where),
+            (newest.where, read_invocation.where, read_result.where),
             f"{text} after version {newest['value']['version']} was committed",
-            subjects=(invoked["value"]["asks"],),
+            subjects=(read_invocation["value"]["asks"],),
         )
 
 

@@ -14,9 +14,9 @@ from typing import Any
 
 from scenarios.metamorphic import MetamorphicCase
 
-SERVICES = 50
-IN_RACK_FIVE = 20  # services in the rack of the partitioned member, kv5
-WITH_MIN_VERSION = 10  # how many of those are deployed with a minimum configuration version of 2
+SERVICE_COUNT = 50
+SERVICES_IN_PARTITIONED_RACK = 20  # rack 5, which has the member kv5
+SERVICES_WITH_MIN_VERSION = 10  # how many of those are deployed with a minimum configuration version of 2
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
@@ -25,10 +25,15 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     `member` is the store member in the service's rack. `told` is its minimum version, which is set for half of the
     services in rack 5.
     """
-    services = [{"member": 5, "told": 2 if number < WITH_MIN_VERSION else 0} for number in range(IN_RACK_FIVE)]
-    services += [{"member": number % 4 + 1, "told": 0} for number in range(SERVICES - IN_RACK_FIVE)]
+    services = [
+        {"member": 5, "told": 2 if number < SERVICES_WITH_MIN_VERSION else 0}
+        for number in range(SERVICES_IN_PARTITIONED_RACK)
+    ]
+    services += [
+        {"member": number % 4 + 1, "told": 0} for number in range(SERVICE_COUNT - SERVICES_IN_PARTITIONED_RACK)
+    ]
     rng.shuffle(services)
-    numbers = rng.sample(range(1_000, 10_000), SERVICES)
+    numbers = rng.sample(range(1_000, 10_000), SERVICE_COUNT)
     return [{"service": f"svc-{number}", **service} for number, service in zip(numbers, services, strict=True)]
 
 

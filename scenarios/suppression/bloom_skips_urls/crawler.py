@@ -12,11 +12,11 @@ high-value URLs, which the site's sitemap lists, in the exact set.
 Invariants:
 - A crawler fetches a linked page only if it was the first to add (claim) its URL in the exact set, so no page is
   fetched twice.
-- A request that the filter or the exact set drops is retried. Both keep their state in memory, so a restart also
-  discards the request's effect.
+- A request to the filter or the exact set is retried if that service crashes. This is safe, because both services keep
+  their state only in memory, so the crash also undoes the first attempt.
 
 Process args:
-    turn, turns: This crawler's index and the number of crawlers. It visits every `turns`-th hub, starting at `turn`.
+    turn, turns: This crawler's index and the number of crawlers. The crawlers take the hubs in rotation.
     polite_ms: The delay between hubs.
 
 Settings:
@@ -41,13 +41,13 @@ async def main(process: Process) -> None:
 
 
 class Crawler:
-    """One crawler. `filter_` is the Bloom filter service, and `exact` the exact set of crawled URLs."""
+    """One crawler, with its clients for the website, the Bloom filter and the exact set."""
 
-    def __init__(self, process: Process, site: RpcClient, filter_: RpcClient, exact: RpcClient) -> None:
+    def __init__(self, process: Process, site: RpcClient, bloom_filter: RpcClient, exact_set: RpcClient) -> None:
         self._process = process
         self._site = site
-        self._filter = filter_
-        self._exact = exact
+        self._bloom_filter = bloom_filter
+        self._exact_set = exact_set
         self._high_value: set[str] = set()
 
     async def crawl(self) -> None:
@@ -55,30 +55,30 @@ class Crawler:
         sitemap = (await self._site.call("sitemap")).body
         self._high_value = set(sitemap["high_value"])
         for hub in sitemap["hubs"][round(args["turn"]) :: round(args["turns"])]:
-            await self._visit(hub)
+            await self._visit_hub(hub)
             await asyncio.sleep(args["polite_ms"] / 1_000)
 
-    async def _visit(self, hub: str) -> None:
+    async def _visit_hub(self, hub: str) -> None:
         """Fetch a hub, then fetch the linked pages that appear to be new."""
-        links = (await self._get(hub))["links"]
-        filter_result = await self._call_and_record("offer", self._filter, links)
-        to_verify = [url for url in filter_result["seen"] if self._should_verify(url)]
+        links = (await self._fetch(hub))["links"]
+        filter_result = await self._call_and_record("offer", self._bloom_filter, links)
+        to_verify = [url for url in filter_result["seen"] if self._needs_exact_lookup(url)]
         claimed = await self._claim_new_urls(filter_result["fresh"])
         if to_verify:
-            claimed += (await self._call_and_record("confirm", self._exact, to_verify))["new"]
+            claimed += (await self._call_and_record("confirm", self._exact_set, to_verify))["new"]
         for url in filter_result["seen"]:
             if url in self._high_value and url not in claimed:
                 self._process.trace("crawler.skipped", url=url, priority="high", reason="already seen")
-        await asyncio.gather(*map(self._get, claimed))
+        await asyncio.gather(*map(self._fetch, claimed))
         self._process.trace("crawler.visited", hub=hub, links=len(links), fetched=len(claimed))
 
-    def _should_verify(self, url: str) -> bool:
+    def _needs_exact_lookup(self, url: str) -> bool:
         fallback = self._process.setting("exact_fallback")
         return fallback == "all_positives" or (fallback == "high_value" and url in self._high_value)
 
-    async def _claim_new_urls(self, fresh: list[str]) -> list[str]:
+    async def _claim_new_urls(self, urls: list[str]) -> list[str]:
         """Add URLs to the exact set, and return those that no crawler had claimed before."""
-        new: list[str] = (await self._exact.call_until_answered("claim", urls=fresh)).body["new"]
+        new: list[str] = (await self._exact_set.call_until_answered("claim", urls=urls)).body["new"]
         return new
 
     async def _call_and_record(self, operation: str, service: RpcClient, urls: list[str]) -> dict[str, Any]:
@@ -88,5 +88,5 @@ class Crawler:
         self._process.history.ok(index, operation, body)
         return body
 
-    async def _get(self, url: str) -> dict[str, Any]:
+    async def _fetch(self, url: str) -> dict[str, Any]:
         return (await self._site.call("get", url=url, caller=self._process.name)).body

@@ -5,6 +5,8 @@ Part of the bloom-skips-urls incident, in which a web crawler skips new pages be
 In a crawler's history, "offer" is a Bloom filter lookup, which classifies each URL as "fresh" (certainly new) or "seen"
 (a positive). "confirm" is a lookup in the exact set.
 
+The mapping `is_high_value_by_url` has one entry for each new page of the workload.
+
 Violations: a high-value page is never fetched, more than 1% of the new pages are skipped, or a known page is fetched
 again.
 
@@ -15,12 +17,12 @@ skipped page was a false positive.
 from __future__ import annotations
 
 from cluster.check.once import exactly_once
-from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
+from scenarios.records import Line, OracleResult, Records, RunParams, Violation
 
 CRAWLERS = ("c1", "c2")
 PRELOADED_PAGES = 5_800  # pages that were crawled before the run
 MAX_SKIPPED_FRACTION = 0.01  # tolerated share of skipped pages
-ALARM_THRESHOLD = 0.02  # false positive rate above which the monitor must alert
+FALSE_POSITIVE_ALARM_THRESHOLD = 0.02  # the false positive rate above which the filter must raise its alarm
 
 
 def judge(records: Records, params: RunParams) -> OracleResult:
@@ -48,60 +50,64 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     # A page that was never checked, or reported as new but not yet fetched, fails coverage instead.
     false_positives = tuple(url for url in skipped if url in positives and url not in negatives)
     violations = (
-        *_high_value_missed(false_positives, new_pages, positives),
-        *_beyond_budget(false_positives, new_pages, positives),
-        *_fetched_again(served, new_pages),
+        *_find_missed_high_value_pages(false_positives, new_pages, positives),
+        *_find_skips_beyond_budget(false_positives, new_pages, positives),
+        *_find_repeated_fetches(served, new_pages),
     )
-    return OracleResult(violations, coverage, _metrics(records, new_pages, skipped, responses), fixed=fix_checks)
+    return OracleResult(
+        violations, coverage, _compute_metrics(records, new_pages, skipped, responses), fixed=fix_checks
+    )
 
 
-def _first_responses(responses: list[Line], kind: str) -> dict[str, Line]:
-    """Map each URL to the first filter response that classified it as `kind` ("seen" or "fresh")."""
-    return {url: line for line in reversed(responses) if line["f"] == "offer" for url in line["value"][kind]}
+def _first_responses(responses: list[Line], classification: str) -> dict[str, Line]:
+    """Map each URL to the first filter response that gave it this classification: "seen" or "fresh"."""
+    return {url: line for line in reversed(responses) if line["f"] == "offer" for url in line["value"][classification]}
 
 
-def _evidence_locations(url: str, positives: dict[str, Line]) -> tuple[str, ...]:
-    return ("truth.json", positives[url].where) if url in positives else ("truth.json",)
+def _record_locations(url: str, seen_response_by_url: dict[str, Line]) -> tuple[str, ...]:
+    return ("truth.json", seen_response_by_url[url].where) if url in seen_response_by_url else ("truth.json",)
 
 
-def _high_value_missed(
-    skipped: tuple[str, ...], new_pages: dict[str, bool], positives: dict[str, Line]
-) -> list[Evidence]:
+def _find_missed_high_value_pages(
+    skipped_urls: tuple[str, ...], is_high_value_by_url: dict[str, bool], seen_response_by_url: dict[str, Line]
+) -> list[Violation]:
     return [
-        Evidence(
+        Violation(
             "high_value_missed",
-            _evidence_locations(url, positives),
+            _record_locations(url, seen_response_by_url),
             f"{url}: high-value page was never fetched",
             subjects=(url,),
         )
-        for url in skipped
-        if new_pages[url]
+        for url in skipped_urls
+        if is_high_value_by_url[url]
     ]
 
 
-def _beyond_budget(skipped: tuple[str, ...], new_pages: dict[str, bool], positives: dict[str, Line]) -> list[Evidence]:
+def _find_skips_beyond_budget(
+    skipped_urls: tuple[str, ...], is_high_value_by_url: dict[str, bool], seen_response_by_url: dict[str, Line]
+) -> list[Violation]:
     """Return a violation for each skipped page beyond the tolerated share."""
-    budget = int(len(new_pages) * MAX_SKIPPED_FRACTION)
+    budget = int(len(is_high_value_by_url) * MAX_SKIPPED_FRACTION)
     text = f"never fetched; skipped pages exceed the 1% error budget ({budget} pages)"
     return [
-        Evidence("skipped_beyond_budget", _evidence_locations(url, positives), f"{url}: {text}", subjects=())
-        for url in skipped[budget:]
+        Violation("skipped_beyond_budget", _record_locations(url, seen_response_by_url), f"{url}: {text}", subjects=())
+        for url in skipped_urls[budget:]
     ]
 
 
-def _fetched_again(served: list[Line], new_pages: dict[str, bool]) -> list[Evidence]:
+def _find_repeated_fetches(access_log: list[Line], is_high_value_by_url: dict[str, bool]) -> list[Violation]:
     """Return a violation for each fetch of a page that had already been crawled."""
     violations = []
     fetched = set()
-    for line in served:
-        if line["url"] in fetched or line["url"] not in new_pages:
+    for line in access_log:
+        if line["url"] in fetched or line["url"] not in is_high_value_by_url:
             text = f"{line['url']}: fetched again by {line['caller']}"
-            violations.append(Evidence("fetched_again", (line.where,), text, subjects=()))
+            violations.append(Violation("fetched_again", (line.where,), text, subjects=()))
         fetched.add(line["url"])
     return violations
 
 
-def _was_preloaded(records: Records, responses: list[Line], new_pages: dict[str, bool]) -> bool:
+def _was_preloaded(records: Records, responses: list[Line], is_high_value_by_url: dict[str, bool]) -> bool:
     """Return whether the filter was preloaded before the first lookup that found a new page.
 
     Every inserted URL counts towards `PRELOADED_PAGES`, even one that set no new bit.
@@ -110,7 +116,7 @@ def _was_preloaded(records: Records, responses: list[Line], new_pages: dict[str,
     lookup_times_ns = [
         line["time"]
         for line in responses
-        if line["f"] == "offer" and any(url in new_pages for url in line["value"]["fresh"])
+        if line["f"] == "offer" and any(url in is_high_value_by_url for url in line["value"]["fresh"])
     ]
     return (
         bool(loaded and lookup_times_ns)
@@ -122,24 +128,27 @@ def _was_preloaded(records: Records, responses: list[Line], new_pages: dict[str,
 def _alarmed_in_time(records: Records) -> bool:
     """Return whether the false positive alarm behaved correctly.
 
-    If a sample exceeded `ALARM_THRESHOLD`, the alarm must have fired exactly once, no later than the first such sample.
+    If a sample exceeded `FALSE_POSITIVE_ALARM_THRESHOLD`, the alarm must have fired exactly once, no later than the
+    first such sample.
     Otherwise it must not have fired.
     """
     entries_over_threshold = [
-        line["entries"] for line in records.trace("filter", "filter.level") if line["error"] > ALARM_THRESHOLD
+        line["entries"]
+        for line in records.trace("filter", "filter.level")
+        if line["error"] > FALSE_POSITIVE_ALARM_THRESHOLD
     ]
     alarms = [line["entries"] for line in records.trace("filter", "filter.alarm")]
     return len(alarms) == 1 and alarms[0] <= entries_over_threshold[0] if entries_over_threshold else not alarms
 
 
-def _metrics(
-    records: Records, new_pages: dict[str, bool], skipped: tuple[str, ...], responses: list[Line]
+def _compute_metrics(
+    records: Records, is_high_value_by_url: dict[str, bool], skipped_urls: tuple[str, ...], responses: list[Line]
 ) -> dict[str, int | float]:
     metrics: dict[str, int | float] = {
-        "offered": len(new_pages),
-        "skipped": len(skipped),
-        "skipped_percent": round(100 * len(skipped) / max(1, len(new_pages)), 2),
-        "high_value_missed": sum(new_pages[url] for url in skipped),
+        "offered": len(is_high_value_by_url),
+        "skipped": len(skipped_urls),
+        "skipped_percent": round(100 * len(skipped_urls) / max(1, len(is_high_value_by_url)), 2),
+        "high_value_missed": sum(is_high_value_by_url[url] for url in skipped_urls),
         "exact_lookups": sum(
             len(line["value"]["urls"]) for crawler in CRAWLERS for line in _exact_lookups(records, crawler)
         ),

@@ -2,6 +2,8 @@
 
 Part of the bloom-skips-urls incident, in which a web crawler skips new pages because its Bloom filter is saturated.
 
+A hub is an index page that links to new pages and to old ones, which were crawled before the run.
+
 URLs do not depend on the run's seed, so the Bloom filter's collisions and the run's metrics are reproducible.
 """
 
@@ -20,7 +22,7 @@ def page_url(number: int) -> str:
 
 
 def hub_url(number: int) -> str:
-    """Return the URL of a hub, an index page that is never deduplicated. It is short enough for the dashboard."""
+    """Return the URL of a hub. It is kept short so that it fits in the dashboard."""
     return f"https://site.example/h{number:02}"
 
 

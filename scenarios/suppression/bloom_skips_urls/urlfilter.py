@@ -27,18 +27,18 @@ from scenarios.kit.rpc import OK, serve
 from scenarios.kit.sketch.bloom import Bloom, ScalableBloom, SeenFilter, shape_for
 from scenarios.suppression.bloom_skips_urls import pages
 
-ALARM_THRESHOLD = 0.02
+FALSE_POSITIVE_ALARM_THRESHOLD = 0.02
 TRACE_EVERY_ENTRIES = 50  # new entries between trace events with the fill level
 
 
 async def main(process: Process) -> None:
-    filter_ = UrlFilter(process, _new_filter(process.args))
+    filter_ = UrlFilter(process, _build_filter(process.args))
     filter_.preload(round(process.args["history"]))
-    await serve(process.socket_path(process.name), {"offer": filter_.offer}, process.tasks)
+    await serve(process.socket_path(process.name), {"offer": filter_.check_and_add}, process.tasks)
     await process.serve_forever()
 
 
-def _new_filter(args: dict[str, Any]) -> SeenFilter:
+def _build_filter(args: dict[str, Any]) -> SeenFilter:
     expected = int(args["expected_n"])
     error_rate = float(args["error_rate"])
     return ScalableBloom(expected, error_rate) if args["autoscale"] == "on" else Bloom(shape_for(expected, error_rate))
@@ -47,9 +47,9 @@ def _new_filter(args: dict[str, Any]) -> SeenFilter:
 class UrlFilter:
     """A Bloom filter that traces its fill level and optionally raises a false positive alarm."""
 
-    def __init__(self, process: Process, seen: SeenFilter) -> None:
+    def __init__(self, process: Process, bloom_filter: SeenFilter) -> None:
         self._process = process
-        self._filter = seen
+        self._filter = bloom_filter
         self._entries = 0
         self._alarmed = False
 
@@ -61,7 +61,7 @@ class UrlFilter:
             "filter.loaded", entries=self._entries, offered=count, bits=self._filter.bits, error=self._filter.error
         )
 
-    async def offer(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def check_and_add(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Add URLs, and split them into those that are certainly new ("fresh") and possibly known ("seen")."""
         fresh = [url for url in args["urls"] if self._add(url)]
         fresh_set = set(fresh)
@@ -80,7 +80,11 @@ class UrlFilter:
                 error=self._filter.error,
                 bits=self._filter.bits,
             )
-        if not self._alarmed and self._process.setting("fpr_monitor") == "on" and self._filter.error > ALARM_THRESHOLD:
+        if (
+            not self._alarmed
+            and self._process.setting("fpr_monitor") == "on"
+            and self._filter.error > FALSE_POSITIVE_ALARM_THRESHOLD
+        ):
             self._alarmed = True
             self._process.trace("filter.alarm", entries=self._entries, error=self._filter.error)
         return True

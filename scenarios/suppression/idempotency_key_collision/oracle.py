@@ -17,22 +17,22 @@ from __future__ import annotations
 from collections import Counter
 from typing import Any
 
-from scenarios.records import Evidence, IntentOutcomes, Line, OracleResult, Records, RunParams, classify_intents
+from scenarios.records import IntentOutcomes, Line, OracleResult, Records, RunParams, Violation, classify_intents
 
-CLIENT = "batch"
-LOST_RESPONSES = 6
+CLIENT_PROCESS = "batch"
+LOST_RESPONSES = 6  # responses that the incident drops after the charge
 COLLISIONS_MIN = 25  # payments that must reuse another payment's key when `key=user+batch`
-RETRIES = 3  # the client's retry limit per payment (`retries` in `incident.toml`)
-Terms = tuple[str, int, str]  # (user, cents, recipient)
+RETRY_LIMIT = 3  # the client's retry limit per payment (`retries` in `incident.toml`)
+PaymentTerms = tuple[str, int, str]  # (user, cents, recipient)
 
 
 def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that every payment was charged exactly once and confirmed."""
     payments = records.generated_input()["workload"]
     ledger = records.ledger("payd")
-    history = records.history(CLIENT)
+    history = records.history(CLIENT_PROCESS)
     charged = [line for line in ledger if line["kind"] == "charged"]
-    outcomes = classify_intents([payment["id"] for payment in payments], history, RETRIES)
+    outcomes = classify_intents([payment["id"] for payment in payments], history, RETRY_LIMIT)
     confirmed = outcomes.succeeded
     retried = _retried_payments(history)
     fix_checks: dict[str, bool] = {}
@@ -50,7 +50,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         checks["the retries received stored results"] = len(replayed) >= LOST_RESPONSES
     if params.settings["key"] == "user+batch":
         coverage["25 payments reused an earlier payment's key"] = _count_key_collisions(history) >= COLLISIONS_MIN
-    violations = _violations(payments, charged, outcomes)
+    violations = _find_violations(payments, charged, outcomes)
     missing_cents = sum(payment["cents"] for payment in payments) - sum(line["cents"] for line in charged)
     metrics = {
         "intents": len(payments),
@@ -64,24 +64,26 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     return OracleResult(violations, coverage, metrics, fixed=fix_checks, finished=finished)
 
 
-def _terms(record: Any) -> Terms:
-    return record["user"], record["cents"], record["recipient"]
+def _payment_terms(payment_or_charge: Any) -> PaymentTerms:
+    return payment_or_charge["user"], payment_or_charge["cents"], payment_or_charge["recipient"]
 
 
-def _violations(payments: list[dict[str, Any]], charged: list[Line], outcomes: IntentOutcomes) -> tuple[Evidence, ...]:
+def _find_violations(
+    payments: list[dict[str, Any]], charges_in_ledger: list[Line], outcomes: IntentOutcomes
+) -> tuple[Violation, ...]:
     """Return all violations. Payments with equal terms are interchangeable, so only their counts are compared."""
-    charges = Counter(map(_terms, charged))
-    expected = Counter(map(_terms, payments))
+    charges = Counter(map(_payment_terms, charges_in_ledger))
+    expected = Counter(map(_payment_terms, payments))
     lost = []
     unmatched = Counter(charges)
     for payment in payments:
         if payment["id"] not in outcomes.succeeded:
             continue
-        unmatched[_terms(payment)] -= 1
-        if unmatched[_terms(payment)] < 0:
+        unmatched[_payment_terms(payment)] -= 1
+        if unmatched[_payment_terms(payment)] < 0:
             response = outcomes.succeeded[payment["id"]]
             lost.append(
-                Evidence(
+                Violation(
                     "silently_lost",
                     (response.where,),
                     f"{_describe_payment(payment)}: "
@@ -90,7 +92,7 @@ def _violations(payments: list[dict[str, Any]], charged: list[Line], outcomes: I
                 )
             )
     rejected = [
-        Evidence(
+        Violation(
             "loudly_refused",
             (outcomes.rejected[payment["id"]].where,),
             f"{_describe_payment(payment)}: rejected because its key was used for another request",
@@ -100,7 +102,7 @@ def _violations(payments: list[dict[str, Any]], charged: list[Line], outcomes: I
         if payment["id"] in outcomes.rejected
     ]
     unknown = [
-        Evidence(
+        Violation(
             "outcome_unknown",
             (outcomes.given_up[payment["id"]].where,),
             f"{_describe_payment(payment)}: outcome unknown after the last retry",
@@ -110,9 +112,9 @@ def _violations(payments: list[dict[str, Any]], charged: list[Line], outcomes: I
         if payment["id"] in outcomes.given_up
     ]
     duplicates = [
-        Evidence(
+        Violation(
             "double_charge",
-            tuple(line.where for line in charged if _terms(line) == terms),
+            tuple(line.where for line in charges_in_ledger if _payment_terms(line) == terms),
             f"{terms[0]}: {terms[1]} cents paid to {terms[2]} {count} times",
             subjects=(terms[0],),
         )
@@ -126,12 +128,12 @@ def _describe_payment(payment: dict[str, Any]) -> str:
     return f"{payment['id']} ({payment['user']}'s {payment['op']} for {payment['entity']})"
 
 
-def _recipients_of_lost_responses(records: Records, charged: list[Line]) -> set[str]:
+def _recipients_of_lost_responses(records: Records, charges: list[Line]) -> set[str]:
     """Return the recipients for which a response was dropped after the charge was recorded."""
     dropped_ns = {line["value"]: line["mono_ns"] for line in records.fault_log() if line["phase"] == "hit"}
     return {
         line["recipient"]
-        for line in charged
+        for line in charges
         if line["recipient"] in dropped_ns and line["mono_ns"] < dropped_ns[line["recipient"]]
     }
 

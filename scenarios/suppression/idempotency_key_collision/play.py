@@ -14,26 +14,32 @@ from typing import Any
 
 from scenarios.metamorphic import MetamorphicCase
 
-USERS = 20
+USER_COUNT = 20
 USERS_WITH_TWO_RENTS = 5
 RENT_CENTS = 900_00
 UTILITIES_CENTS = 60_00
-LOST_RESPONSES = 6
+LOST_RESPONSES = 6  # responses that the incident drops after the charge
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return each user's payments in order. A user's two rent payments differ only in `entity`, the apartment."""
-    intents = [intent for user in range(1, USERS + 1) for intent in _payments_of(user, rng)]
+    intents = [intent for user in range(1, USER_COUNT + 1) for intent in _build_payments(user, rng)]
     numbers = rng.sample(range(1_000, 10_000), len(intents))
     return [{"id": f"i-{number}", **intent} for number, intent in zip(numbers, intents, strict=True)]
 
 
-def _payments_of(user: int, rng: random.Random) -> list[dict[str, Any]]:
-    common = {"user": f"u-{user:02}", "batch": "b-17"}
+def _build_payments(user_number: int, rng: random.Random) -> list[dict[str, Any]]:
+    common = {"user": f"u-{user_number:02}", "batch": "b-17"}
     flats = [rng.randrange(100, 500), rng.randrange(500, 900)]
     rents = [
-        {**common, "op": "rent", "entity": f"flat-{flat}", "cents": RENT_CENTS, "recipient": f"landlord-{user:02}"}
-        for flat in flats[: 2 if user <= USERS_WITH_TWO_RENTS else 1]
+        {
+            **common,
+            "op": "rent",
+            "entity": f"flat-{flat}",
+            "cents": RENT_CENTS,
+            "recipient": f"landlord-{user_number:02}",
+        }
+        for flat in flats[: 2 if user_number <= USERS_WITH_TWO_RENTS else 1]
     ]
     utilities = {
         **common,
@@ -61,7 +67,7 @@ METAMORPHIC = (
         name="request fingerprints with one key per user",
         overrides={"fingerprint": "on"},
         expect="FAIL",
-        min_violations=USERS + USERS_WITH_TWO_RENTS,
+        min_violations=USER_COUNT + USERS_WITH_TWO_RENTS,
         why=(
             "the server rejects 20 payments that reuse a key, but still silently drops 5 "
             "payments that are identical to an earlier request"

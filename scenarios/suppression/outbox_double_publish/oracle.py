@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections import Counter
 
 from cluster.check.once import exactly_once, repeats
-from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
+from scenarios.records import Line, OracleResult, Records, RunParams, Violation
 
 BATCH_SIZE = 5  # events per relay batch
 
@@ -41,7 +41,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
             last_relay_event
         )
         == BATCH_SIZE,
-        "the consumer crashed between applying an event and acknowledging it": _is_event(
+        "the consumer crashed between applying an event and acknowledging it": _is_trace_event(
             records.last_event_before_kill("inventory"), "inv.after_apply_before_ack"
         ),
         "the expected duplicates were delivered": redeliveries >= expected_duplicates,
@@ -57,54 +57,60 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     }
     all_done = records.all_clients_finished()
     finished = {"the relay and the consumer finished processing": all_done}
-    violations = _violations(placed, applied, all_done=all_done)
+    violations = _find_violations(placed, applied, processing_finished=all_done)
     return OracleResult(violations, coverage, metrics, fixed=fix_checks, finished=finished)
 
 
-def _violations(placed: dict[str, Line], applied: list[Line], *, all_done: bool) -> tuple[Evidence, ...]:
-    """Return all violations. Missing events count only once processing has finished (`all_done`)."""
-    tally = exactly_once(placed, (line["event"] for line in applied))
+def _find_violations(
+    order_by_event: dict[str, Line], decrements: list[Line], *, processing_finished: bool
+) -> tuple[Violation, ...]:
+    """Return all violations. Missing events count only once processing has finished."""
+    tally = exactly_once(order_by_event, (line["event"] for line in decrements))
     duplicates = [
-        Evidence(
+        Violation(
             "counted_twice",
             (first.where, duplicate.where),
-            f"{_describe_event(placed, first['event'])}: "
+            f"{_describe_event(order_by_event, first['event'])}: "
             f"processed as message {first['message']} and again as {duplicate['message']}",
             subjects=(first["event"],),
         )
-        for first, duplicate in repeats(applied, lambda line: line["event"])
+        for first, duplicate in repeats(decrements, lambda line: line["event"])
     ]
     missing = [
-        Evidence(
+        Violation(
             "never_counted",
-            (placed[event].where,),
-            f"{_describe_event(placed, event)}: the stock was never decremented",
+            (order_by_event[event].where,),
+            f"{_describe_event(order_by_event, event)}: the stock was never decremented",
             subjects=(event,),
         )
         for event in tally.missing
-        if all_done
+        if processing_finished
     ]
-    first_applied = {line["event"]: line for line in reversed(applied)}
+    first_applied = {line["event"]: line for line in reversed(decrements)}
     unexpected = [
-        Evidence("strange_event", (first_applied[event].where,), f"{event}: event matches no order", subjects=(event,))
+        Violation("strange_event", (first_applied[event].where,), f"{event}: event matches no order", subjects=(event,))
         for event in tally.unexpected  # not in the workload
     ]
     return (*duplicates, *missing, *unexpected)
 
 
-def _describe_event(placed: dict[str, Line], event: str) -> str:
-    return f"{placed[event]['order']} (event {event})" if event in placed else event
+def _describe_event(order_by_event: dict[str, Line], event_id: str) -> str:
+    return f"{order_by_event[event_id]['order']} (event {event_id})" if event_id in order_by_event else event_id
 
 
-def _order_ids(placed: dict[str, Line]) -> list[str]:
-    counts = Counter(line["order"] for line in placed.values())
+def _order_ids(order_by_event: dict[str, Line]) -> list[str]:
+    counts = Counter(line["order"] for line in order_by_event.values())
     return sorted(counts.elements())
 
 
-def _interrupted_batch_size(line: Line | None) -> int:
-    """Return the number of events that were between publishing and marking at the relay's last trace event."""
-    return len(set(line["events"])) if line is not None and line["event"] == "outbox.between_publish_and_mark" else 0
+def _interrupted_batch_size(last_relay_event: Line | None) -> int:
+    """Return the size of the batch that the relay was killed in, between publishing and marking, or 0."""
+    return (
+        len(set(last_relay_event["events"]))
+        if last_relay_event is not None and last_relay_event["event"] == "outbox.between_publish_and_mark"
+        else 0
+    )
 
 
-def _is_event(line: Line | None, event: str) -> bool:
-    return line is not None and line["event"] == event
+def _is_trace_event(line: Line | None, event_name: str) -> bool:
+    return line is not None and line["event"] == event_name

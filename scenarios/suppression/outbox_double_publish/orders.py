@@ -14,12 +14,12 @@ from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, serve
 from scenarios.suppression.outbox_double_publish.outbox import Outbox
 
-DATABASE = "orders.sqlite"
+DATABASE_FILE = "orders.sqlite"
 
 
 async def main(process: Process) -> None:
-    outbox = Outbox(process.work_dir / DATABASE)
-    ledger = await outbox.ledger(process)
+    outbox = Outbox(process.work_dir / DATABASE_FILE)
+    ledger = await outbox.open_ledger(process)
 
     async def place(args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         event = f"{process.rng.getrandbits(64):016x}"

@@ -31,7 +31,7 @@ _SCHEMA = (
 
 
 class Row(msgspec.Struct, frozen=True):
-    """One outbox event. `body` is the order's payload."""
+    """One row of the outbox table: its row ID (`row`), the event's ID (`event`) and the order's payload (`body`)."""
 
     row: int
     event: str
@@ -44,12 +44,16 @@ class Outbox:
     def __init__(self, path: Path) -> None:
         self._db = open_db(path, ledger_outbox.SCHEMA, *_SCHEMA)
 
-    async def ledger(self, process: Process) -> Ledger:
+    async def open_ledger(self, process: Process) -> Ledger:
         """Open the process's ledger, and append the entries that a crash left in the database but not in the ledger."""
         return await ledger_outbox.open_ledger(process, self._db)
 
     def place(self, order: str, body: dict[str, Any], event: str) -> Entry:
-        """Store an order and its event. Return a "placed" entry, or a "known" entry with the existing event."""
+        """Store an order and an outbox row for it. `order` and `event` are IDs, and `body` is the order's payload.
+
+        Return the ledger entry, of kind "placed". If the order already exists, store nothing and return an entry of
+        kind "known" with the order's original event ID.
+        """
         text = msgspec.json.encode(body).decode()
         with transaction(self._db):
             if self._db.execute("INSERT OR IGNORE INTO orders VALUES (?, ?, ?)", (order, text, event)).rowcount:
@@ -58,7 +62,7 @@ class Outbox:
             existing_event = self._db.execute("SELECT event FROM orders WHERE id = ?", (order,)).fetchone()[0]
             return Entry("known", {"order": order, "event": existing_event})
 
-    def pending(self, limit: int) -> list[Row]:
+    def unpublished_rows(self, limit: int) -> list[Row]:
         """Return the oldest unpublished rows, at most `limit`."""
         rows = self._db.execute(
             "SELECT row, event, body FROM outbox WHERE published = 0 ORDER BY row LIMIT ?", (limit,)

@@ -15,14 +15,14 @@ from typing import Any
 
 from scenarios.metamorphic import MetamorphicCase
 
-ORDERS = 50
-BATCH_SIZE = 5
+ORDER_COUNT = 50
+BATCH_SIZE = 5  # events per relay batch
 REPEAT_ORDERS = {12: 40, 23: 47}  # index -> index of a later order with an identical payload
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return one-unit orders from distinct customers, except for the repeat purchases in `REPEAT_ORDERS`."""
-    customers = [f"customer-{number}" for number in rng.sample(range(1_000, 10_000), ORDERS)]
+    customers = [f"customer-{number}" for number in rng.sample(range(1_000, 10_000), ORDER_COUNT)]
     for first, repeat in REPEAT_ORDERS.items():
         customers[repeat] = customers[first]
     return [

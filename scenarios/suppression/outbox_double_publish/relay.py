@@ -22,7 +22,7 @@ import asyncio
 
 from scenarios.kit.bus import Bus, open_bus
 from scenarios.kit.process import Process
-from scenarios.suppression.outbox_double_publish.orders import DATABASE
+from scenarios.suppression.outbox_double_publish.orders import DATABASE_FILE
 from scenarios.suppression.outbox_double_publish.outbox import Outbox, Row
 
 TOPIC = "orders"
@@ -30,11 +30,11 @@ TOPIC = "orders"
 
 async def main(process: Process) -> None:
     args = process.args
-    outbox = Outbox(process.work_dir / DATABASE)
+    outbox = Outbox(process.work_dir / DATABASE_FILE)
     async with open_bus(process, args["bus"], qos=int(args["qos"]), auto_ack=True) as bus:
         relay = Relay(process, outbox, bus)
         await process.wait_for_start()
-        while rows := outbox.pending(args["batch"]):
+        while rows := outbox.unpublished_rows(args["batch"]):
             await relay.relay_batch(rows)
             await asyncio.sleep(args["poll_ms"] / 1_000)
         # An end-of-stream marker lets the consumer exit.

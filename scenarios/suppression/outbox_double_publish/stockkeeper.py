@@ -48,9 +48,12 @@ async def main(process: Process) -> None:
     by_payload = args["dedup_by"] == "payload"
     in_memory = args["dedup_store"] == "memory"
     stock = Stock(
-        process.work_dir / "inventory.sqlite", round(args["stock"]), by_payload=by_payload, in_memory=in_memory
+        process.work_dir / "inventory.sqlite",
+        round(args["stock"]),
+        dedups_by_payload=by_payload,
+        dedups_in_memory=in_memory,
     )
-    ledger = await stock.ledger(process)
+    ledger = await stock.open_ledger(process)
     async with open_bus(process, args["bus"], qos=int(args["qos"]), auto_ack=False) as bus:
         await bus.subscribe(TOPIC)
         await process.wait_for_start()
@@ -71,15 +74,21 @@ async def _handle_delivery(process: Process, stock: Stock, ledger: Ledger, deliv
 
 
 class Stock:
-    """The stock level and the keys (event IDs or payload hashes) of processed events, in SQLite or in memory."""
+    """The stock level in SQLite, and the deduplication keys of the events that were processed.
 
-    def __init__(self, path: Path, units: int, *, by_payload: bool = False, in_memory: bool = False) -> None:
+    A key is the event's ID, or a hash of the order with `dedups_by_payload`. The keys are stored in the same database,
+    or only in memory with `dedups_in_memory`.
+    """
+
+    def __init__(
+        self, path: Path, units: int, *, dedups_by_payload: bool = False, dedups_in_memory: bool = False
+    ) -> None:
         self._db = open_db(path, ledger_outbox.SCHEMA, *_SCHEMA)
         self._db.execute("INSERT OR IGNORE INTO stock VALUES (1, ?)", (units,))
-        self._by_payload = by_payload
-        self._seen: set[str] | None = set() if in_memory else None
+        self._dedups_by_payload = dedups_by_payload
+        self._seen: set[str] | None = set() if dedups_in_memory else None
 
-    async def ledger(self, process: Process) -> Ledger:
+    async def open_ledger(self, process: Process) -> Ledger:
         """Open the process's ledger, and append the entries that a crash left in the database but not in the ledger."""
         return await ledger_outbox.open_ledger(process, self._db)
 
@@ -89,27 +98,27 @@ class Stock:
         `event` is the event's ID, and `message` the bus's ID for this delivery. With `dedup`, an event that was already
         processed is dropped.
         """
-        key = _fingerprint(order) if self._by_payload else event
+        key = _hash_payload(order) if self._dedups_by_payload else event
         fields = {"event": event, "message": message}
         with transaction(self._db):
             # Record the key even without `dedup`, so that enabling it during a run recognizes earlier events.
-            if not self._record_key(key) and dedup:
+            if not self._mark_processed(key) and dedup:
                 return Entry("dropped", fields)
             self._db.execute("UPDATE stock SET units = units - 1")
             remaining = self._db.execute("SELECT units FROM stock").fetchone()[0]
             return ledger_outbox.insert_entry(self._db, "decremented", {**fields, "stock": remaining})
 
-    def _record_key(self, key: str) -> bool:
+    def _mark_processed(self, dedup_key: str) -> bool:
         """Record a key and return whether it was new. Call this inside the transaction."""
         if self._seen is None:
-            return self._db.execute("INSERT OR IGNORE INTO processed VALUES (?)", (key,)).rowcount == 1
-        is_new = key not in self._seen
-        self._seen.add(key)
+            return self._db.execute("INSERT OR IGNORE INTO processed VALUES (?)", (dedup_key,)).rowcount == 1
+        is_new = dedup_key not in self._seen
+        self._seen.add(dedup_key)
         return is_new
 
     def close(self) -> None:
         self._db.close()
 
 
-def _fingerprint(order: dict[str, Any]) -> str:
+def _hash_payload(order: dict[str, Any]) -> str:
     return hashlib.sha256(msgspec.json.encode(order, order="deterministic")).hexdigest()

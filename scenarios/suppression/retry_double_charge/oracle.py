@@ -15,10 +15,10 @@ The fix counts as effective only if 15 responses were replays of stored results.
 from __future__ import annotations
 
 from cluster.check.once import exactly_once, repeats
-from scenarios.records import Evidence, IntentOutcomes, Line, OracleResult, Records, RunParams, classify_intents
+from scenarios.records import IntentOutcomes, Line, OracleResult, Records, RunParams, Violation, classify_intents
 
-CLIENT = "checkout"
-LOST_RESPONSES = 10
+CLIENT_PROCESS = "checkout"
+LOST_RESPONSES = 10  # responses that the incident drops after the charge
 OVERLAPPING_RETRIES = 5  # retries that must overlap their first attempt
 
 
@@ -26,12 +26,12 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that every payment was charged exactly once and confirmed."""
     payments = [payment["id"] for payment in records.generated_input()["workload"]]
     ledger = records.ledger("payd")
-    history = records.history(CLIENT)
+    history = records.history(CLIENT_PROCESS)
     charged = [line for line in ledger if line["kind"] == "charged"]
     outcomes = classify_intents(payments, history, int(params.settings["retries"]))
     replayed = [line for line in history if line["type"] == "ok" and line["value"].get("replayed")]
     fix_checks: dict[str, bool] = {}
-    coverage = _coverage(records, params, ledger, history)
+    coverage = _check_coverage(records, params, ledger, history)
     if _has_full_fix(params):
         fix_checks["15 responses were replays of stored results"] = (
             len(replayed) >= LOST_RESPONSES + OVERLAPPING_RETRIES
@@ -46,22 +46,24 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     }
     finished = {"every payment got a response or ran out of retries": not outcomes.unfinished}
     return OracleResult(
-        _violations(payments, charged, outcomes), coverage, metrics, fixed=fix_checks, finished=finished
+        _find_violations(payments, charged, outcomes), coverage, metrics, fixed=fix_checks, finished=finished
     )
 
 
-def _coverage(records: Records, params: RunParams, ledger: list[Line], history: list[Line]) -> dict[str, bool]:
+def _check_coverage(records: Records, params: RunParams, ledger: list[Line], history: list[Line]) -> dict[str, bool]:
     charged = [line for line in ledger if line["kind"] == "charged"]
     if params.settings["crash"] != "off":  # the crash preempts some of the dropped and delayed responses
         return {
             "payd crashed after a charge, before responding": bool(
-                records.unacknowledged_before_exit("payd", CLIENT, "charged")
+                records.unacknowledged_before_exit("payd", CLIENT_PROCESS, "charged")
             )
         }
     coverage = {
         "10 responses were dropped after the customer was charged": len(_payments_with_lost_responses(records, charged))
         >= LOST_RESPONSES,
-        "5 payments were still in progress when the client timed out": len(_slow_payments(records, ledger, history))
+        "5 payments were still in progress when the client timed out": len(
+            _late_completion_times(records, ledger, history)
+        )
         >= OVERLAPPING_RETRIES,
     }
     if params.settings["retries"] != "0":
@@ -71,23 +73,24 @@ def _coverage(records: Records, params: RunParams, ledger: list[Line], history: 
 
 
 def _has_full_fix(params: RunParams) -> bool:
+    """Return whether the settings enable every part of the fix, in a run in which payd does not crash."""
     required = {"client_key": "per_payment", "server_idem": "on", "concurrent": "lock", "retries": "3", "crash": "off"}
     return required.items() <= params.settings.items()
 
 
-def _violations(payments: list[str], charged: list[Line], outcomes: IntentOutcomes) -> tuple[Evidence, ...]:
-    tally = exactly_once(payments, (line["payment"] for line in charged))
+def _find_violations(payments: list[str], charges: list[Line], outcomes: IntentOutcomes) -> tuple[Violation, ...]:
+    tally = exactly_once(payments, (line["payment"] for line in charges))
     duplicates = [
-        Evidence(
+        Violation(
             "double_charge",
             (first.where, duplicate.where),
             f"{first['payment']}: charged for both request {first['request']} and request {duplicate['request']}",
             subjects=(first["payment"],),
         )
-        for first, duplicate in repeats(charged, lambda line: line["payment"])
+        for first, duplicate in repeats(charges, lambda line: line["payment"])
     ]
     uncharged = [
-        Evidence(
+        Violation(
             "told_and_not_charged",
             (line.where,),
             f"{payment}: confirmed to the client but not charged",
@@ -97,18 +100,18 @@ def _violations(payments: list[str], charged: list[Line], outcomes: IntentOutcom
         if payment in tally.missing
     ]
     unknown = [
-        Evidence(
+        Violation(
             "outcome_unknown", (line.where,), f"{payment}: outcome unknown after the last attempt", subjects=(payment,)
         )
         for payment, line in outcomes.given_up.items()
     ]
     rejected = [
-        Evidence("refused", (line.where,), f"{payment}: rejected by payd", subjects=(payment,))
+        Violation("refused", (line.where,), f"{payment}: rejected by payd", subjects=(payment,))
         for payment, line in outcomes.rejected.items()
     ]
-    first_charge = {line["payment"]: line for line in reversed(charged)}
+    first_charge = {line["payment"]: line for line in reversed(charges)}
     unexpected = [
-        Evidence(
+        Violation(
             "strange_charge", (first_charge[payment].where,), f"{payment}: charge matches no order", subjects=(payment,)
         )
         for payment in tally.unexpected  # not in the workload
@@ -116,7 +119,7 @@ def _violations(payments: list[str], charged: list[Line], outcomes: IntentOutcom
     return (*duplicates, *uncharged, *unknown, *rejected, *unexpected)
 
 
-def _fault_times(records: Records, fault_kind: str) -> dict[str, int]:
+def _fault_times_by_payment(records: Records, fault_kind: str) -> dict[str, int]:
     """Map each payment affected by a fault to the time at which it was affected."""
     return {
         line["value"]: line["mono_ns"]
@@ -125,19 +128,22 @@ def _fault_times(records: Records, fault_kind: str) -> dict[str, int]:
     }
 
 
-def _payments_with_lost_responses(records: Records, charged: list[Line]) -> set[str]:
+def _payments_with_lost_responses(records: Records, charges: list[Line]) -> set[str]:
     """Return the payments for which a response was dropped after the charge was recorded."""
-    dropped_ns = _fault_times(records, "drop_response")
+    dropped_ns = _fault_times_by_payment(records, "drop_response")
     return {
         line["payment"]
-        for line in charged
+        for line in charges
         if line["payment"] in dropped_ns and line["mono_ns"] < dropped_ns[line["payment"]]
     }
 
 
-def _slow_payments(records: Records, ledger: list[Line], history: list[Line]) -> dict[str, int]:
-    """Map each delayed payment whose first attempt completed after the client timed out to its completion time."""
-    delayed = _fault_times(records, "delay")
+def _late_completion_times(records: Records, ledger: list[Line], history: list[Line]) -> dict[str, int]:
+    """Map each delayed payment to the time at which payd completed its first attempt.
+
+    Only payments whose client had already timed out by then are included.
+    """
+    delayed = _fault_times_by_payment(records, "delay")
     timed_out_ns: dict[int, int] = {line["index"]: line["time"] for line in history if line["type"] == "info"}
     first_attempts: dict[str, int] = {}
     for line in history:
@@ -163,6 +169,6 @@ def _overlapping_retries(records: Records, ledger: list[Line], history: list[Lin
             sent_ns.setdefault(line["value"]["intent"], []).append(line["time"])
     return {
         payment
-        for payment, completed_ns in _slow_payments(records, ledger, history).items()
+        for payment, completed_ns in _late_completion_times(records, ledger, history).items()
         if len(sent_ns[payment]) > 1 and sent_ns[payment][1] < completed_ns
     }

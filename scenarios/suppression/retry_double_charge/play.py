@@ -15,9 +15,9 @@ from typing import Any
 
 from scenarios.metamorphic import MetamorphicCase
 
-PAYMENTS = 40
-LOST_RESPONSES = 10
-OVERLAPPING_RETRIES = 5
+PAYMENT_COUNT = 40
+LOST_RESPONSES = 10  # responses that the incident drops after the charge
+OVERLAPPING_RETRIES = 5  # payments that are delayed until their retry overlaps the first attempt
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
@@ -25,8 +25,8 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 
     The payments that the incident delays are among the first eight, so they complete before the run ends.
     """
-    amounts = [rng.randrange(100, 100_000) for _ in range(PAYMENTS)]
-    customers = rng.sample(range(1_000, 10_000), PAYMENTS)
+    amounts = [rng.randrange(100, 100_000) for _ in range(PAYMENT_COUNT)]
+    customers = rng.sample(range(1_000, 10_000), PAYMENT_COUNT)
     return [
         {"id": f"p-{number:02}", "cents": cents, "customer": f"customer-{customer}"}
         for number, (cents, customer) in enumerate(zip(amounts, customers, strict=True), 1)

@@ -3,7 +3,8 @@
 Runs as the processes `banka` and `bankb` in the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator
 crashes and leaves bank accounts locked.
 
-This process is the same in both variants; they differ in the coordinator.
+This process is the same in both variants; they differ in the coordinator. `txn` is the ID of a transfer. A transfer is
+in doubt from the bank's yes vote (it is then prepared) until the coordinator's decision arrives.
 
 Invariants:
 - After voting yes, the bank neither commits nor aborts until the coordinator decides. Other requests wait for the
@@ -25,13 +26,13 @@ from typing import Any
 
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
-from scenarios.kit.rpc import OK, serve
-from scenarios.transactions._2pc_in_doubt.bank_database import BankDatabase, Entry, Outcome, Prepared
+from scenarios.kit.rpc import OK, Handler, serve
+from scenarios.transactions._2pc_in_doubt.bank_database import BankDatabase, Entry, Outcome, TransferPart
 
 CONFLICT = 409  # a no vote, or a conflict with an earlier outcome
-BUSY = 423  # the account is locked
-HEURISTIC = "heuristic"  # recorded as the decider (`by`) when the bank aborts without the coordinator
-Reply = tuple[int, dict[str, Any]]
+ACCOUNT_LOCKED = 423  # the wait for the account's lock timed out
+HEURISTIC_DECIDER = "heuristic"  # recorded as the decider (`by`) when the bank aborts without the coordinator
+StatusAndBody = tuple[int, dict[str, Any]]
 
 
 async def main(process: Process) -> None:
@@ -44,8 +45,7 @@ async def main(process: Process) -> None:
     await bank.recover_ledger()
     if args["heuristic"] == "abort":
         process.tasks.create_task(bank.abort_heuristically(args["heuristic_ms"] / 1_000))
-    methods = {name: getattr(bank, name) for name in ("prepare", "resolve", "in_doubt", "move", "step")}
-    await serve(process.socket_path(process.name), methods, process.tasks)
+    await serve(process.socket_path(process.name), bank.rpc_handlers, process.tasks)
     await process.serve_forever()
 
 
@@ -60,7 +60,7 @@ def bank_of(account: str) -> str:
 
 
 class Bank:
-    """The bank's RPC handlers (the methods that take `args`) and its lock waits."""
+    """The bank's RPC handlers and its lock waits."""
 
     def __init__(self, database: BankDatabase, ledger: Ledger, lock_wait_s: float) -> None:
         self._database = database
@@ -68,64 +68,75 @@ class Bank:
         self._lock_wait_s = lock_wait_s
         self._unlocked = asyncio.Event()
 
+    @property
+    def rpc_handlers(self) -> dict[str, Handler]:
+        """The handlers by RPC method name."""
+        return {
+            "prepare": self.prepare,
+            "resolve": self.resolve,
+            "in_doubt": self.list_in_doubt,
+            "move": self.transfer_locally,
+            "step": self.run_saga_step,
+        }
+
     async def recover_ledger(self) -> None:
         """Copy the log entries that are missing from the ledger after a crash."""
-        for entry in self._database.entries(self._ledger.count):
+        for entry in self._database.read_log(self._ledger.count):
             await self._append_to_ledger(entry)
 
-    async def prepare(self, args: dict[str, Any]) -> Reply:
+    async def prepare(self, args: dict[str, Any]) -> StatusAndBody:
         """Vote on a transfer; 200 means yes. A repeated request for a prepared transfer gets the same vote."""
-        part = Prepared(args["txn"], args["account"], args["cents"])
-        if self._database.state(part.id) == "":
+        part = TransferPart(args["txn"], args["account"], args["cents"])
+        if self._database.transfer_state(part.id) == "":
             holder = await self._wait_until_unlocked(part.account)
             # The transfer may have been aborted during the wait.
-            if self._database.state(part.id) == "":
+            if self._database.transfer_state(part.id) == "":
                 await self._append_to_ledger(
                     self._database.vote_no(part, "lock", holder=holder) if holder else self._database.prepare(part)
                 )
-        return (OK if self._database.state(part.id) == "prepared" else CONFLICT), {}
+        return (OK if self._database.transfer_state(part.id) == "prepared" else CONFLICT), {}
 
-    async def resolve(self, args: dict[str, Any]) -> Reply:
+    async def resolve(self, args: dict[str, Any]) -> StatusAndBody:
         """Apply the coordinator's decision. Respond with 409 if this bank already has a different outcome."""
         outcome: Outcome = args["outcome"]
-        await self._resolve(args["txn"], outcome, args["caller"])
-        state = self._database.state(args["txn"])
+        await self._apply_outcome(args["txn"], outcome, args["caller"])
+        state = self._database.transfer_state(args["txn"])
         return (OK if (state == "committed") == (outcome == "commit") else CONFLICT), {"state": state}
 
-    async def in_doubt(self, _args: dict[str, Any]) -> Reply:
+    async def list_in_doubt(self, _args: dict[str, Any]) -> StatusAndBody:
         """Return the transfers that are prepared but not yet resolved."""
-        return OK, {"txns": [part.id for part in self._database.in_doubt()]}
+        return OK, {"txns": [part.id for part in self._database.in_doubt_parts()]}
 
-    async def move(self, args: dict[str, Any]) -> Reply:
+    async def transfer_locally(self, args: dict[str, Any]) -> StatusAndBody:
         """Transfer money between two accounts of this bank."""
         holder = await self._wait_until_unlocked(args["source"], args["target"])
         if holder:
             await self._append_to_ledger(self._database.log_lock_timeout(args["txn"], args["source"], holder))
-            return BUSY, {"holder": holder}
-        entry = self._database.move(args["txn"], args["source"], args["target"], args["cents"])
+            return ACCOUNT_LOCKED, {"holder": holder}
+        entry = self._database.transfer_locally(args["txn"], args["source"], args["target"], args["cents"])
         await self._append_to_ledger(entry)
         return (OK if entry.kind == "moved" else CONFLICT), {}
 
-    async def step(self, args: dict[str, Any]) -> Reply:
+    async def run_saga_step(self, args: dict[str, Any]) -> StatusAndBody:
         """Run one saga step. A repeated request has no effect and gets the same response."""
-        part = Prepared(args["txn"], args["account"], args["cents"])
-        entry = self._database.step(part, args["step"])
+        part = TransferPart(args["txn"], args["account"], args["cents"])
+        entry = self._database.apply_saga_step(part, args["step"])
         if entry is not None:
             await self._append_to_ledger(entry)
         return (OK if self._database.was_step_applied(part.id, args["step"]) else CONFLICT), {}
 
-    async def abort_heuristically(self, after_s: float) -> None:
-        """Keep aborting transfers that stay in doubt for `after_s`, regardless of the other bank's outcome."""
+    async def abort_heuristically(self, timeout_s: float) -> None:
+        """Keep aborting transfers that stay in doubt for `timeout_s`, regardless of the other bank's outcome."""
         in_doubt_since_s: dict[str, float] = {}
         while True:
             now = asyncio.get_running_loop().time()
-            in_doubt_since_s = {part.id: in_doubt_since_s.get(part.id, now) for part in self._database.in_doubt()}
-            for txn in [txn for txn, since_s in in_doubt_since_s.items() if now - since_s >= after_s]:
-                await self._resolve(txn, "abort", HEURISTIC)
-            await asyncio.sleep(after_s / 20)
+            in_doubt_since_s = {part.id: in_doubt_since_s.get(part.id, now) for part in self._database.in_doubt_parts()}
+            for txn in [txn for txn, since_s in in_doubt_since_s.items() if now - since_s >= timeout_s]:
+                await self._apply_outcome(txn, "abort", HEURISTIC_DECIDER)
+            await asyncio.sleep(timeout_s / 20)
 
-    async def _resolve(self, txn: str, outcome: Outcome, by: str) -> None:
-        entry = self._database.resolve(txn, outcome, by)
+    async def _apply_outcome(self, txn: str, outcome: Outcome, decider: str) -> None:
+        entry = self._database.resolve(txn, outcome, decider)
         if entry is not None:
             self._unlocked.set()
             self._unlocked = asyncio.Event()
@@ -138,10 +149,10 @@ class Bank:
         """
         try:
             async with asyncio.timeout(self._lock_wait_s):
-                while self._database.holder(*accounts):
+                while self._database.lock_holder(*accounts):
                     await self._unlocked.wait()
         except TimeoutError:
-            return self._database.holder(*accounts)
+            return self._database.lock_holder(*accounts)
         return None
 
     async def _append_to_ledger(self, entry: Entry) -> None:

@@ -3,6 +3,8 @@
 Part of the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and leaves bank accounts
 locked.
 
+`txn` is the ID of a transfer. A transfer between two banks has one part at each: the debit or the credit.
+
 Invariants:
 - A prepared transfer and its lock are durable before the vote is sent, and survive a restart.
 - A transfer's first outcome is final, even if it arrives before the prepare request.
@@ -34,14 +36,14 @@ CREATE TABLE IF NOT EXISTS log (seq INTEGER PRIMARY KEY, kind TEXT NOT NULL, fie
 
 
 class Entry(msgspec.Struct, frozen=True):
-    """One log entry. `fields["at_ns"]` is the time of the change."""
+    """One entry of the database's log. `kind` names the change, such as "prepared". `fields["at_ns"]` is its time."""
 
     kind: str
     fields: dict[str, Any]
 
 
-class Prepared(msgspec.Struct, frozen=True):
-    """This bank's part of a transfer: a credit of `cents` to `account`, or a debit if `cents` is negative."""
+class TransferPart(msgspec.Struct, frozen=True):
+    """This bank's part of the transfer `id`: a credit of `cents` to `account`, or a debit if `cents` is negative."""
 
     id: str
     account: str
@@ -54,44 +56,47 @@ class BankDatabase:
     `accounts` gives the initial balances in cents for a new database. With `one_lock`, a transfer locks the whole bank
     instead of one account.
 
-    Every change returns its log entry, or None if nothing changed. No method waits for a lock: callers check `holder`
-    first.
+    Every change returns its log entry, or None if nothing changed. No method waits for a lock: callers check
+    `lock_holder` first.
     """
 
     def __init__(self, path: str, accounts: Mapping[str, int], *, one_lock: bool = False) -> None:
         self._uses_table_lock = one_lock
         self._db = open_db(path)
         self._db.executescript(_SCHEMA)
-        if not self.entries(0):
+        if not self.read_log(0):
             with transaction(self._db):
                 self._db.executemany("INSERT INTO accounts VALUES (?, ?)", accounts.items())
-                self._log("opened", accounts=dict(accounts))
+                self._append_log_entry("opened", accounts=dict(accounts))
 
     def close(self) -> None:
         self._db.close()
 
     # Two-phase commit
 
-    def prepare(self, part: Prepared) -> Entry:
+    def prepare(self, part: TransferPart) -> Entry:
         """Vote on a transfer. Return a "prepared" entry, or a "refused" entry with the reason."""
         with transaction(self._db):
             if reason := self._rejection_reason(part.account, part.cents):
-                return self._refuse(part, reason)
+                return self._record_no_vote(part, reason)
             self._db.execute("INSERT INTO transfers VALUES (?, ?, ?, 'prepared')", (part.id, part.account, part.cents))
             self._db.execute("INSERT INTO locks VALUES (?, ?)", (self._lock_name(part.account), part.id))
-            return self._log("prepared", txn=part.id, account=part.account, cents=part.cents)
+            return self._append_log_entry("prepared", txn=part.id, account=part.account, cents=part.cents)
 
-    def vote_no(self, part: Prepared, reason: str, **fields: Any) -> Entry:
+    def vote_no(self, part: TransferPart, reason: str, **fields: Any) -> Entry:
         """Vote no, for a reason that the caller supplies."""
         with transaction(self._db):
-            return self._refuse(part, reason, **fields)
+            return self._record_no_vote(part, reason, **fields)
 
     def resolve(self, txn: str, outcome: Outcome, by: str) -> Entry | None:
-        """Commit or abort a transfer. An unknown transfer is recorded as aborted. Return None if already resolved."""
+        """Commit or abort a transfer, and release its lock. `by` names the process or rule that decided.
+
+        An unknown transfer is recorded as aborted. Return None if the transfer already has an outcome.
+        """
         with transaction(self._db):
-            if (state := self.state(txn)) not in ("", "prepared"):
+            if (state := self.transfer_state(txn)) not in ("", "prepared"):
                 return None
-            part = self._load_part(txn) if state else Prepared(txn, "", 0)
+            part = self._load_part(txn) if state else TransferPart(txn, "", 0)
             if state and outcome == "commit":
                 self._db.execute("UPDATE accounts SET cents = cents + ? WHERE name = ?", (part.cents, part.account))
             self._db.execute("DELETE FROM locks WHERE holder = ?", (txn,))
@@ -99,30 +104,30 @@ class BankDatabase:
             self._db.execute(
                 "INSERT OR REPLACE INTO transfers VALUES (?, ?, ?, ?)", (txn, part.account, part.cents, kind)
             )
-            return self._log(kind, txn=txn, account=part.account, cents=part.cents, by=by)
+            return self._append_log_entry(kind, txn=txn, account=part.account, cents=part.cents, by=by)
 
-    def in_doubt(self) -> list[Prepared]:
+    def in_doubt_parts(self) -> list[TransferPart]:
         """Return the transfers that are prepared but not yet resolved."""
         rows = self._db.execute("SELECT id, account, cents FROM transfers WHERE state = 'prepared' ORDER BY id")
-        return [Prepared(*row) for row in rows]
+        return [TransferPart(*row) for row in rows]
 
-    def state(self, txn: str) -> str:
+    def transfer_state(self, txn: str) -> str:
         """Return "prepared", "committed", "aborted" or "refused", or "" for an unknown transfer."""
         row = self._db.execute("SELECT state FROM transfers WHERE id = ?", (txn,)).fetchone()
         return row[0] if row else ""
 
     # Local transactions
 
-    def move(self, txn: str, source: str, target: str, cents: int) -> Entry:
+    def transfer_locally(self, txn: str, source: str, target: str, cents: int) -> Entry:
         """Transfer money between two accounts of this bank. Return a "moved" or "refused" entry."""
         with transaction(self._db):
             if reason := self._rejection_reason(source, -cents) or self._rejection_reason(target, cents):
-                return self._log("refused", txn=txn, account=source, cents=-cents, reason=reason)
+                return self._append_log_entry("refused", txn=txn, account=source, cents=-cents, reason=reason)
             for account, change in ((source, -cents), (target, cents)):
                 self._db.execute("UPDATE accounts SET cents = cents + ? WHERE name = ?", (change, account))
-            return self._log("moved", txn=txn, source=source, target=target, cents=cents)
+            return self._append_log_entry("moved", txn=txn, source=source, target=target, cents=cents)
 
-    def step(self, part: Prepared, step: str) -> Entry | None:
+    def apply_saga_step(self, part: TransferPart, step: str) -> Entry | None:
         """Commit one saga step. Return a "stepped" or "refused" entry, or None if the step was already attempted."""
         with transaction(self._db):
             if self.was_step_applied(part.id, step) is not None:
@@ -130,11 +135,11 @@ class BankDatabase:
             reason = self._rejection_reason(part.account, part.cents)
             self._db.execute("INSERT INTO steps VALUES (?, ?, ?)", (part.id, step, not reason))
             if reason:
-                return self._log(
+                return self._append_log_entry(
                     "refused", txn=part.id, account=part.account, cents=part.cents, reason=reason, step=step
                 )
             self._db.execute("UPDATE accounts SET cents = cents + ? WHERE name = ?", (part.cents, part.account))
-            return self._log("stepped", txn=part.id, account=part.account, cents=part.cents, step=step)
+            return self._append_log_entry("stepped", txn=part.id, account=part.account, cents=part.cents, step=step)
 
     def was_step_applied(self, txn: str, step: str) -> bool | None:
         """Return whether a saga step was applied, or None if it was never attempted."""
@@ -142,9 +147,9 @@ class BankDatabase:
         return bool(row[0]) if row else None
 
     def log_lock_timeout(self, txn: str, account: str, holder: str) -> Entry:
-        """Log that a request timed out waiting for the lock held by `holder`."""
+        """Log that a request timed out waiting for the lock held by the transfer `holder`."""
         with transaction(self._db):
-            return self._log("blocked", txn=txn, account=account, holder=holder)
+            return self._append_log_entry("blocked", txn=txn, account=account, holder=holder)
 
     # Queries
 
@@ -152,7 +157,7 @@ class BankDatabase:
         row = self._db.execute("SELECT cents FROM accounts WHERE name = ?", (account,)).fetchone()
         return int(row[0]) if row else None
 
-    def holder(self, *accounts: str) -> str | None:
+    def lock_holder(self, *accounts: str) -> str | None:
         """Return the prepared transfer that locks any of the accounts, or None."""
         for account in accounts:
             row = self._db.execute("SELECT holder FROM locks WHERE name = ?", (self._lock_name(account),)).fetchone()
@@ -160,32 +165,37 @@ class BankDatabase:
                 return str(row[0])
         return None
 
-    def entries(self, first: int) -> list[Entry]:
+    def read_log(self, first: int) -> list[Entry]:
         """Return the log entries from index `first` onwards. The oldest has index 0."""
         rows = self._db.execute("SELECT kind, fields FROM log ORDER BY seq LIMIT -1 OFFSET ?", (first,))
         return [Entry(kind, msgspec.json.decode(fields)) for kind, fields in rows]
 
     # Helpers that run inside a transaction
 
-    def _rejection_reason(self, account: str, change: int) -> str:
+    def _rejection_reason(self, account: str, change_cents: int) -> str:
+        """Return why the account's balance cannot change by this amount, or "" if it can."""
         balance = self.balance(account)
         if balance is None:
             return "no such account"
-        return "not enough money" if balance + change < 0 else ""
+        return "not enough money" if balance + change_cents < 0 else ""
 
-    def _refuse(self, part: Prepared, reason: str, **fields: Any) -> Entry:
+    def _record_no_vote(self, part: TransferPart, reason: str, **fields: Any) -> Entry:
         self._db.execute(
             "INSERT OR IGNORE INTO transfers VALUES (?, ?, ?, 'refused')", (part.id, part.account, part.cents)
         )
-        return self._log("refused", txn=part.id, account=part.account, cents=part.cents, reason=reason, **fields)
+        return self._append_log_entry(
+            "refused", txn=part.id, account=part.account, cents=part.cents, reason=reason, **fields
+        )
 
-    def _load_part(self, txn: str) -> Prepared:
-        return Prepared(*self._db.execute("SELECT id, account, cents FROM transfers WHERE id = ?", (txn,)).fetchone())
+    def _load_part(self, txn: str) -> TransferPart:
+        return TransferPart(
+            *self._db.execute("SELECT id, account, cents FROM transfers WHERE id = ?", (txn,)).fetchone()
+        )
 
     def _lock_name(self, account: str) -> str:
         return TABLE_LOCK if self._uses_table_lock else account
 
-    def _log(self, kind: str, **fields: Any) -> Entry:
+    def _append_log_entry(self, kind: str, **fields: Any) -> Entry:
         entry = Entry(kind, {**fields, "at_ns": now_ns()})
         self._db.execute(
             "INSERT INTO log (kind, fields) VALUES (?, ?)", (kind, msgspec.json.encode(entry.fields).decode())

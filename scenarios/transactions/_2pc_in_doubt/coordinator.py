@@ -11,8 +11,8 @@ Fixed variant: decisions are stored in Raft, and a standby takes over when the l
 
 Invariants:
 - A coordinator accepts transfers only while it leads, but always completes those that it has started.
-- The leader periodically sweeps: it finishes the transfers that a crashed coordinator left open, including its own from
-  before a restart.
+- The leader periodically finishes the transfers that a crashed coordinator left open, including its own from before a
+  restart. This recovery pass is called a sweep.
 - A request to the Raft store times out after `lease_ms`, because a paused Raft node would otherwise delay every
   decision. Such requests are safe to retry.
 
@@ -38,7 +38,7 @@ from scenarios.transactions._2pc_in_doubt.leadership import Leadership, LeaseLea
 from scenarios.transactions._2pc_in_doubt.transfer_saga import LocalSagaLog, ReplicatedSagaLog, TransferSaga
 from scenarios.transactions._2pc_in_doubt.two_phase import TwoPhaseCommit
 
-ABORTED = 409
+ABORTED = 409  # an RPC status, like `NOT_LEADER`
 NOT_LEADER = 421
 
 
@@ -49,7 +49,7 @@ async def main(process: Process) -> None:
     banks = {bank: RpcClient(process.socket_path(bank)) for bank in args["banks"]}
     transfers = _build_saga(process, kv, banks) if args["protocol"] == "saga" else _build_two_phase(process, kv, banks)
     coordinator = Coordinator(transfers, _start_leadership(process, kv))
-    process.tasks.create_task(coordinator.sweep_forever(args["sweep_ms"] / 1_000))
+    process.tasks.create_task(coordinator.recover_periodically(args["sweep_ms"] / 1_000))
     await serve(process.socket_path(process.name), {"transfer": coordinator.transfer}, process.tasks)
     await process.serve_forever()
 
@@ -79,19 +79,19 @@ def _start_leadership(process: Process, kv: Kv | None) -> Leadership:
 class Coordinator:
     """The coordinator's RPC handler and recovery loop."""
 
-    def __init__(self, transfers: TwoPhaseCommit | TransferSaga, leadership: Leadership) -> None:
-        self._transfers = transfers
+    def __init__(self, protocol: TwoPhaseCommit | TransferSaga, leadership: Leadership) -> None:
+        self._protocol = protocol
         self._leadership = leadership
 
     async def transfer(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Run a transfer. Respond with 200 if committed, 409 if aborted, or 421 if this is not the leader."""
         if not self._leadership.held:
             return NOT_LEADER, {}
-        return (OK if await self._transfers.transfer(args["txn"], args["parts"]) else ABORTED), {}
+        return (OK if await self._protocol.transfer(args["txn"], args["parts"]) else ABORTED), {}
 
-    async def sweep_forever(self, interval_s: float) -> None:
+    async def recover_periodically(self, interval_s: float) -> None:
         """Recover open transfers every `interval_s`, whenever this coordinator is the leader."""
         while True:
             if self._leadership.held:
-                await self._transfers.sweep()
+                await self._protocol.sweep()
             await asyncio.sleep(interval_s)

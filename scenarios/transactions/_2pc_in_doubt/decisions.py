@@ -31,7 +31,7 @@ class DecisionLog(Protocol):
     """The durable record of whether each transfer commits or aborts."""
 
     async def decide(self, txn: str, wanted: Outcome) -> Outcome:
-        """Propose an outcome and return the final decision, waiting as long as needed for it to be durable."""
+        """Propose the outcome `wanted` for the transfer `txn`, and return the final decision once it is durable."""
 
 
 class LocalDecisionLog:

@@ -83,12 +83,13 @@ class LeaseLeadership:
         except (Refused, OutcomeUnknown):
             return  # leadership lapses on its own if renewals keep failing
 
-    async def _write_lease(self, revision: int, start_ns: int) -> None:
+    async def _write_lease(self, expected_revision: int, attempt_start_ns: int) -> None:
+        """Write the lease key unless it has changed since it was read. The new lease counts from `attempt_start_ns`."""
         self._renewals += 1
-        unchanged = Compare(self._key, "mod", "=", revision)
+        unchanged = Compare(self._key, "mod", "=", expected_revision)
         if (await self._kv.txn((unchanged,), (Put(self._key, f"{self._candidate_id}/{self._renewals}"),))).succeeded:
             # Count the lease from before the request, since standbys count it from after the write.
             was_held = self.held
-            self._renewed_ns = start_ns
+            self._renewed_ns = attempt_start_ns
             if not was_held:
                 self._on_elected()

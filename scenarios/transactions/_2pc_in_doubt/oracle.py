@@ -15,7 +15,8 @@ Violations, by their stored rule names:
 - word: the outcome reported to a customer differs from the ledgers.
 - strange: a change matches no request, or was applied twice.
 
-Transfers that had been open for less than two seconds when the run ended are exempt.
+Transfers that had been open for less than two seconds when the run ended are exempt. These are the transfers that were
+opened after `cutoff_ns`, two seconds before the end.
 
 Coverage (required for a conclusive run): five transfers (or one, with `kill_point=one_in_doubt`) were open when the
 coordinator crashed, and transfers resumed after its restart.
@@ -26,18 +27,19 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
+from scenarios.records import Line, OracleResult, Records, RunParams, Violation
 
 BANKS = ("banka", "bankb")
 COORDINATOR = "c1"
 MAX_IN_DOUBT_MS = 2_000
-OPEN_MIN_BY_KILL_POINT = {"one_in_doubt": 1}  # overrides `OPEN_MIN` for these values of the `kill_point` setting
-OPEN_MIN = 5  # transfers that must be open when the coordinator crashes
+# Overrides `OPEN_TRANSFERS_MIN` for these values of the `kill_point` setting.
+OPEN_TRANSFERS_MIN_BY_KILL_POINT = {"one_in_doubt": 1}
+OPEN_TRANSFERS_MIN = 5  # transfers that must be open when the coordinator crashes
 _BALANCE_CHANGE_KINDS = ("committed", "stepped")
 
 
-class _TransferPart:
-    """One bank's ledger records for one transfer."""
+class _PartRecords:
+    """One bank's ledger records for its part (the debit or the credit) of one transfer."""
 
     def __init__(self) -> None:
         self.prepared: Line | None = None
@@ -53,36 +55,38 @@ class _TransferPart:
             self.outcome = line
 
     @property
-    def cents(self) -> int:
+    def net_change_cents(self) -> int:
         """The net balance change at this bank."""
         bank_outcomes = [self.outcome] if self.outcome is not None and self.outcome["kind"] == "committed" else []
         return sum(line["cents"] for line in (*bank_outcomes, *self.steps))
 
 
-PartsByTransfer = dict[str, _TransferPart]
+PartsByTransfer = dict[str, _PartRecords]  # transfer ID -> its records at one bank
+# (transfer ID, bank's ledger file) -> when that part was opened, in nanoseconds. A saga has one part, with the file "".
+OpenParts = dict[tuple[str, str], int]
 
 
 def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that every transfer was atomic, was resolved in time, and was reported correctly."""
     ledgers = {bank: records.ledger(bank) for bank in BANKS}
     lines = sorted((line for ledger in ledgers.values() for line in ledger), key=lambda line: line["at_ns"])
-    parts_by_bank = {bank: _parts_by_transfer(ledger) for bank, ledger in ledgers.items()}
+    parts_by_bank = {bank: _group_by_transfer(ledger) for bank, ledger in ledgers.items()}
     requests = {item["id"]: item for item in records.generated_input()["workload"]}
     responses = [line for line in records.history("payer") if line["type"] in ("ok", "fail")]
     limit_ns = MAX_IN_DOUBT_MS * 1_000_000 * params.scale
     cutoff_ns = records.ended_ns() - limit_ns  # a transfer opened after this time is not overdue yet
     violations = (
-        *_overdue_transfers(parts_by_bank, limit_ns, cutoff_ns),
-        *_torn_transfers(parts_by_bank),
-        *_first_wrong_sum(lines, cutoff_ns),
-        *_misreported_outcomes(parts_by_bank, lines, responses, cutoff_ns),
-        *_unrequested_changes(lines, requests),
+        *_find_overdue_transfers(parts_by_bank, limit_ns, cutoff_ns),
+        *_find_non_atomic_transfers(parts_by_bank),
+        *_find_first_wrong_total(lines, cutoff_ns),
+        *_find_misreported_outcomes(parts_by_bank, lines, responses, cutoff_ns),
+        *_find_unrequested_changes(lines, requests),
     )
     crashed_ns, restarted_ns = _crash_and_restart_times(records)
-    required_open = OPEN_MIN_BY_KILL_POINT.get(params.settings["kill_point"], OPEN_MIN)
+    required_open = OPEN_TRANSFERS_MIN_BY_KILL_POINT.get(params.settings["kill_point"], OPEN_TRANSFERS_MIN)
     coverage = {
         f"{required_open} or more transfers were open at the coordinator crash": len(
-            _open_at(parts_by_bank, crashed_ns)
+            _transfers_open_at(parts_by_bank, crashed_ns)
         )
         >= required_open,
         "transfers succeeded before the crash": any(
@@ -96,16 +100,17 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         ),
     }
     finished = {
-        "no transfer was interrupted by the end of the run": max(_find_unclosed(lines).values(), default=0) <= cutoff_ns
+        "no transfer was interrupted by the end of the run": max(_find_unclosed_parts(lines).values(), default=0)
+        <= cutoff_ns
     }
-    return OracleResult(violations, coverage, _metrics(parts_by_bank, lines, responses), finished=finished)
+    return OracleResult(violations, coverage, _compute_metrics(parts_by_bank, lines, responses), finished=finished)
 
 
-def _parts_by_transfer(ledger: Iterable[Line]) -> PartsByTransfer:
+def _group_by_transfer(ledger: Iterable[Line]) -> PartsByTransfer:
     bank_parts: PartsByTransfer = {}
     for line in ledger:
         if line["kind"] in ("prepared", "committed", "aborted", "refused", "stepped"):
-            bank_parts.setdefault(line["txn"], _TransferPart()).add(line)
+            bank_parts.setdefault(line["txn"], _PartRecords()).add(line)
     return bank_parts
 
 
@@ -128,7 +133,7 @@ def _crash_and_restart_times(records: Records) -> tuple[int | None, int | None]:
     return crashed_ns, restarted_ns
 
 
-def _open_at(parts_by_bank: dict[str, PartsByTransfer], time_ns: int | None) -> set[str]:
+def _transfers_open_at(parts_by_bank: dict[str, PartsByTransfer], time_ns: int | None) -> set[str]:
     """Return the transfers that were open at `time_ns`.
 
     A two-phase transfer counts if both banks had prepared it and at least one had not resolved it. A saga counts if its
@@ -155,43 +160,48 @@ def _open_at(parts_by_bank: dict[str, PartsByTransfer], time_ns: int | None) -> 
 # Violations
 
 
-def _overdue_transfers(
-    parts_by_bank: dict[str, PartsByTransfer], limit_ns: float, cutoff_ns: float
-) -> Iterator[Evidence]:
+def _find_overdue_transfers(
+    parts_by_bank: dict[str, PartsByTransfer], max_in_doubt_ns: float, cutoff_ns: float
+) -> Iterator[Violation]:
     """Yield one violation per transfer that stayed prepared too long, listing each affected bank."""
-    overdue_parts: dict[str, list[tuple[str, _TransferPart]]] = {}
+    overdue_parts: dict[str, list[tuple[str, _PartRecords]]] = {}
     for bank, bank_parts in parts_by_bank.items():
         for txn, part in bank_parts.items():
             if part.prepared is None:
                 continue
-            overdue = part.prepared["at_ns"] <= cutoff_ns if part.outcome is None else _in_doubt_ns(part) > limit_ns
+            overdue = (
+                part.prepared["at_ns"] <= cutoff_ns
+                if part.outcome is None
+                else _in_doubt_duration_ns(part) > max_in_doubt_ns
+            )
             if overdue:
                 overdue_parts.setdefault(txn, []).append((bank, part))
     for txn, parts in overdue_parts.items():
         durations = (
-            f"for {_in_doubt_ns(part) / 1e9:.1f} s" if part.outcome is not None else "until the end of the run"
+            f"for {_in_doubt_duration_ns(part) / 1e9:.1f} s" if part.outcome is not None else "until the end of the run"
             for _, part in parts
         )
         details = ", ".join(f"at {bank} {how_long}" for (bank, _), how_long in zip(parts, durations, strict=True))
-        yield Evidence(
+        yield Violation(
             "in_doubt",
-            _locations(line for _, part in parts for line in (part.prepared, part.outcome)),
+            _record_locations(line for _, part in parts for line in (part.prepared, part.outcome)),
             f"{txn}: locked {details}",
             subjects=(txn,),
         )
 
 
-def _in_doubt_ns(part: _TransferPart) -> int:
+def _in_doubt_duration_ns(part: _PartRecords) -> int:
+    """Return the time from the prepare to the outcome, or 0 if the part has no outcome."""
     assert part.prepared is not None
     return int(part.outcome["at_ns"] - part.prepared["at_ns"]) if part.outcome is not None else 0
 
 
-def _torn_transfers(parts_by_bank: dict[str, PartsByTransfer]) -> Iterator[Evidence]:
+def _find_non_atomic_transfers(parts_by_bank: dict[str, PartsByTransfer]) -> Iterator[Violation]:
     """Yield the transfers that one bank committed and the other aborted or rejected."""
     source, target = (parts_by_bank[bank] for bank in BANKS)
     for txn in source:
         bank_outcomes = [
-            part.outcome for part in (source[txn], target.get(txn, _TransferPart())) if part.outcome is not None
+            part.outcome for part in (source[txn], target.get(txn, _PartRecords())) if part.outcome is not None
         ]
         if len(bank_outcomes) == len(BANKS) and len({line["kind"] == "committed" for line in bank_outcomes}) == len(
             BANKS
@@ -199,21 +209,21 @@ def _torn_transfers(parts_by_bank: dict[str, PartsByTransfer]) -> Iterator[Evide
             details = [
                 f"{line['kind']} at {bank} by {line.get('by')}" for bank, line in zip(BANKS, bank_outcomes, strict=True)
             ]
-            yield Evidence("torn", _locations(bank_outcomes), f"{txn}: {', '.join(details)}", subjects=())
+            yield Violation("torn", _record_locations(bank_outcomes), f"{txn}: {', '.join(details)}", subjects=())
 
 
-def _first_wrong_sum(lines: list[Line], cutoff_ns: float) -> Iterator[Evidence]:
+def _find_first_wrong_total(bank_records: list[Line], cutoff_ns: float) -> Iterator[Violation]:
     """Yield a violation for the first wrong total while no transfer is open, or else at the end of the run."""
-    total = sum(sum(line["accounts"].values()) for line in lines if line["kind"] == "opened")
+    total = sum(sum(line["accounts"].values()) for line in bank_records if line["kind"] == "opened")
     change = 0
-    open_transfers = dict[tuple[str, str], int]()
-    for number, line in enumerate(lines):
+    open_transfers: OpenParts = {}
+    for number, line in enumerate(bank_records):
         change += line["cents"] if line["kind"] in _BALANCE_CHANGE_KINDS else 0
         _track_open_transfers(open_transfers, line)
-        at_end = number == len(lines) - 1 and all(since_ns <= cutoff_ns for since_ns in open_transfers.values())
+        at_end = number == len(bank_records) - 1 and all(since_ns <= cutoff_ns for since_ns in open_transfers.values())
         if change and (at_end or not open_transfers):
             summary = f"total balance is {abs(change)} cents {'below' if change < 0 else 'above'} the initial {total}"
-            yield Evidence(
+            yield Violation(
                 "sum",
                 (line.where,),
                 f"{summary} {'at the end of the run' if at_end else 'with no transfer open'}",
@@ -222,16 +232,16 @@ def _first_wrong_sum(lines: list[Line], cutoff_ns: float) -> Iterator[Evidence]:
             return
 
 
-def _find_unclosed(lines: list[Line]) -> dict[tuple[str, str], int]:
+def _find_unclosed_parts(bank_records: list[Line]) -> OpenParts:
     """Map each transfer part that was never closed to the time at which it was opened."""
-    open_transfers: dict[tuple[str, str], int] = {}
-    for line in lines:
+    open_transfers: OpenParts = {}
+    for line in bank_records:
         _track_open_transfers(open_transfers, line)
     return open_transfers
 
 
-def _track_open_transfers(open_transfers: dict[tuple[str, str], int], line: Line) -> None:
-    """Track open transfers: from prepare to outcome at each bank, or from a saga's first step to its second."""
+def _track_open_transfers(open_transfers: OpenParts, line: Line) -> None:
+    """Update `open_transfers` for one ledger record, which may open or close a part of a transfer."""
     match line["kind"]:
         case "prepared":
             open_transfers[line["txn"], line.where.partition(":")[0]] = line["at_ns"]
@@ -243,12 +253,12 @@ def _track_open_transfers(open_transfers: dict[tuple[str, str], int], line: Line
             open_transfers.pop((line["txn"], ""), None)
 
 
-def _misreported_outcomes(
-    parts_by_bank: dict[str, PartsByTransfer], lines: list[Line], responses: list[Line], cutoff_ns: float
-) -> Iterator[Evidence]:
+def _find_misreported_outcomes(
+    parts_by_bank: dict[str, PartsByTransfer], bank_records: list[Line], responses: list[Line], cutoff_ns: float
+) -> Iterator[Violation]:
     """Yield transfers reported as successful but not fully applied, or reported as failed but partly applied."""
-    open_transfers = {txn for (txn, _), since_ns in _find_unclosed(lines).items() if since_ns > cutoff_ns}
-    moved = {line["txn"] for line in lines if line["kind"] == "moved"}
+    open_transfers = {txn for (txn, _), since_ns in _find_unclosed_parts(bank_records).items() if since_ns > cutoff_ns}
+    moved = {line["txn"] for line in bank_records if line["kind"] == "moved"}
     for line in responses:
         transfer = line["value"]
         succeeded = line["type"] == "ok"
@@ -258,12 +268,12 @@ def _misreported_outcomes(
             matches = (transfer["id"] in moved) == succeeded
         else:
             cents = transfer["cents"] if succeeded else 0
-            matches = [parts_by_bank[bank].get(transfer["id"], _TransferPart()).cents for bank in BANKS] == [
+            matches = [parts_by_bank[bank].get(transfer["id"], _PartRecords()).net_change_cents for bank in BANKS] == [
                 -cents,
                 cents,
             ]
         if not matches:
-            yield Evidence(
+            yield Violation(
                 "word",
                 (line.where,),
                 f"{transfer['id']}: reported as {'successful' if succeeded else 'failed'}, "
@@ -272,23 +282,25 @@ def _misreported_outcomes(
             )
 
 
-def _unrequested_changes(lines: list[Line], requests: dict[str, dict[str, object]]) -> Iterator[Evidence]:
+def _find_unrequested_changes(
+    bank_records: list[Line], request_by_id: dict[str, dict[str, object]]
+) -> Iterator[Violation]:
     """Yield the changes that match no request, differ from their request, or were applied twice."""
     change_counts: Counter[tuple[str, ...]] = Counter()
-    for line in lines:
+    for line in bank_records:
         if line["kind"] not in (*_BALANCE_CHANGE_KINDS, "moved"):
             continue
-        request = requests.get(line["txn"])
+        request = request_by_id.get(line["txn"])
         change_counts[line["txn"], line["kind"], str(line.get("step")), line.where.partition(":")[0]] += 1
         if request is None or not _matches_request(line, request):
-            yield Evidence(
+            yield Violation(
                 "strange",
                 (line.where,),
                 f"{line['txn']}: balance change ({line['kind']}) matches no request",
                 subjects=(),
             )
         elif change_counts[line["txn"], line["kind"], str(line.get("step")), line.where.partition(":")[0]] > 1:
-            yield Evidence(
+            yield Violation(
                 "strange",
                 (line.where,),
                 f"{line['txn']}: balance change ({line['kind']}) was applied twice",
@@ -296,32 +308,32 @@ def _unrequested_changes(lines: list[Line], requests: dict[str, dict[str, object
             )
 
 
-def _matches_request(line: Line, request: dict[str, object]) -> bool:
-    if line["kind"] == "moved":
-        return all(line[name] == request[name] for name in ("source", "target", "cents"))
-    side = "source" if line["cents"] < 0 or line.get("step") == "give_back" else "target"
-    return (line["account"], abs(line["cents"])) == (request[side], request["cents"])
+def _matches_request(balance_change: Line, request: dict[str, object]) -> bool:
+    if balance_change["kind"] == "moved":
+        return all(balance_change[name] == request[name] for name in ("source", "target", "cents"))
+    side = "source" if balance_change["cents"] < 0 or balance_change.get("step") == "give_back" else "target"
+    return (balance_change["account"], abs(balance_change["cents"])) == (request[side], request["cents"])
 
 
-def _locations(lines: Iterable[Line | None]) -> tuple[str, ...]:
+def _record_locations(lines: Iterable[Line | None]) -> tuple[str, ...]:
     return tuple(line.where for line in lines if line is not None)
 
 
-def _metrics(
-    parts_by_bank: dict[str, PartsByTransfer], lines: list[Line], responses: list[Line]
+def _compute_metrics(
+    parts_by_bank: dict[str, PartsByTransfer], bank_records: list[Line], responses: list[Line]
 ) -> dict[str, int | float]:
     in_doubt_ns = [
-        _in_doubt_ns(part)
+        _in_doubt_duration_ns(part)
         for bank_parts in parts_by_bank.values()
         for part in bank_parts.values()
         if part.prepared is not None
     ]
-    kinds = Counter(line["kind"] for line in lines)
+    kinds = Counter(line["kind"] for line in bank_records)
     return {
-        "committed": sum(part.cents < 0 for part in parts_by_bank[BANKS[0]].values()),
+        "committed": sum(part.net_change_cents < 0 for part in parts_by_bank[BANKS[0]].values()),
         "moved": kinds["moved"],
         "gave_up_waiting": kinds["blocked"]
-        + sum(line["kind"] == "refused" and line["reason"] == "lock" for line in lines),
+        + sum(line["kind"] == "refused" and line["reason"] == "lock" for line in bank_records),
         "turned_away": sum(line["type"] == "fail" and line["value"]["status"] is None for line in responses),
         "longest_in_doubt_ms": round(max(in_doubt_ns, default=0) / 1e6, 1),
     }

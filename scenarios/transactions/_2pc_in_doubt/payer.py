@@ -30,7 +30,7 @@ _RETRY_S = 0.05
 async def main(process: Process) -> None:
     payer = Payer(process)
     await process.wait_for_start()
-    await payer.pay()
+    await payer.send_all_transfers()
 
 
 class Payer:
@@ -38,10 +38,10 @@ class Payer:
 
     def __init__(self, process: Process) -> None:
         self._process = process
-        self._peers: dict[str, RpcClient] = {}
+        self._rpc_clients: dict[str, RpcClient] = {}
         self._coordinators: list[str] = list(process.args["coordinators"])  # the most recent leader comes first
 
-    async def pay(self) -> None:
+    async def send_all_transfers(self) -> None:
         """Send every transfer on schedule and wait for all outcomes."""
         clock = asyncio.get_running_loop().time
         interval_s = self._process.args["every_ms"] / 1_000
@@ -49,9 +49,9 @@ class Payer:
         async with asyncio.TaskGroup() as tasks:
             for number, transfer in enumerate(self._process.args["transfers"]):
                 await asyncio.sleep(start_s + number * interval_s - clock())
-                tasks.create_task(self._pay(transfer))
+                tasks.create_task(self._send_and_record(transfer))
 
-    async def _pay(self, transfer: dict[str, Any]) -> None:
+    async def _send_and_record(self, transfer: dict[str, Any]) -> None:
         is_local = bank_of(transfer["source"]) == bank_of(transfer["target"])
         operation = "move" if is_local else "transfer"
         history = self._process.history
@@ -71,7 +71,7 @@ class Payer:
     async def _send_local_transfer(self, transfer: dict[str, Any]) -> Response | None:
         fields = {name: transfer[name] for name in ("source", "target", "cents")}
         try:
-            return await self._peer(bank_of(transfer["source"])).call("move", txn=transfer["id"], **fields)
+            return await self._client_for(bank_of(transfer["source"])).call("move", txn=transfer["id"], **fields)
         except RequestNotSent:
             return None
 
@@ -95,9 +95,12 @@ class Payer:
         return None
 
     async def _try_coordinator(self, coordinator: str, txn: str, parts: dict[str, Any]) -> Response | None:
-        """Send a transfer to one coordinator. Return None if it was definitely not accepted."""
+        """Send the transfer `txn` to one coordinator. Return None if it was definitely not accepted.
+
+        `parts` maps each bank to its `account` and its balance change in `cents`.
+        """
         try:
-            response = await self._peer(coordinator).call("transfer", txn=txn, parts=parts)
+            response = await self._client_for(coordinator).call("transfer", txn=txn, parts=parts)
         except RequestNotSent:
             return None
         if response.status == NOT_LEADER:
@@ -105,7 +108,7 @@ class Payer:
         self._coordinators.sort(key=lambda name: name != coordinator)
         return response
 
-    def _peer(self, name: str) -> RpcClient:
-        if name not in self._peers:
-            self._peers[name] = RpcClient(self._process.socket_path(name))
-        return self._peers[name]
+    def _client_for(self, process_name: str) -> RpcClient:
+        if process_name not in self._rpc_clients:
+            self._rpc_clients[process_name] = RpcClient(self._process.socket_path(process_name))
+        return self._rpc_clients[process_name]

@@ -16,11 +16,11 @@ from typing import Any
 
 from scenarios.metamorphic import MetamorphicCase
 
-ACCOUNTS = 10  # per bank
+ACCOUNTS_PER_BANK = 10
 ROUNDS = 46  # ten transfers each: five between the banks and five within one bank
-IN_DOUBT = 5  # cross-bank transfers per round, and the number that the coordinator's crash leaves in doubt
+CROSS_BANK_TRANSFERS_PER_ROUND = 5  # also the number that the coordinator's crash leaves in doubt
 _CENTS_MAX = 100
-_OVERDRAFT_CENTS = 1_000_000
+_OVERDRAFT_CENTS = 1_000_000  # more than any account holds
 _UNKNOWN_ACCOUNT = 99
 
 
@@ -31,7 +31,9 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     twenty is invalid, because of insufficient funds or an unknown account.
     """
     transfers = []
-    for number, (source, target) in zip(range(ROUNDS * IN_DOUBT), _account_pairs(rng), strict=False):
+    for number, (source, target) in zip(
+        range(ROUNDS * CROSS_BANK_TRANSFERS_PER_ROUND), _account_pairs(rng), strict=False
+    ):
         cents = rng.randrange(1, _CENTS_MAX)
         if number % 40 == 20:
             cents = _OVERDRAFT_CENTS
@@ -39,7 +41,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
             target = f"B{_UNKNOWN_ACCOUNT}"
         transfers.append({"id": f"t{number + 1}", "source": source, "target": target, "cents": cents})
         bank = "AB"[number % 2]
-        from_account, to_account = rng.sample(range(1, ACCOUNTS + 1), 2)
+        from_account, to_account = rng.sample(range(1, ACCOUNTS_PER_BANK + 1), 2)
         transfers.append(
             {
                 "id": f"m{number + 1}",
@@ -53,8 +55,8 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 
 def _account_pairs(rng: random.Random) -> Iterator[tuple[str, str]]:
     while True:
-        sources = rng.sample(range(1, ACCOUNTS + 1), ACCOUNTS)
-        targets = rng.sample(range(1, ACCOUNTS + 1), ACCOUNTS)
+        sources = rng.sample(range(1, ACCOUNTS_PER_BANK + 1), ACCOUNTS_PER_BANK)
+        targets = rng.sample(range(1, ACCOUNTS_PER_BANK + 1), ACCOUNTS_PER_BANK)
         yield from ((f"A{source}", f"B{target}") for source, target in zip(sources, targets, strict=True))
 
 
@@ -73,7 +75,7 @@ METAMORPHIC = (
         name="replicated log without a standby",
         overrides={"coord_log": "replicated"},
         expect="FAIL",
-        min_violations=IN_DOUBT,
+        min_violations=CROSS_BANK_TRANSFERS_PER_ROUND,
         why="the decision log is available, but no coordinator is running to read it",
     ),
     MetamorphicCase(
@@ -89,7 +91,7 @@ METAMORPHIC = (
         name="standby with no decision log, crash after the decision",
         overrides={"coordinator": "raft", "kill_point": "first_bank_told"},
         expect="FAIL",
-        min_violations=IN_DOUBT,
+        min_violations=CROSS_BANK_TRANSFERS_PER_ROUND,
         why="the standby coordinator aborts a transfer that one bank has already committed",
     ),
     MetamorphicCase(
@@ -115,14 +117,14 @@ METAMORPHIC = (
         name="heuristic abort after the decision",
         overrides={"heuristic": "abort", "kill_point": "first_bank_told"},
         expect="FAIL",
-        min_violations=IN_DOUBT,
+        min_violations=CROSS_BANK_TRANSFERS_PER_ROUND,
         why="the locks are released, but money is lost: one bank committed and the other aborted",
     ),
     MetamorphicCase(
         name="shorter lock wait timeout",
         overrides={"lock_wait_ms": "500"},
         expect="FAIL",
-        min_violations=IN_DOUBT,
+        min_violations=CROSS_BANK_TRANSFERS_PER_ROUND,
         why="blocked requests fail sooner, but in-doubt transfers still hold their locks",
     ),
     MetamorphicCase(
@@ -136,7 +138,7 @@ METAMORPHIC = (
         name="participant restart",
         overrides={"restart_bank": "yes"},
         expect="FAIL",
-        min_violations=IN_DOUBT,
+        min_violations=CROSS_BANK_TRANSFERS_PER_ROUND,
         why="a prepared transfer is written to disk before the vote, so its lock is restored after the restart",
     ),
     MetamorphicCase(

@@ -28,18 +28,19 @@ from scenarios.kit.rpc import OK, OutcomeUnknown, RpcClient
 from scenarios.record_writer import LineFile
 
 _RETRY_S = 0.05
-Parts = dict[str, dict[str, Any]]  # bank -> account and cents (negative for the debit)
+# A transfer's two parts: bank -> its `account` and the balance change in `cents`, which is negative for the debit.
+Parts = dict[str, dict[str, Any]]
 
 
 class SagaLog(Protocol):
-    """The durable list of unfinished sagas, from which a coordinator resumes after a crash."""
+    """The durable list of unfinished sagas, from which a coordinator resumes after a crash. `txn` is a saga's ID."""
 
     async def begin(self, txn: str, parts: Parts) -> None: ...
 
     async def end(self, txn: str) -> None: ...
 
     async def open(self) -> dict[str, Parts]:
-        """Return the sagas that have begun but not ended."""
+        """Return the open sagas by ID: those that have begun but not ended."""
 
 
 class LocalSagaLog:
@@ -56,17 +57,17 @@ class LocalSagaLog:
         self._file = LineFile(path)
 
     async def begin(self, txn: str, parts: Parts) -> None:
-        self._write(txn, parts)
+        self._append_line(txn, parts)
         self._open[txn] = parts
 
     async def end(self, txn: str) -> None:
-        self._write(txn, None)
+        self._append_line(txn, None)
         self._open.pop(txn, None)
 
     async def open(self) -> dict[str, Parts]:
         return dict(self._open)
 
-    def _write(self, txn: str, parts: Parts | None) -> None:
+    def _append_line(self, txn: str, parts: Parts | None) -> None:
         self._file.write({"txn": txn, "parts": parts})
         self._file.sync()
 
@@ -118,29 +119,30 @@ class TransferSaga:
     async def transfer(self, txn: str, parts: Parts) -> bool:
         """Log and run a transfer. Return whether both the debit and the credit were applied."""
         await self._log.begin(txn, parts)
-        return await self._run(txn, parts)
+        return await self._run_steps(txn, parts)
 
     async def sweep(self) -> None:
         """Resume the sagas that a crashed coordinator left open."""
         orphans = {txn: parts for txn, parts in (await self._log.open()).items() if txn not in self._in_progress}
-        await asyncio.gather(*(self._run(txn, parts) for txn, parts in orphans.items()))
+        await asyncio.gather(*(self._run_steps(txn, parts) for txn, parts in orphans.items()))
 
-    async def _run(self, txn: str, parts: Parts) -> bool:
+    async def _run_steps(self, txn: str, parts: Parts) -> bool:
         """Run a saga's steps: debit ("take"), credit ("give") and, if the credit fails, the reversal ("give_back")."""
         self._in_progress.add(txn)
         try:
             (source, debit), (target, credit) = sorted(parts.items(), key=lambda part: part[1]["cents"])
-            succeeded = await self._step(source, txn, "take", debit)
+            succeeded = await self._request_step(source, txn, "take", debit)
             if succeeded:
                 await self._process.failpoint("saga.money_nowhere", txn=txn)
-                succeeded = await self._step(target, txn, "give", credit)
+                succeeded = await self._request_step(target, txn, "give", credit)
                 if not succeeded:
-                    refunded = await self._step(source, txn, "give_back", {**debit, "cents": -debit["cents"]})
+                    refunded = await self._request_step(source, txn, "give_back", {**debit, "cents": -debit["cents"]})
                     assert refunded, "reversing a debit cannot fail"
             await self._log.end(txn)
         finally:
             self._in_progress.discard(txn)
         return succeeded
 
-    async def _step(self, bank: str, txn: str, step: str, part: dict[str, Any]) -> bool:
+    async def _request_step(self, bank: str, txn: str, step: str, part: dict[str, Any]) -> bool:
+        """Request one saga step from a bank, retrying until it responds. Return whether the step was applied."""
         return (await self._banks[bank].call_until_answered("step", txn=txn, step=step, **part)).status == OK

@@ -34,10 +34,13 @@ class TwoPhaseCommit:
         self._in_progress: set[str] = set()
 
     async def transfer(self, txn: str, parts: dict[str, dict[str, Any]]) -> bool:
-        """Run a transfer and return whether it committed. `parts` maps each bank to its account and cents."""
+        """Run the transfer with the ID `txn`, and return whether it committed.
+
+        `parts` maps each bank to its `account` and its balance change in `cents`.
+        """
         self._in_progress.add(txn)
         try:
-            votes = await asyncio.gather(*(self._vote(bank, txn, part) for bank, part in parts.items()))
+            votes = await asyncio.gather(*(self._request_vote(bank, txn, part) for bank, part in parts.items()))
             if all(votes):
                 await self._process.failpoint("txn.all_votes_yes", txn=txn)
             decision = await self._decisions.decide(txn, "commit" if all(votes) else "abort")
@@ -50,14 +53,14 @@ class TwoPhaseCommit:
         """Resolve all orphaned in-doubt transfers once."""
         responses = await asyncio.gather(*(bank.call_until_answered("in_doubt") for bank in self._banks.values()))
         orphans = {txn for response in responses for txn in response.body["txns"]} - self._in_progress
-        await asyncio.gather(*map(self._recover, sorted(orphans)))
+        await asyncio.gather(*map(self._resolve_orphan, sorted(orphans)))
 
-    async def _recover(self, txn: str) -> None:
+    async def _resolve_orphan(self, txn: str) -> None:
         decision = await self._decisions.decide(txn, "abort")
         self._process.trace("txn.settled", txn=txn, outcome=decision)
         await self._send_decision(txn, decision)
 
-    async def _vote(self, bank: str, txn: str, part: dict[str, Any]) -> bool:
+    async def _request_vote(self, bank: str, txn: str, part: dict[str, Any]) -> bool:
         """Request a bank's vote. A missing response counts as no, although the bank may have prepared."""
         try:
             return (await self._banks[bank].call("prepare", txn=txn, **part)).status == OK

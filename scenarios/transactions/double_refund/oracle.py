@@ -15,25 +15,28 @@ responding.
 from __future__ import annotations
 
 from cluster.check.once import exactly_once, repeats
-from scenarios.records import Evidence, IntentOutcomes, Line, OracleResult, Records, RunParams, classify_intents
+from scenarios.records import IntentOutcomes, Line, OracleResult, Records, RunParams, Violation, classify_intents
 
-SERVICE = "refundd"
-CLIENT = "sagad"
-CRASHES = 3
-RETRIES = {"off": 0, "on": 30}  # retries that the orchestrator makes, by `retry` setting
+REFUND_PROCESS = "refundd"
+ORCHESTRATOR_PROCESS = "sagad"
+CRASH_COUNT = 3  # required crashes between committing a refund and responding
+RETRY_LIMIT_BY_SETTING = {"off": 0, "on": 30}  # retries that the orchestrator makes, by `retry` setting
 
 
 def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that every refund was issued exactly once and confirmed."""
     expected = [refund["id"] for refund in records.generated_input()["workload"]]
-    ledger = records.ledger(SERVICE)
-    history = records.history(CLIENT)
+    ledger = records.ledger(REFUND_PROCESS)
+    history = records.history(ORCHESTRATOR_PROCESS)
     refunded = [line for line in ledger if line["kind"] == "refunded"]
-    outcomes = classify_intents(expected, history, RETRIES[params.settings["retry"]])
+    outcomes = classify_intents(expected, history, RETRY_LIMIT_BY_SETTING[params.settings["retry"]])
     replayed = [line for line in ledger if line["kind"] == "replayed"]
-    interrupted = {_refund_id(line) for line in records.unacknowledged_before_exit(SERVICE, CLIENT, "refunded")}
+    interrupted = {
+        _refund_id(line)
+        for line in records.unacknowledged_before_exit(REFUND_PROCESS, ORCHESTRATOR_PROCESS, "refunded")
+    }
     fix_checks: dict[str, bool] = {}
-    coverage = {"refundd crashed three times between commit and response": len(interrupted) >= CRASHES}
+    coverage = {"refundd crashed three times between commit and response": len(interrupted) >= CRASH_COUNT}
     full_fix = {"idempotency": "on", "key": "saga+step+kind", "store": "same_txn", "retry": "on"}
     if full_fix.items() <= params.settings.items():
         replayed_ids = {_refund_id(line) for line in replayed}
@@ -49,7 +52,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     }
     finished = {"every refund got a response or was abandoned": not outcomes.unfinished}
     return OracleResult(
-        _violations(expected, refunded, outcomes), coverage, metrics, fixed=fix_checks, finished=finished
+        _find_violations(expected, refunded, outcomes), coverage, metrics, fixed=fix_checks, finished=finished
     )
 
 
@@ -58,25 +61,27 @@ def _refund_id(line: Line) -> str:
     return f"{line['order']}/{line['what']}"
 
 
-def _violations(expected: list[str], refunded: list[Line], outcomes: IntentOutcomes) -> tuple[Evidence, ...]:
-    tally = exactly_once(expected, map(_refund_id, refunded))
+def _find_violations(
+    expected_refund_ids: list[str], refunds: list[Line], outcomes: IntentOutcomes
+) -> tuple[Violation, ...]:
+    tally = exactly_once(expected_refund_ids, map(_refund_id, refunds))
     duplicates = [
-        Evidence(
+        Violation(
             "double_refund",
             (first.where, duplicate.where),
             f"{_refund_id(first)}: refunded for request {first['request']} "
             f"and again for request {duplicate['request']}",
             subjects=(first["order"],),
         )
-        for first, duplicate in repeats(refunded, _refund_id)
+        for first, duplicate in repeats(refunds, _refund_id)
     ]
     missing = [
-        Evidence("missing_refund", (line.where,), f"{refund_id}: confirmed but never refunded", subjects=())
+        Violation("missing_refund", (line.where,), f"{refund_id}: confirmed but never refunded", subjects=())
         for refund_id, line in outcomes.succeeded.items()
         if refund_id in tally.missing
     ]
     unknown = [
-        Evidence(
+        Violation(
             "outcome_unknown",
             (line.where,),
             f"{refund_id}: outcome unknown; the orchestrator gave up without a response",
@@ -85,12 +90,12 @@ def _violations(expected: list[str], refunded: list[Line], outcomes: IntentOutco
         for refund_id, line in outcomes.given_up.items()
     ]
     rejected = [
-        Evidence("refused", (line.where,), f"{refund_id}: refund request rejected", subjects=())
+        Violation("refused", (line.where,), f"{refund_id}: refund request rejected", subjects=())
         for refund_id, line in outcomes.rejected.items()
     ]
-    first_refund = {_refund_id(line): line for line in reversed(refunded)}
+    first_refund = {_refund_id(line): line for line in reversed(refunds)}
     unexpected = [
-        Evidence(
+        Violation(
             "strange_refund",
             (first_refund[refund_id].where,),
             f"{refund_id}: refunded, but no such refund was requested",

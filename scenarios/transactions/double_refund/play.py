@@ -15,15 +15,15 @@ from typing import Any
 
 from scenarios.metamorphic import MetamorphicCase
 
-ORDERS = 20
+ORDER_COUNT = 20
 GOODS_CENTS = 50_00
 SHIPPING_CENTS = 5_00
-CRASHES = 3  # times that the service crashes between committing a refund and responding
+CRASH_COUNT = 3  # times that the service crashes between committing a refund and responding
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return the refunds of each saga, goods before shipping, with the orders shuffled."""
-    orders = [f"order-{1_001 + number}" for number in range(ORDERS)]
+    orders = [f"order-{1_001 + number}" for number in range(ORDER_COUNT)]
     rng.shuffle(orders)
     return [
         {"id": f"{order}/{what}", "saga": f"cancel-{order}", "order": order, "step": step, "what": what, "cents": cents}
@@ -39,7 +39,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"store": "memory"},
         expect="FAIL",
-        min_violations=CRASHES,
+        min_violations=CRASH_COUNT,
         why="the crash erases the in-memory result before the response is sent, so the retry issues a second refund",
     ),
     MetamorphicCase(
@@ -47,7 +47,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"store": "separate"},
         expect="FAIL",
-        min_violations=CRASHES,
+        min_violations=CRASH_COUNT,
         why=(
             "the service crashes between the two transactions, so the refund is committed but its idempotency key "
             "is not"
@@ -58,7 +58,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"key": "order"},
         expect="FAIL",
-        min_violations=ORDERS,
+        min_violations=ORDER_COUNT,
         why="both refunds of an order share one key, so the shipping refund is treated as a retry and is never issued",
     ),
     MetamorphicCase(
@@ -66,21 +66,21 @@ METAMORPHIC = (
         base="canonical",
         overrides={"key": "per_attempt"},
         expect="FAIL",
-        min_violations=CRASHES,
+        min_violations=CRASH_COUNT,
         why="the retry has a different idempotency key, so the server treats it as a new request",
     ),
     MetamorphicCase(
         name="key ignored by the server",
         overrides={"key": "saga+step+kind", "store": "same_txn"},
         expect="FAIL",
-        min_violations=CRASHES,
+        min_violations=CRASH_COUNT,
         why="an idempotency key has no effect unless the server deduplicates requests",
     ),
     MetamorphicCase(
         name="no retries",
         overrides={"retry": "off"},
         expect="FAIL",
-        min_violations=CRASHES,
+        min_violations=CRASH_COUNT,
         why="no refund is duplicated, but the outcome of three refunds is unknown",
     ),
     MetamorphicCase(

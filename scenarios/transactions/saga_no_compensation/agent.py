@@ -3,7 +3,8 @@
 Runs as the process `agent` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
 flight is never refunded.
 
-This process is the same in both variants. It only publishes requests; the subscribers are responsible for completing
+This process is the same in both variants. A booking is settled once it has both a ticket and a room, or has been
+rejected and has neither. The agency only publishes requests; the subscribers are responsible for completing
 them.
 
 Process args: `bookings` (each with `id` and `cents`), `every_ms` (the interval between requests), `look_ms` (the
@@ -16,17 +17,17 @@ import asyncio
 
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import RpcClient
-from scenarios.transactions.saga_no_compensation.messaging import REQUESTED, open_journey_bus
+from scenarios.transactions.saga_no_compensation.messaging import BOOKING_REQUESTED_TOPIC, open_booking_bus
 
 
 async def main(process: Process) -> None:
     bookings = process.args["bookings"]
     flight, hotel = [await RpcClient.connect(process.socket_path(service)) for service in ("flight", "hotel")]
-    async with open_journey_bus(process) as bus:
+    async with open_booking_bus(process) as bus:
         await process.wait_for_start()
         for booking in bookings:
             index = process.history.invoke("request", booking)
-            await bus.publish(REQUESTED, booking)
+            await bus.publish(BOOKING_REQUESTED_TOPIC, booking)
             process.history.ok(index, "request", booking)
             process.trace("agent.requested", booking=booking["id"])
             await asyncio.sleep(process.args["every_ms"] / 1_000)
@@ -37,8 +38,8 @@ async def main(process: Process) -> None:
         process.trace("agent.settled")
 
 
-async def _are_all_settled(flight: RpcClient, hotel: RpcClient, booking_count: int) -> bool:
+async def _are_all_settled(airline: RpcClient, hotel: RpcClient, booking_count: int) -> bool:
     """Return whether the hotel has handled every booking, and there are as many valid tickets as booked rooms."""
     rooms = (await hotel.call_until_answered("status")).body
-    tickets = (await flight.call_until_answered("status")).body
+    tickets = (await airline.call_until_answered("status")).body
     return bool(rooms["taken"] + rooms["refused"] == booking_count and tickets["taken"] == rooms["taken"])

@@ -41,14 +41,14 @@ class Bookings:
         self._db = open_db(path, _SCHEMA, ledger_outbox.SCHEMA)
         self._places = places
 
-    async def ledger(self, process: Process) -> Ledger:
+    async def open_ledger(self, process: Process) -> Ledger:
         """Open the process's ledger, and append the entries that a crash left in the database but not in the ledger."""
         return await ledger_outbox.open_ledger(process, self._db)
 
     def book(self, booking: str, *, once: bool) -> tuple[Entry, bool]:
         """Book a place, idempotently if `once`. Return the ledger entry and whether the booking has a place."""
         with transaction(self._db):
-            state = self._state(booking)
+            state = self._first_state(booking)
             if state is not None and once:
                 return Entry("repeated", {"booking": booking}), state == "booked"
             if self._places is not None and self.booked_count() >= self._places:
@@ -72,11 +72,11 @@ class Bookings:
 
     def booked_count(self) -> int:
         """Return the number of places that are currently booked."""
-        return self._count("booked")
+        return self._count_in_state("booked")
 
     def rejected_count(self) -> int:
         """Return the number of requests that were rejected because no place was free."""
-        return self._count("refused")
+        return self._count_in_state("refused")
 
     def close(self) -> None:
         self._db.close()
@@ -85,12 +85,13 @@ class Bookings:
         self._db.execute("INSERT INTO bookings (booking, state, place) VALUES (?, ?, ?)", (booking, state, place))
         return ledger_outbox.insert_entry(self._db, state, {"booking": booking, "place": place})
 
-    def _state(self, booking: str) -> str | None:
+    def _first_state(self, booking: str) -> str | None:
+        """Return the state of the booking's first row ("booked", "refused" or "cancelled"), or None if it is new."""
         row = self._db.execute(
             "SELECT state FROM bookings WHERE booking = ? ORDER BY id LIMIT 1", (booking,)
         ).fetchone()
         return None if row is None else str(row[0])
 
-    def _count(self, state: str) -> int:
+    def _count_in_state(self, state: str) -> int:
         count: int = self._db.execute("SELECT count(*) FROM bookings WHERE state = ?", (state,)).fetchone()[0]
         return count

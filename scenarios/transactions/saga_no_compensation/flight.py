@@ -21,19 +21,22 @@ from scenarios.transactions.saga_no_compensation.bookings import Bookings
 
 async def main(process: Process) -> None:
     bookings = Bookings(process.work_dir / f"{process.name}.sqlite")
-    ledger = await bookings.ledger(process)
-    flight = Flight(process, bookings, ledger, RpcClient(process.socket_path("payd")))
-    methods: dict[str, Handler] = {"book": flight.book, "cancel": flight.cancel, "status": flight.status}
+    ledger = await bookings.open_ledger(process)
+    flight = Airline(process, bookings, ledger, RpcClient(process.socket_path("payd")))
+    methods: dict[str, Handler] = {"book": flight.book, "cancel": flight.cancel, "status": flight.report_ticket_count}
     await serve(process.socket_path(process.name), methods, process.tasks)
-    async with messaging.open_journey_bus(process) as bus:
+    async with messaging.open_booking_bus(process) as bus:
         if messaging.is_choreography(process):
-            await messaging.listen(
-                process, bus, messaging.REQUESTED, lambda booking: flight.on_booking_requested(bus, booking)
+            await messaging.consume_forever(
+                process,
+                bus,
+                messaging.BOOKING_REQUESTED_TOPIC,
+                lambda booking: flight.on_booking_requested(bus, booking),
             )
         await process.serve_forever()
 
 
-class Flight:
+class Airline:
     """The airline's RPC handlers and its subscriber for booking requests."""
 
     def __init__(self, process: Process, bookings: Bookings, ledger: Ledger, payd: RpcClient) -> None:
@@ -44,7 +47,7 @@ class Flight:
 
     async def on_booking_requested(self, bus: Bus, booking: dict[str, Any]) -> None:
         await self.book(booking)
-        await bus.publish(messaging.FLIGHT_BOOKED, booking)
+        await bus.publish(messaging.FLIGHT_BOOKED_TOPIC, booking)
 
     async def book(self, booking: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Charge the customer and issue a ticket."""
@@ -54,8 +57,9 @@ class Flight:
         return OK, {}
 
     async def cancel(self, booking: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+        """Cancel the booking's tickets. The refund is a separate call to the payment service."""
         await self._bookings.cancel(booking["id"]).append_to(self._ledger)
         return OK, {}
 
-    async def status(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def report_ticket_count(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         return OK, {"taken": self._bookings.booked_count()}

@@ -23,13 +23,15 @@ from scenarios.transactions.saga_no_compensation.bookings import Bookings
 
 async def main(process: Process) -> None:
     bookings = Bookings(process.work_dir / f"{process.name}.sqlite", process.args["rooms"])
-    ledger = await bookings.ledger(process)
+    ledger = await bookings.open_ledger(process)
     hotel = Hotel(process, bookings, ledger)
-    await serve(process.socket_path(process.name), {"book": hotel.book, "status": hotel.status}, process.tasks)
-    async with messaging.open_journey_bus(process) as bus:
+    await serve(
+        process.socket_path(process.name), {"book": hotel.book, "status": hotel.report_booking_counts}, process.tasks
+    )
+    async with messaging.open_booking_bus(process) as bus:
         if messaging.is_choreography(process):
-            await messaging.listen(
-                process, bus, messaging.FLIGHT_BOOKED, lambda booking: hotel.on_flight_booked(bus, booking)
+            await messaging.consume_forever(
+                process, bus, messaging.FLIGHT_BOOKED_TOPIC, lambda booking: hotel.on_flight_booked(bus, booking)
             )
         await process.serve_forever()
 
@@ -44,14 +46,15 @@ class Hotel:
 
     async def on_flight_booked(self, bus: Bus, booking: dict[str, Any]) -> None:
         status, _ = await self.book(booking)
-        if status == messaging.FULL:
-            await bus.publish(messaging.ROOM_REFUSED, booking)
+        if status == messaging.HOTEL_FULL:
+            await bus.publish(messaging.ROOM_REJECTED_TOPIC, booking)
 
     async def book(self, booking: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Assign a room. Respond with 409 if the hotel is full."""
         entry, has_room = self._bookings.book(booking["id"], once=messaging.has_idempotent_steps(self._process))
         await entry.append_to(self._ledger)
-        return (OK if has_room else messaging.FULL), {}
+        return (OK if has_room else messaging.HOTEL_FULL), {}
 
-    async def status(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def report_booking_counts(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+        """Return the numbers of booked rooms (`taken`) and of rejected requests (`refused`)."""
         return OK, {"taken": self._bookings.booked_count(), "refused": self._bookings.rejected_count()}

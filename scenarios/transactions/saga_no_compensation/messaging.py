@@ -22,15 +22,15 @@ from scenarios.kit.bus import Bus, open_bus
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, RpcClient
 
-REQUESTED = "booking.requested"
-FLIGHT_BOOKED = "flight.booked"
-ROOM_REFUSED = "room.refused"
+BOOKING_REQUESTED_TOPIC = "booking.requested"
+FLIGHT_BOOKED_TOPIC = "flight.booked"
+ROOM_REJECTED_TOPIC = "room.refused"
 
-FULL = 409  # the hotel has no free room
+HOTEL_FULL = 409  # the RPC status when the hotel has no free room
 
 
 @asynccontextmanager
-async def open_journey_bus(process: Process) -> AsyncIterator[Bus]:
+async def open_booking_bus(process: Process) -> AsyncIterator[Bus]:
     """Open the booking services' message bus, as configured by the `bus`, `delivery` and `ack` settings."""
     qos = 0 if process.setting("delivery") == "qos0" else 1
     async with open_bus(process, process.setting("bus"), qos=qos, auto_ack=process.setting("ack") == "before") as bus:
@@ -46,16 +46,18 @@ def has_idempotent_steps(process: Process) -> bool:
     return process.setting("idempotent_steps") == "on"
 
 
-async def listen(process: Process, bus: Bus, topic: str, handle: Callable[[dict[str, Any]], Awaitable[None]]) -> None:
+async def consume_forever(
+    process: Process, bus: Bus, topic: str, handler: Callable[[dict[str, Any]], Awaitable[None]]
+) -> None:
     """Subscribe to a topic and handle its messages forever, one at a time.
 
-    Each message is acknowledged after `handle` returns, unless the bus already acknowledged it (`ack=before`).
+    Each message is acknowledged after `handler` returns, unless the bus already acknowledged it (`ack=before`).
     """
     await bus.subscribe(topic)
     process.report_ready()
     while True:
         delivery = await bus.next()
-        await handle(delivery.body)
+        await handler(delivery.body)
         await bus.ack(delivery)
 
 

@@ -32,9 +32,9 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
+from scenarios.records import Line, OracleResult, Records, RunParams, Violation
 
-ROOMS = 18
+ROOM_COUNT = 18
 GRACE_S = 5.0  # time allowed for sagas to finish after the last fault
 
 
@@ -50,6 +50,7 @@ class BookingRecords:
     rejections: list[Line] = field(default_factory=list)
 
 
+# (ledger, record kind) -> the field of `BookingRecords` that collects such records
 _ATTRIBUTE_BY_RECORD_KIND = {
     ("payd", "charged"): "charges",
     ("payd", "refunded"): "refunds",
@@ -71,7 +72,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     coverage = {
         "every booking was requested": bool(expected) and set(expected) == _requested_bookings(records),
         "the hotel rejected exactly the bookings beyond its capacity": bool(rejected)
-        and len(rejected) == len(handled) - ROOMS,
+        and len(rejected) == len(handled) - ROOM_COUNT,
         "the hotel rejected bookings only while the compensation service was down": bool(rejections)
         and _all_while_down(records, "comp", rejections),
         "the orchestrator crashed between a rejected booking and its compensation": _crashed_before_compensation(
@@ -93,7 +94,10 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     }
     finished = {"the hotel responded to every booking": set(expected) <= handled}
     return OracleResult(
-        (*_violations(expected, bookings), *_double_assignments(records)), coverage, metrics, finished=finished
+        (*_find_booking_violations(expected, bookings), *_find_double_assignments(records)),
+        coverage,
+        metrics,
+        finished=finished,
     )
 
 
@@ -107,13 +111,13 @@ def _group_by_booking(records: Records) -> dict[str, BookingRecords]:
     return bookings
 
 
-def _violations(expected: list[str], bookings: dict[str, BookingRecords]) -> Iterator[Evidence]:
+def _find_booking_violations(requested_ids: list[str], bookings: dict[str, BookingRecords]) -> Iterator[Violation]:
     """Yield each booking's violations. A paid flight is not a violation while the hotel has yet to respond."""
     for booking, recorded in bookings.items():
-        if booking not in expected:
-            yield Evidence(
+        if booking not in requested_ids:
+            yield Violation(
                 "strange_booking",
-                tuple(line.where for line in _lines_of_booking(recorded)),
+                tuple(line.where for line in _all_records(recorded)),
                 f"{booking}: recorded in a ledger, but never requested",
                 subjects=(booking,),
             )
@@ -121,14 +125,14 @@ def _violations(expected: list[str], bookings: dict[str, BookingRecords]) -> Ite
         net_charges = len(recorded.charges) - len(recorded.refunds)
         valid_tickets = len(recorded.tickets) - len(recorded.cancellations)
         if net_charges > 0 and recorded.rejections and not recorded.rooms:
-            yield _evidence(
+            yield _build_violation(
                 "charged_without_room",
                 booking,
                 recorded,
                 f"{booking}: flight charged, but no room booked ({_describe_refunds(recorded)})",
             )
         if recorded.refunds and valid_tickets > 0:
-            yield _evidence(
+            yield _build_violation(
                 "refunded_with_ticket", booking, recorded, f"{booking}: refunded, but the ticket is still valid"
             )
         for rule, action, lines in (
@@ -138,12 +142,14 @@ def _violations(expected: list[str], bookings: dict[str, BookingRecords]) -> Ite
             ("two_rooms", "room booked", recorded.rooms),
         ):
             if len(lines) > 1:
-                yield _evidence(rule, booking, recorded, f"{booking}: {action} {len(lines)} times")
+                yield _build_violation(rule, booking, recorded, f"{booking}: {action} {len(lines)} times")
         if recorded.rooms and (net_charges < 1 or valid_tickets < 1):
-            yield _evidence("room_without_flight", booking, recorded, f"{booking}: room booked without a paid flight")
+            yield _build_violation(
+                "room_without_flight", booking, recorded, f"{booking}: room booked without a paid flight"
+            )
 
 
-def _double_assignments(records: Records) -> Iterator[Evidence]:
+def _find_double_assignments(records: Records) -> Iterator[Violation]:
     """Yield a violation for each seat or room that two bookings hold at once, and for each nonexistent room.
 
     A seat or room may be reassigned after its booking is cancelled.
@@ -158,34 +164,36 @@ def _double_assignments(records: Records) -> Iterator[Evidence]:
                 holder = holders.setdefault(line["place"], line)
                 if holder is not line:
                     text = f"{place_kind} {line['place']}: assigned to both {holder['booking']} and {line['booking']}"
-                    yield Evidence(f"{place_kind}_shared", (holder.where, line.where), text, subjects=())
-                if place_kind == "room" and line["place"] > ROOMS:
-                    yield Evidence(
+                    yield Violation(f"{place_kind}_shared", (holder.where, line.where), text, subjects=())
+                if place_kind == "room" and line["place"] > ROOM_COUNT:
+                    yield Violation(
                         "no_such_room",
                         (line.where,),
-                        f"{line['booking']}: assigned room {line['place']}, but the hotel has only {ROOMS}",
+                        f"{line['booking']}: assigned room {line['place']}, but the hotel has only {ROOM_COUNT}",
                         subjects=(line["booking"],),
                     )
 
 
-def _evidence(rule: str, booking: str, recorded: BookingRecords, text: str) -> Evidence:
-    return Evidence(rule, tuple(line.where for line in _lines_of_booking(recorded)), text, subjects=(booking,))
+def _build_violation(rule: str, booking_id: str, booking_records: BookingRecords, text: str) -> Violation:
+    return Violation(rule, tuple(line.where for line in _all_records(booking_records)), text, subjects=(booking_id,))
 
 
-def _describe_refunds(recorded: BookingRecords) -> str:
+def _describe_refunds(booking_records: BookingRecords) -> str:
     return (
-        "no refund" if not recorded.refunds else f"charges: {len(recorded.charges)}, refunds: {len(recorded.refunds)}"
+        "no refund"
+        if not booking_records.refunds
+        else f"charges: {len(booking_records.charges)}, refunds: {len(booking_records.refunds)}"
     )
 
 
-def _lines_of_booking(recorded: BookingRecords) -> list[Line]:
+def _all_records(booking_records: BookingRecords) -> list[Line]:
     return [
-        *recorded.charges,
-        *recorded.tickets,
-        *recorded.rooms,
-        *recorded.rejections,
-        *recorded.refunds,
-        *recorded.cancellations,
+        *booking_records.charges,
+        *booking_records.tickets,
+        *booking_records.rooms,
+        *booking_records.rejections,
+        *booking_records.refunds,
+        *booking_records.cancellations,
     ]
 
 
@@ -201,23 +209,23 @@ def _all_while_down(records: Records, process: str, lines: list[Line]) -> bool:
 
     A record's timestamp is the time at which it was written, which is after its effect.
     """
-    deaths = records.exit_times_ns(process, killed=True)
-    births = records.start_times_ns(process)
-    return bool(deaths) and len(births) > 1 and all(deaths[0] < line["mono_ns"] < births[1] for line in lines)
+    kills_ns = records.exit_times_ns(process, killed=True)
+    starts_ns = records.start_times_ns(process)
+    return bool(kills_ns) and len(starts_ns) > 1 and all(kills_ns[0] < line["mono_ns"] < starts_ns[1] for line in lines)
 
 
 def _crashed_before_compensation(records: Records, bookings: dict[str, BookingRecords]) -> bool:
     """Return whether `coord` crashed after the last rejection that it saw and before that booking's refund."""
-    deaths = records.exit_times_ns("coord", killed=True)
+    kills_ns = records.exit_times_ns("coord", killed=True)
     rejections_seen = [
         line
         for line in records.trace("coord", "saga.after_fail_before_compensate")
-        if deaths and line["mono_ns"] < deaths[0]
+        if kills_ns and line["mono_ns"] < kills_ns[0]
     ]
     if not rejections_seen:
         return False
     recorded = bookings.get(rejections_seen[-1]["booking"], BookingRecords())
-    kinds_before_crash = Counter(line["kind"] for line in _lines_of_booking(recorded) if line["mono_ns"] < deaths[0])
+    kinds_before_crash = Counter(line["kind"] for line in _all_records(recorded) if line["mono_ns"] < kills_ns[0])
     return kinds_before_crash["refused"] > 0 and kinds_before_crash["refunded"] == 0
 
 

@@ -15,16 +15,16 @@ from typing import Any
 
 from scenarios.metamorphic import MetamorphicCase
 
-BOOKINGS = 30
-ROOMS = 18
-REJECTED_BOOKINGS = BOOKINGS - ROOMS
+BOOKING_COUNT = 30
+ROOM_COUNT = 18
+REJECTED_BOOKINGS = BOOKING_COUNT - ROOM_COUNT
 
 _DURABLE_COMPENSATION = {"compensation": "on", "delivery": "qos1-persistent"}
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return the bookings, each with a flight price in cents."""
-    return [{"id": f"booking-{i:02}", "cents": rng.randrange(5_000, 60_000)} for i in range(1, BOOKINGS + 1)]
+    return [{"id": f"booking-{i:02}", "cents": rng.randrange(5_000, 60_000)} for i in range(1, BOOKING_COUNT + 1)]
 
 
 # Each case starts from the broken variant, or from the fixed one with base="canonical".

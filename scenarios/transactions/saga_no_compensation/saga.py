@@ -60,16 +60,16 @@ def next_action(plan: Plan, saga: Saga) -> str | None:
 def confirm_action(plan: Plan, saga: Saga) -> Saga:
     """Return the state after the current step or compensation is confirmed."""
     if saga.phase == "forward":
-        at = saga.completed_steps + 1
-        return _transition(saga, at, "done" if at == len(plan) else "forward")
+        completed_steps = saga.completed_steps + 1
+        return _transition(saga, completed_steps, "done" if completed_steps == len(plan) else "forward")
     assert saga.phase == "undoing", f"saga {saga.id} has no pending action"
-    return _next_compensation(plan, saga, saga.completed_steps - 1)
+    return _skip_to_next_compensation(plan, saga, saga.completed_steps - 1)
 
 
 def reject_step(plan: Plan, saga: Saga) -> Saga:
     """Return the state after the current step is rejected without effect."""
     assert saga.phase == "forward", "a compensation cannot be rejected"
-    return _next_compensation(plan, saga, saga.completed_steps)
+    return _skip_to_next_compensation(plan, saga, saga.completed_steps)
 
 
 def abandon(saga: Saga) -> Saga:
@@ -77,11 +77,12 @@ def abandon(saga: Saga) -> Saga:
     return _transition(saga, saga.completed_steps, "stuck")
 
 
-def _next_compensation(plan: Plan, saga: Saga, at: int) -> Saga:
-    while at and not plan[at - 1].undo:
-        at -= 1
-    return _transition(saga, at, "undoing" if at else "undone")
+def _skip_to_next_compensation(plan: Plan, saga: Saga, completed_steps: int) -> Saga:
+    """Return the state in which the latest completed step that has a compensation is undone next, if there is one."""
+    while completed_steps and not plan[completed_steps - 1].undo:
+        completed_steps -= 1
+    return _transition(saga, completed_steps, "undoing" if completed_steps else "undone")
 
 
-def _transition(saga: Saga, at: int, phase: Phase) -> Saga:
-    return msgspec.structs.replace(saga, completed_steps=at, phase=phase, version=saga.version + 1)
+def _transition(saga: Saga, completed_steps: int, phase: Phase) -> Saga:
+    return msgspec.structs.replace(saga, completed_steps=completed_steps, phase=phase, version=saga.version + 1)

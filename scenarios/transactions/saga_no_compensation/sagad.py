@@ -43,15 +43,18 @@ _RPC_BY_ACTION = {"flight": ("flight", "book"), "room": ("hotel", "book"), "undo
 
 
 async def main(process: Process) -> None:
-    async with messaging.open_journey_bus(process) as bus:
+    async with messaging.open_booking_bus(process) as bus:
         if messaging.is_choreography(process):
-            await messaging.listen(
-                process, bus, messaging.ROOM_REFUSED, lambda booking: _hit_rejection_failpoint(process, booking["id"])
+            await messaging.consume_forever(
+                process,
+                bus,
+                messaging.ROOM_REJECTED_TOPIC,
+                lambda booking: _hit_rejection_failpoint(process, booking["id"]),
             )
         log = SagaLog(await open_kv(process, "kv"), process.key_prefix)
         orchestrator = Orchestrator(process, log)
         await orchestrator.resume_unfinished()
-        await messaging.listen(process, bus, messaging.REQUESTED, orchestrator.begin)
+        await messaging.consume_forever(process, bus, messaging.BOOKING_REQUESTED_TOPIC, orchestrator.begin)
 
 
 async def _hit_rejection_failpoint(process: Process, booking: str) -> None:
@@ -71,18 +74,18 @@ class Orchestrator:
         """Log and start the saga for a booking request. A duplicate request is ignored."""
         saga = Saga(booking["id"], booking)
         if await self._log.begin(saga):
-            self._process.tasks.create_task(self._drive(saga))
+            self._process.tasks.create_task(self._run_to_end(saga))
 
     async def resume_unfinished(self) -> None:
         for saga in await self._log.unfinished():
             self._process.trace("saga.resumed", booking=saga.id, phase=saga.phase)
-            self._process.tasks.create_task(self._drive(saga))
+            self._process.tasks.create_task(self._run_to_end(saga))
 
-    async def _drive(self, saga: Saga) -> None:
+    async def _run_to_end(self, saga: Saga) -> None:
         """Run a saga to its end, logging each new state before the next action."""
         try:
-            while (action := next_action(self._plan(saga), saga)) is not None:
-                next_state = await self._perform(saga, action)
+            while (action := next_action(self._build_plan(saga), saga)) is not None:
+                next_state = await self._perform_action(saga, action)
                 await self._log.write(next_state)
                 if saga.phase == "forward" and next_state.phase in ("undoing", "undone"):
                     await _hit_rejection_failpoint(self._process, saga.id)
@@ -92,23 +95,23 @@ class Orchestrator:
         else:
             self._process.trace(f"saga.{saga.phase}", booking=saga.id)
 
-    def _plan(self, saga: Saga) -> Plan:
+    def _build_plan(self, saga: Saga) -> Plan:
         """Return the saga's steps. A compensation in progress completes even if `compensation` is turned off."""
         compensates = saga.phase == "undoing" or self._process.setting("compensation") == "on"
         return (Step("flight", "undo_flight" if compensates else ""), Step("room"))
 
-    async def _perform(self, saga: Saga, action: str) -> Saga:
+    async def _perform_action(self, saga: Saga, action: str) -> Saga:
         """Run one step or compensation and return the saga's next state."""
         service, method = _RPC_BY_ACTION[action]
         if saga.phase == "undoing":
             return (
-                confirm_action(self._plan(saga), saga)
+                confirm_action(self._build_plan(saga), saga)
                 if await self._compensate(saga, service, method)
                 else abandon(saga)
             )
         response = await self._services[service].call_until_answered(method, **saga.args)
-        plan = self._plan(saga)  # read after the call, since compensation may have been enabled meanwhile
-        return reject_step(plan, saga) if response.status == messaging.FULL else confirm_action(plan, saga)
+        plan = self._build_plan(saga)  # read after the call, since compensation may have been enabled meanwhile
+        return reject_step(plan, saga) if response.status == messaging.HOTEL_FULL else confirm_action(plan, saga)
 
     async def _compensate(self, saga: Saga, service: str, method: str) -> bool:
         """Request a compensation and return whether it was confirmed."""

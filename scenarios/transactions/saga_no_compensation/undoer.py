@@ -20,21 +20,21 @@ from scenarios.transactions.saga_no_compensation import messaging
 async def main(process: Process) -> None:
     compensator = Compensator(process, RpcClient(process.socket_path("payd")), RpcClient(process.socket_path("flight")))
     await serve(process.socket_path(process.name), {"undo": compensator.undo}, process.tasks)
-    async with messaging.open_journey_bus(process) as bus:
+    async with messaging.open_booking_bus(process) as bus:
         if messaging.is_choreography(process):
-            await messaging.listen(process, bus, messaging.ROOM_REFUSED, compensator.on_room_refused)
+            await messaging.consume_forever(process, bus, messaging.ROOM_REJECTED_TOPIC, compensator.on_room_rejected)
         await process.serve_forever()
 
 
 class Compensator:
     """The compensator's RPC handler and its subscriber for room rejections."""
 
-    def __init__(self, process: Process, payd: RpcClient, flight: RpcClient) -> None:
+    def __init__(self, process: Process, payd: RpcClient, airline: RpcClient) -> None:
         self._process = process
         self._payd = payd
-        self._flight = flight
+        self._airline = airline
 
-    async def on_room_refused(self, booking: dict[str, Any]) -> None:
+    async def on_room_rejected(self, booking: dict[str, Any]) -> None:
         if self._process.setting("compensation") == "on":
             await self.undo(booking)
         else:
@@ -44,5 +44,5 @@ class Compensator:
         """Refund the payment and cancel the ticket, with a failpoint between the two."""
         await messaging.call_payd(self._process, self._payd, "refund", booking)
         await self._process.failpoint("comp.refunded_not_cancelled", booking=booking["id"])
-        await self._flight.call_until_answered("cancel", **booking)
+        await self._airline.call_until_answered("cancel", **booking)
         return OK, {}

@@ -9,7 +9,10 @@ from typing import Any, cast
 import pytest
 
 from cluster.backends.redis.client import RedisClient
-from scenarios.aggregation.rate_limit_bypass.central_limiter import CentralCounter, CentralSlidingLog
+from scenarios.aggregation.rate_limit_bypass.central_limiter import (
+    CentralFixedWindowLimiter,
+    CentralSlidingWindowLimiter,
+)
 from scenarios.aggregation.rate_limit_bypass.leased_limiter import LeasedLimiter
 from scenarios.aggregation.rate_limit_bypass.shared_counters import CountersUnavailable, FailModeLimiter, SharedCounters
 from scenarios.aggregation.rate_limit_bypass.synced_limiter import SyncedLimiter
@@ -26,13 +29,13 @@ async def no_op() -> None:
 
 def build_central_counter(
     counters: SharedCounters, *, atomic: bool = True, after_first_increment: Callable[[], Awaitable[None]] = no_op
-) -> CentralCounter:
-    return CentralCounter(counters, LIMIT, lambda: atomic, after_first_increment)
+) -> CentralFixedWindowLimiter:
+    return CentralFixedWindowLimiter(counters, LIMIT, lambda: atomic, after_first_increment)
 
 
 LIMITERS: dict[str, Callable[[SharedCounters], Limiter]] = {
     "count": build_central_counter,
-    "log": lambda counters: CentralSlidingLog(counters, LIMIT),
+    "log": lambda counters: CentralSlidingWindowLimiter(counters, LIMIT),
     "leased": lambda counters: LeasedLimiter(counters, LIMIT, 15),
 }
 
@@ -105,4 +108,4 @@ async def test_unresponsive_redis_costs_only_one_timeout(fails_open: bool) -> No
     assert [await limiter.admit("ann", 0.0) for _ in range(50)] == [fails_open] * 50
     assert len(requested_keys) < 50
     with pytest.raises(CountersUnavailable):
-        await counters.script("", "ann")
+        await counters.run_script("", "ann")

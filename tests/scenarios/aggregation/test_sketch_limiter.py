@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import msgspec
 
-from scenarios.aggregation.cms_collateral.edge import LIMIT, heat_level
+from scenarios.aggregation.cms_collateral.edge import REQUESTS_PER_WINDOW_MAX, heat_level
 from scenarios.aggregation.cms_collateral.play import workload
-from scenarios.aggregation.cms_collateral.sketch_limiter import Settings, SketchLimiter
+from scenarios.aggregation.cms_collateral.sketch_limiter import LimiterSettings, SketchLimiter
 from scenarios.kit.limiter import Limit
 from scenarios.kit.sketch.count_min import CountMin, Shape
 
-ONE_CELL = Settings(Shape(1, 1), conservative=False, exact=False)
-WIDE = Settings(Shape(2_048, 4), conservative=False, exact=False)
+ONE_CELL = LimiterSettings(Shape(1, 1), uses_conservative_update=False, counts_allowlist_exactly=False)
+WIDE = LimiterSettings(Shape(2_048, 4), uses_conservative_update=False, counts_allowlist_exactly=False)
 
 
 def quota_of(user: str) -> int | None:
@@ -32,7 +32,9 @@ async def test_colliding_client_is_rejected_for_another_clients_requests() -> No
 
 
 async def test_exactly_counted_partner_stays_out_of_the_sketch() -> None:
-    exact = SketchLimiter(Limit(3, 100.0), quota_of, lambda: msgspec.structs.replace(ONE_CELL, exact=True))
+    exact = SketchLimiter(
+        Limit(3, 100.0), quota_of, lambda: msgspec.structs.replace(ONE_CELL, counts_allowlist_exactly=True)
+    )
     assert await count_admitted(exact, "partner", 9) == 5
     assert await count_admitted(exact, "visitor", 9) == 3
 
@@ -56,7 +58,17 @@ async def test_resizing_resets_the_sketch_but_not_the_window() -> None:
 
 
 def test_heat_levels_distinguish_zero_and_over_limit() -> None:
-    assert [heat_level(count) for count in (0, 1, LIMIT // 2, LIMIT, LIMIT + 1, 10 * LIMIT)] == [
+    assert [
+        heat_level(count)
+        for count in (
+            0,
+            1,
+            REQUESTS_PER_WINDOW_MAX // 2,
+            REQUESTS_PER_WINDOW_MAX,
+            REQUESTS_PER_WINDOW_MAX + 1,
+            10 * REQUESTS_PER_WINDOW_MAX,
+        )
+    ] == [
         "0",
         "1",
         "4",
@@ -73,7 +85,9 @@ def count_rejected_visitors(shape: Shape, *, with_partners: bool = True) -> int:
         if caller["kind"] != "partner" or with_partners:
             for _ in range(caller["requests"]):
                 sketch.add(caller["ip"])
-    return sum(sketch.estimate(caller["ip"]) > LIMIT for caller in callers if caller["kind"] == "visitor")
+    return sum(
+        sketch.estimate(caller["ip"]) > REQUESTS_PER_WINDOW_MAX for caller in callers if caller["kind"] == "visitor"
+    )
 
 
 def test_collision_rate_matches_chance() -> None:

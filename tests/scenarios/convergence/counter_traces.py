@@ -59,11 +59,11 @@ def states(initial: Any, trace: list[Step]) -> Iterator[Any]:
 def _apply_step(counter: Any, step: Step, received: Any) -> Any:
     match step.action:
         case "add":
-            return counter.add(step.actor, step.count)
+            return counter.increment(step.actor, step.count)
         case "take":
-            return counter.take(step.actor, step.count) or counter
-        case "give" if hasattr(counter, "transfer"):
-            return counter.transfer(step.actor, step.other, step.count) or counter
+            return counter.decrement(step.actor, step.count) or counter
+        case "give" if hasattr(counter, "transfer_rights"):
+            return counter.transfer_rights(step.actor, step.other, step.count) or counter
         case "merge":
             return counter.merge(received)
     return counter

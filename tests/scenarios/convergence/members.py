@@ -46,15 +46,15 @@ class MemoryCluster:
         self._epoch += 1
         claim = Claim(self._epoch, to)
         for name in (to, self.actual_owners[range_]):
-            self.nodes[name].assign(range_, claim, self.now)
+            self.nodes[name].assign_range(range_, claim, self.now)
         self.actual_owners[range_] = to
 
     def run_ms(self, ms: int) -> None:
         end = self.now + ms * MS
-        while (due := min(member.deadline() for member in self.nodes.values())) <= end:
+        while (due := min(member.next_tick_us() for member in self.nodes.values())) <= end:
             self.now = max(self.now, due)
             for name, member in self.nodes.items():
-                if member.deadline() <= self.now:
+                if member.next_tick_us() <= self.now:
                     self._deliver(name, member.tick(self.now))
         self.now = end
 
@@ -69,7 +69,7 @@ class MemoryCluster:
     @property
     def correct_maps(self) -> int:
         """Count the nodes whose maps are correct."""
-        return sum(list(member.slots.owners) == self.actual_owners for member in self.nodes.values())
+        return sum(list(member.slot_map.owners) == self.actual_owners for member in self.nodes.values())
 
     def rounds_to_converge(self, limit: int) -> int:
         for rounds in range(limit):

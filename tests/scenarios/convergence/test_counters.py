@@ -39,8 +39,8 @@ def test_replicas_converge_without_losing_updates(counter_type: Any, trace: list
     redelivered = [*all_states, *rng.choices(all_states, k=5)]
     rng.shuffle(redelivered)
     assert merged(all_states) == merged(redelivered)
-    taken = sum(max(state.taken.get(replica, 0) for state in all_states) for replica in REPLICAS)
-    assert sum(merged(all_states).taken.values()) == taken
+    taken = sum(max(state.decrements.get(replica, 0) for state in all_states) for replica in REPLICAS)
+    assert sum(merged(all_states).decrements.values()) == taken
 
 
 @hypothesis.given(trace=TRACES)
@@ -51,32 +51,32 @@ def test_bounded_counter_never_goes_below_zero(trace: list[Step]) -> None:
 @hypothesis.given(trace=TRACES)
 def test_transfers_conserve_rights(trace: list[Step]) -> None:
     merged_state = merged(list(states(BoundedCounter(), trace)))
-    assert sum(map(merged_state.rights_of, REPLICAS)) == merged_state.value
+    assert sum(map(merged_state.available_rights, REPLICAS)) == merged_state.value
 
 
 def is_overdrawn(initial: Any, trace: list[Step]) -> bool:
     """Return whether any replica went below zero, or the trace took more than it added."""
     all_states = list(states(initial, trace))
     total_added = initial.value + sum(step.count for step in trace if step.action == "add")
-    return any(state.value < 0 for state in all_states) or sum(merged(all_states).taken.values()) > total_added
+    return any(state.value < 0 for state in all_states) or sum(merged(all_states).decrements.values()) > total_added
 
 
 def test_pn_counter_goes_negative_only_after_the_merge() -> None:
-    both = PnCounter().add("europe", 20)
-    europe, america = both.take("europe", 20), both.take("america", 15)
+    both = PnCounter().increment("europe", 20)
+    europe, america = both.decrement("europe", 20), both.decrement("america", 15)
     assert (europe.value, america.value, europe.merge(america).value) == (0, 5, -15)
 
 
 def test_rights_are_spent_by_their_owner_and_can_be_passed_on() -> None:
-    both = BoundedCounter().add("europe", 10).add("america", 10)
-    europe = both.take("europe", 10)
+    both = BoundedCounter().increment("europe", 10).increment("america", 10)
+    europe = both.decrement("europe", 10)
     assert europe is not None
-    assert (europe.value, europe.take("europe")) == (10, None)
-    america = both.transfer("america", "europe", 4)
+    assert (europe.value, europe.decrement("europe")) == (10, None)
+    america = both.transfer_rights("america", "europe", 4)
     assert america is not None
-    assert (america.rights_of("america"), america.transfer("america", "europe", 7)) == (6, None)
+    assert (america.available_rights("america"), america.transfer_rights("america", "europe", 7)) == (6, None)
     europe = europe.merge(america)
-    assert (europe.rights_of("europe"), europe.rights_of("america"), europe.value) == (4, 6, 10)
+    assert (europe.available_rights("europe"), europe.available_rights("america"), europe.value) == (4, 6, 10)
 
 
 # Injected bugs
@@ -88,7 +88,10 @@ class AddsOnMerge(PnCounter, frozen=True):
     def merge(self, other: PnCounter) -> Any:
         return replace(
             self,
-            taken={name: self.taken.get(name, 0) + other.taken.get(name, 0) for name in {**self.taken, **other.taken}},
+            decrements={
+                name: self.decrements.get(name, 0) + other.decrements.get(name, 0)
+                for name in {**self.decrements, **other.decrements}
+            },
         )
 
 
@@ -96,7 +99,7 @@ class LastWins(PnCounter, frozen=True):
     """Keeps the state that came last."""
 
     def merge(self, other: PnCounter) -> Any:
-        return replace(self, added=other.added, taken=other.taken)
+        return replace(self, increments=other.increments, decrements=other.decrements)
 
 
 @pytest.mark.parametrize(
@@ -113,9 +116,9 @@ def test_buggy_merge_violates_a_property(buggy_counter: Any, violated_property: 
 class ChecksTotalValue(BoundedCounter, frozen=True):
     """Checks the total value instead of its own rights."""
 
-    def take(self, replica: str, count: int = 1) -> Any:
+    def decrement(self, replica: str, count: int = 1) -> Any:
         return (
-            replace(self, taken={**self.taken, replica: self.taken.get(replica, 0) + count})
+            replace(self, decrements={**self.decrements, replica: self.decrements.get(replica, 0) + count})
             if self.value >= count
             else None
         )
@@ -124,8 +127,8 @@ class ChecksTotalValue(BoundedCounter, frozen=True):
 class SpendsTransferredRights(BoundedCounter, frozen=True):
     """Keeps spending the rights that it has transferred."""
 
-    def rights_of(self, replica: str) -> int:
-        return super().rights_of(replica) + sum(
+    def available_rights(self, replica: str) -> int:
+        return super().available_rights(replica) + sum(
             count for to, count in self.rights.get(replica, {}).items() if to != replica
         )
 
@@ -133,15 +136,17 @@ class SpendsTransferredRights(BoundedCounter, frozen=True):
 class WritesForOthers(BoundedCounter, frozen=True):
     """Records a transfer in the receiver's entry, which the receiver may be updating concurrently."""
 
-    def transfer(self, giver: str, receiver: str, count: int) -> Any:
-        if self.rights_of(giver) < count:
+    def transfer_rights(self, giver: str, receiver: str, count: int) -> Any:
+        if self.available_rights(giver) < count:
             return None
         less = {giver: {**self.rights[giver], giver: self.rights[giver].get(giver, 0) - count}}
-        return replace(self, rights={**self.rights, **less}).add(receiver, count)
+        return replace(self, rights={**self.rights, **less}).increment(receiver, count)
 
 
 @pytest.mark.parametrize("buggy_counter", [PnCounter, ChecksTotalValue, SpendsTransferredRights, WritesForOthers])
 def test_buggy_rights_accounting_violates_the_bound(buggy_counter: Any) -> None:
     hypothesis.find(
-        TWO_REPLICA_TRACES, lambda trace: is_overdrawn(buggy_counter().add("ann", 1), trace), settings=SEARCH_SETTINGS
+        TWO_REPLICA_TRACES,
+        lambda trace: is_overdrawn(buggy_counter().increment("ann", 1), trace),
+        settings=SEARCH_SETTINGS,
     )

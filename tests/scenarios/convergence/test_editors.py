@@ -8,24 +8,24 @@ import pytest
 from hypothesis import Phase, given, settings
 from hypothesis import strategies as st
 
-from scenarios.convergence.ot_divergence.client import Client, Policy
+from scenarios.convergence.ot_divergence.client import ClientPolicy, OtClient
 from scenarios.convergence.ot_divergence.operation import Operation
 from scenarios.convergence.ot_divergence.operation_log import OperationLog, Submission
-from scenarios.convergence.ot_divergence.peers import Peer, Request
+from scenarios.convergence.ot_divergence.peers import Peer, PeerEdit
 from tests.scenarios.convergence.test_operation import operations
 
 NAMES = ("alice", "bob", "carol")
-CORRECT_POLICY = Policy()
+CORRECT_POLICY = ClientPolicy()
 TEXT = "one two"
 
 
 class EditingSystem:
     """A server and its editors. `sent` holds undelivered submissions, and the server's log undelivered entries."""
 
-    def __init__(self, text: str = TEXT, policy: Policy = CORRECT_POLICY) -> None:
+    def __init__(self, text: str = TEXT, policy: ClientPolicy = CORRECT_POLICY) -> None:
         self.policy = policy
         self.log = OperationLog(text)
-        self.clients = {name: Client(name, text) for name in NAMES}
+        self.clients = {name: OtClient(name, text) for name in NAMES}
         self.sent: dict[str, Submission] = {}
 
     def write(self, name: str, operation: Operation) -> None:
@@ -33,7 +33,7 @@ class EditingSystem:
         self._send(name)
 
     def _send(self, name: str) -> None:
-        if (submission := self.clients[name].submit()) is not None:
+        if (submission := self.clients[name].take_submission()) is not None:
             assert name not in self.sent, "one at a time"
             self.sent[name] = submission
 
@@ -56,7 +56,7 @@ class EditingSystem:
         return {"server": self.log.text, **{name: client.text for name, client in self.clients.items()}}
 
 
-def run_random_steps(data: st.DataObject, policy: Policy = CORRECT_POLICY) -> EditingSystem:
+def run_random_steps(data: st.DataObject, policy: ClientPolicy = CORRECT_POLICY) -> EditingSystem:
     """Run an arbitrary sequence of edits and deliveries."""
     system = EditingSystem(data.draw(st.text("abcdef", max_size=6)), policy)
     for _ in range(data.draw(st.integers(0, 12))):
@@ -64,7 +64,7 @@ def run_random_steps(data: st.DataObject, policy: Policy = CORRECT_POLICY) -> Ed
             data.draw(st.sampled_from(NAMES)),
             data.draw(st.sampled_from(["write", "deliver_to_server", "deliver_to_client"])),
         )
-        if action == "write" and (policy.has_local_echo or not system.clients[name].is_busy):
+        if action == "write" and (policy.has_local_echo or not system.clients[name].has_unacked_edits):
             system.write(name, data.draw(operations(system.clients[name].text)))
         elif action != "write":
             getattr(system, action)(name)
@@ -73,12 +73,12 @@ def run_random_steps(data: st.DataObject, policy: Policy = CORRECT_POLICY) -> Ed
 
 @given(st.data(), st.booleans())
 def test_texts_converge_under_any_edits_and_delivery_order(data: st.DataObject, has_local_echo: bool) -> None:
-    system = run_random_steps(data, Policy(has_local_echo=has_local_echo))
+    system = run_random_steps(data, ClientPolicy(has_local_echo=has_local_echo))
     assert len({*system.settle().values()}) == 1
-    assert not any(client.pending for client in system.clients.values())
+    assert not any(client.unacked_keystroke_count for client in system.clients.values())
 
 
-def run_with_one_pending_edit(policy: Policy) -> dict[str, str]:
+def run_with_one_pending_edit(policy: ClientPolicy) -> dict[str, str]:
     """In "abc", alice prepends X and receives bob's deletion of the last letter before her own acknowledgment."""
     system = EditingSystem("abc", policy)
     system.write("bob", (2, -1))
@@ -89,21 +89,21 @@ def run_with_one_pending_edit(policy: Policy) -> dict[str, str]:
 
 def test_untransformed_operation_is_offset_by_the_pending_edits() -> None:
     assert run_with_one_pending_edit(CORRECT_POLICY) == {"server": "Xab", "alice": "Xab", "bob": "Xab", "carol": "Xab"}
-    assert run_with_one_pending_edit(Policy(transforms_remote_ops=False)) == {
+    assert run_with_one_pending_edit(ClientPolicy(transforms_remote_ops=False)) == {
         "server": "Xab",
         "alice": "Xac",
         "bob": "Xab",
         "carol": "Xab",
     }
     assert (
-        run_with_one_pending_edit(Policy(transforms_remote_ops=False, has_local_echo=False))["alice"] == "Xab"
+        run_with_one_pending_edit(ClientPolicy(transforms_remote_ops=False, has_local_echo=False))["alice"] == "Xab"
     )  # nothing was pending in her text
 
 
 @pytest.mark.parametrize("transforms_remote_ops", [False, True])
 def test_edit_without_local_echo_keeps_its_base_revision(transforms_remote_ops: bool) -> None:
     """This holds even if a remote operation arrives before the edit is sent."""
-    system = EditingSystem("abc", Policy(transforms_remote_ops=transforms_remote_ops, has_local_echo=False))
+    system = EditingSystem("abc", ClientPolicy(transforms_remote_ops=transforms_remote_ops, has_local_echo=False))
     system.write("bob", ("XY",))
     system.deliver_to_server("bob")
     system.clients["alice"].edit((2, -1), system.policy)
@@ -111,7 +111,7 @@ def test_edit_without_local_echo_keeps_its_base_revision(transforms_remote_ops: 
     assert {*system.settle().values()} == {"XYab"}
 
 
-def run_inserts_at_start(policy: Policy) -> dict[str, str]:
+def run_inserts_at_start(policy: ClientPolicy) -> dict[str, str]:
     system = EditingSystem("", policy)
     system.write("alice", ("A",))
     system.write("bob", ("B",))
@@ -120,7 +120,7 @@ def run_inserts_at_start(policy: Policy) -> dict[str, str]:
 
 def test_naive_tie_break_diverges_from_the_server() -> None:
     assert {*run_inserts_at_start(CORRECT_POLICY).values()} == {"AB"}
-    assert run_inserts_at_start(Policy(uses_server_tie_break=False)) == {
+    assert run_inserts_at_start(ClientPolicy(uses_server_tie_break=False)) == {
         "server": "AB",
         "alice": "AB",
         "bob": "BA",
@@ -131,16 +131,16 @@ def test_naive_tie_break_diverges_from_the_server() -> None:
 # A fixed sequence of examples, independent of the test tier. The search stops at the first failure.
 @settings(phases=[Phase.generate], database=None, derandomize=True, max_examples=500)
 @given(data=st.data())
-def check_convergence(policy: Policy, data: st.DataObject) -> None:
+def check_convergence(policy: ClientPolicy, data: st.DataObject) -> None:
     assert len({*run_random_steps(data, policy).settle().values()}) == 1
 
 
 @pytest.mark.parametrize(
     "policy",
-    [Policy(transforms_remote_ops=False), Policy(uses_server_tie_break=False)],
+    [ClientPolicy(transforms_remote_ops=False), ClientPolicy(uses_server_tie_break=False)],
     ids=["pending ignored", "own first"],
 )
-def test_convergence_property_catches_each_injected_bug(policy: Policy) -> None:
+def test_convergence_property_catches_each_injected_bug(policy: ClientPolicy) -> None:
     with pytest.raises(AssertionError):
         check_convergence(policy)
 
@@ -153,29 +153,29 @@ def test_duplicate_submission_is_applied_once() -> None:
 
 
 def test_edits_are_composed_while_an_operation_is_in_flight() -> None:
-    client = Client("alice", "ab")
+    client = OtClient("alice", "ab")
     for word in ("x", "y", "z"):
         client.edit((len(client.text) - 2, word), CORRECT_POLICY)
-        sent = client.submit()
+        sent = client.take_submission()
         assert (sent is None) == (word != "x")
-    assert client.pending == 3
+    assert client.unacked_keystroke_count == 3
     log = OperationLog("ab")
     log.append(Submission("alice", 1, 0, ("x",), 1))
     client.receive(log.entries[0], CORRECT_POLICY)
-    assert client.submit() == Submission("alice", 2, 1, (1, "yz"), 2)
+    assert client.take_submission() == Submission("alice", 2, 1, (1, "yz"), 2)
 
 
 def test_final_submission_announces_that_the_editor_left() -> None:
-    client = Client("alice", "")
+    client = OtClient("alice", "")
     client.edit(("x",), CORRECT_POLICY)
-    client.leave()
-    assert client.submit() == Submission("alice", 1, 0, ("x",), 1, is_final=True)
+    client.finish_typing()
+    assert client.take_submission() == Submission("alice", 1, 0, ("x",), 1, is_final=True)
 
 
 # Peer-to-peer editing
 
 
-def deliver_to_peers(peers: list[Peer], requests: list[Request], orders: tuple[tuple[int, ...], ...]) -> list[str]:
+def deliver_to_peers(peers: list[Peer], requests: list[PeerEdit], orders: tuple[tuple[int, ...], ...]) -> list[str]:
     """Deliver the other peers' requests to each peer in its own order."""
     for peer, order in zip(peers, orders, strict=True):
         for number in order:

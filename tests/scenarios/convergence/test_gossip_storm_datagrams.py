@@ -20,6 +20,6 @@ async def test_message_near_the_datagram_limit_arrives():
         closing(GossipSocket(Path(folder), "b", lambda *datagram: received.put_nowait(datagram))),
     ):
         sender.send([("b", message)])
-        assert sender.lost == 0
+        assert sender.lost_count == 0
         async with asyncio.timeout(30):
             assert await received.get() == ("a", message)

@@ -46,14 +46,14 @@ def test_a_map_never_goes_back(updates: list[tuple[int, Claim]]) -> None:
 
 
 class LastClaimWins(SlotMap):
-    def apply_claim(self, range_: int, claim: Claim) -> bool:
-        self._claims[range_] = claim
+    def apply_claim(self, range_number: int, claim: Claim) -> bool:
+        self._claims[range_number] = claim
         return True
 
 
 class FirstOfAnEpochWins(SlotMap):
-    def apply_claim(self, range_: int, claim: Claim) -> bool:
-        return claim.epoch > self._claims[range_].epoch and super().apply_claim(range_, claim)
+    def apply_claim(self, range_number: int, claim: Claim) -> bool:
+        return claim.epoch > self._claims[range_number].epoch and super().apply_claim(range_number, claim)
 
 
 @pytest.mark.parametrize("buggy_type", [LastClaimWins, FirstOfAnEpochWins])
@@ -73,9 +73,9 @@ def test_claim_to_unknown_range_is_ignored() -> None:
 def test_a_client_is_corrected_slot_by_slot_and_by_whole_maps() -> None:
     cache = SlotCache(["n1", "n2"])
     cache.apply_redirect(SLOTS_PER_RANGE, "n1")
-    assert [cache.node_of(slot) for slot in (0, SLOTS_PER_RANGE, SLOTS_PER_RANGE + 1)] == ["n1", "n1", "n2"]
+    assert [cache.node_for_slot(slot) for slot in (0, SLOTS_PER_RANGE, SLOTS_PER_RANGE + 1)] == ["n1", "n1", "n2"]
     cache.replace(["n2", "n2"])
-    assert {cache.node_of(slot) for slot in range(2 * SLOTS_PER_RANGE)} == {"n2"}
+    assert {cache.node_for_slot(slot) for slot in range(2 * SLOTS_PER_RANGE)} == {"n2"}
 
 
 # Convergence speed
@@ -127,7 +127,7 @@ class DoesNotRepublish(Member):
     def __init__(self, node, nodes, saved, config, rng) -> None:
         super().__init__(node, nodes, SavedState(saved.generation, INITIAL_CLUSTER_CLAIMS), config, rng)
         for range_, claim in enumerate(saved.claims):
-            self.slots.apply_claim(range_, claim)
+            self.slot_map.apply_claim(range_, claim)
 
 
 @pytest.mark.parametrize("buggy_type", [ForgetsMap, DoesNotRepublish])

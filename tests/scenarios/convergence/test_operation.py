@@ -41,8 +41,8 @@ def consecutive(draw):
 
 def apply_in_both_orders(text: str, one, other, *, first: bool = True, second: bool = False) -> tuple[str, str]:
     """Return the texts from both application orders. `first` and `second` are each operation's tie-break flag."""
-    by_one = apply(apply(text, one), transform(other, one, first=second))
-    by_other = apply(apply(text, other), transform(one, other, first=first))
+    by_one = apply(apply(text, one), transform(other, one, wins_ties=second))
+    by_other = apply(apply(text, other), transform(one, other, wins_ties=first))
     return by_one, by_other
 
 
@@ -68,7 +68,7 @@ def test_compose_equals_sequential_application(example) -> None:
 @given(consecutive())
 def test_normal_form_is_unique(example) -> None:
     _text, operation, then = example
-    for one in (operation, compose(operation, then), transform(operation, operation, first=True)):
+    for one in (operation, compose(operation, then), transform(operation, operation, wins_ties=True)):
         assert normalize(one) == one
         assert 0 not in one
         assert "" not in one
@@ -93,7 +93,7 @@ def test_position_moves_with_the_surrounding_text(example, position: int) -> Non
     text, operation, _ = example
     position = min(position, len(text))
     mark = normalize((position, "|"))
-    assert apply(apply(text, mark), transform(operation, mark, first=False)).index("|") == map_position(
+    assert apply(apply(text, mark), transform(operation, mark, wins_ties=False)).index("|") == map_position(
         position, operation
     )
 
@@ -109,8 +109,8 @@ def test_plain_insertions_and_deletions_have_tp1_and_not_tp2() -> None:
         return [*(normalize((at, letter)) for at in range(4)), *(normalize((at, -1)) for at in range(3))]
 
     def third(x, y, z):
-        after_x = transform(transform(z, x, first=False), transform(y, x, first=False), first=False)
-        after_y = transform(transform(z, y, first=False), transform(x, y, first=True), first=False)
+        after_x = transform(transform(z, x, wins_ties=False), transform(y, x, wins_ties=False), wins_ties=False)
+        after_y = transform(transform(z, y, wins_ties=False), transform(x, y, wins_ties=True), wins_ties=False)
         return after_x, after_y
 
     assert all(len({*apply_in_both_orders("abc", x, y)}) == 1 for x, y in product(edits("X"), edits("Y")))

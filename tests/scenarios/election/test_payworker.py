@@ -6,7 +6,7 @@ import asyncio
 from pathlib import Path
 from typing import Any, cast
 
-from scenarios.election.stale_lock_holder.payworker import Worker
+from scenarios.election.stale_lock_holder.payworker import PaymentWorker
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, Response, RpcClient
 from tests.scenarios.fake_process import FakeProcess
@@ -52,6 +52,6 @@ async def test_order_without_a_lock_retries_independently_of_the_others(tmp_path
         args = {"orders": ORDERS, "ttl_ms": 1_000.0, "poll_ms": 1.0, "watchdog": "off", "check_before_write": "off"}
         process, locks = BarrierProcess(tmp_path, args, tasks), FakeLocks()
         services = cast(RpcClient, FakeServices())
-        await Worker(cast(Process, process), cast(Any, locks), services, services).run()
+        await PaymentWorker(cast(Process, process), cast(Any, locks), services, services).run()
     assert locks.requested == ["order-0", "order-1", "order-2", "order-2"]
     assert [event for event, _ in process.traced].count("lock.released") == len(ORDERS)

@@ -11,7 +11,7 @@ from typing import Any, cast
 import pytest
 
 from cluster.backends.redis.client import RedisClient
-from scenarios.election.split_brain_scheduler.promoter import Promoter
+from scenarios.election.split_brain_scheduler.promoter import FailoverMonitor
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, serve
 from tests.cluster.backends.redis.pairs import Pair
@@ -77,7 +77,7 @@ async def test_two_monitors_promote_the_replica_and_demote_the_returning_primary
     with pytest.RaisesGroup(Over):
         async with asyncio.timeout(30), asyncio.TaskGroup() as tasks:
             await serve(process.socket_path("m2"), {"opinion": opinion}, tasks)  # m3 is not running
-            promoter = Promoter(cast(Process, process))
+            promoter = FailoverMonitor(cast(Process, process))
             monitoring = tasks.create_task(promoter.monitor_primary())
             pair.processes[0].send_signal(signal.SIGSTOP)
             for _ in range(3):
@@ -87,7 +87,7 @@ async def test_two_monitors_promote_the_replica_and_demote_the_returning_primary
             other_monitor_agrees.set()
             assert await process.events.get() == "monitor.promoted"
             assert await _is_primary(replica)
-            assert (await promoter.opinion({}))[1] == {"down": True}
+            assert (await promoter.report_suspicion({}))[1] == {"down": True}
             pair.processes[0].send_signal(signal.SIGCONT)
             assert await process.events.get() == "monitor.demoted"
             assert not await _is_primary(primary)

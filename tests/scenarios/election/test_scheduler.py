@@ -52,7 +52,7 @@ class DirectMailer:
         self._mailer = mailer
 
     async def call(self, method: str, **args: Any) -> Response:
-        return Response(0, *await getattr(self._mailer, method)(args))
+        return Response(0, *await self._mailer.rpc_handlers[method](args))
 
 
 class ProcessStub:
@@ -78,7 +78,7 @@ class Harness:
     def __init__(self, root: Path, tasks: asyncio.TaskGroup, fence_on_acquire: str = "on") -> None:
         self.root = root
         self.store = MemoryLeaderStore("me")
-        self.mailer = Mailer(Ledger.open(root / "ledger" / "mailer.jsonl", tasks), fencing=lambda: True)
+        self.mailer = Mailer(Ledger.open(root / "ledger" / "mailer.jsonl", tasks), is_fencing_on=lambda: True)
         self.process = ProcessStub(root, fence_on_acquire)
         caller = cast(RpcClient, DirectMailer(self.mailer))
         self.scheduler = Scheduler(cast(Process, self.process), cast(Any, self.store), caller, now_ns())
@@ -86,7 +86,7 @@ class Harness:
     async def send_as_previous_leader(self, job: str, batch: int, token: int = 1) -> None:
         """Record the batches that another scheduler sent earlier."""
         line = {"job": job, "slot": 0, "batch": batch, "first": 1, "last": 1, "token": token, "caller": "s1"}
-        await self.mailer.execute(line)
+        await self.mailer.send_batch(line)
 
     @property
     def sent(self) -> list[tuple[str, str, int]]:
@@ -111,7 +111,7 @@ ALL_BATCHES = [("s2", "letter", 0), ("s2", "letter", 1), ("s2", "letter", 2), ("
 
 async def test_every_job_runs_once_and_is_logged(tmp_path: Path) -> None:
     async with open_harness(tmp_path) as harness:
-        await harness.scheduler.lead("me", token=2)
+        await harness.scheduler.run_outstanding_jobs("me", token=2)
         assert harness.sent == ALL_BATCHES
         assert harness.store.job_log == {"letter@0", "tick@0"}
 
@@ -120,7 +120,7 @@ async def test_job_log_tracks_jobs_and_mailer_tracks_batches(tmp_path: Path) -> 
     async with open_harness(tmp_path / "book", fence_on_acquire="off") as harness:
         await harness.send_as_previous_leader("letter", 0)
         harness.store.job_log.add("tick@0")
-        await harness.scheduler.lead("me", token=2)
+        await harness.scheduler.run_outstanding_jobs("me", token=2)
         # The first batch is resent, because the job log lists only complete jobs.
         assert harness.sent == [
             ("s1", "letter", 0),
@@ -129,22 +129,22 @@ async def test_job_log_tracks_jobs_and_mailer_tracks_batches(tmp_path: Path) -> 
     async with open_harness(tmp_path / "mailer") as harness:
         await harness.send_as_previous_leader("letter", 0)
         await harness.send_as_previous_leader("tick", 0)
-        await harness.scheduler.lead("me", token=2)
+        await harness.scheduler.run_outstanding_jobs("me", token=2)
         assert harness.sent == [("s1", "letter", 0), ("s1", "tick", 0), *ALL_BATCHES[1:3]]
 
 
 async def test_leader_with_a_stale_token_sends_nothing(tmp_path: Path) -> None:
     async with open_harness(tmp_path) as harness:
-        await harness.mailer.fence({"token": 7, "caller": "s3"})
-        await harness.scheduler.lead("me", token=2)
+        await harness.mailer.register_token({"token": 7, "caller": "s3"})
+        await harness.scheduler.run_outstanding_jobs("me", token=2)
         assert harness.sent == []
 
 
 async def test_leader_fenced_mid_job_stops_at_the_first_rejection(tmp_path: Path) -> None:
     async with open_harness(tmp_path) as harness:
-        fence = harness.mailer.fence({"token": 7, "caller": "s3"})
+        fence = harness.mailer.register_token({"token": 7, "caller": "s3"})
         harness.process.at["sched.after_check_before_execute"] = lambda: asyncio.ensure_future(fence)
-        await harness.scheduler.lead("me", token=2)
+        await harness.scheduler.run_outstanding_jobs("me", token=2)
         assert harness.sent in ([], ALL_BATCHES[:1])  # its first batch races with the newer token
         assert harness.store.job_log == set()
         assert [line["type"] for line in Records(tmp_path).history("s2")][-1] == "fail"
@@ -159,6 +159,6 @@ async def test_lock_is_checked_before_every_job(tmp_path: Path, failure: str) ->
             harness.store.is_unresponsive = failure == "store unresponsive"
 
         harness.process.at["sched.after_execute_before_record"] = lose_leadership
-        await harness.scheduler.lead("me", token=2)
+        await harness.scheduler.run_outstanding_jobs("me", token=2)
         assert harness.sent == ALL_BATCHES[:3]
         assert harness.store.job_log == {"letter@0"}

@@ -49,7 +49,9 @@ def test_double_charge_evidence_says_whether_fencing_would_help(
         Line(f"ledger/payd.jsonl:{at}", {"order": "o1", "caller": caller, "token": token})
         for at, (caller, token) in enumerate((first, second), 1)
     ]
-    assert [evidence.text for evidence in oracle._violations(["o1"], charged, expected_charged={"o1"})] == [expected]
+    assert [evidence.text for evidence in oracle._find_violations(["o1"], charged, must_be_charged={"o1"})] == [
+        expected
+    ]
 
 
 @pytest.mark.slow

@@ -56,7 +56,7 @@ class RunningProxy:
 
     def obey_all(self, *rules: LinkRule) -> None:
         self._version += 1
-        self.proxy.apply_route(SetLinkRules(self._version, rules))
+        self.proxy.replace_rules(SetLinkRules(self._version, rules))
         assert self.lived.said[-1] == RulesApplied("x1", self._version)
 
     @property

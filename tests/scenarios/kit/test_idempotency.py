@@ -70,9 +70,9 @@ def once_of(
     keep = store.keep_in_transaction if within and isinstance(store, SqlStore) else None
     return IdempotencyGuard(
         store,
-        within=keep,
+        store_in_transaction=keep,
         locks=locks,
-        compares=lambda: compares,
+        compares_fingerprints=lambda: compares,
         ttl_ms=ttl_ms,
         retry_after_ms=300.0,
     )

@@ -46,7 +46,7 @@ async def live(root: Path, opened: tuple[Service, list[Callable[[], Entry]]], to
     entries: list[Entry] = []
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks:
-            ledger = await service.ledger(cast(Process, FakeProcess(root, {}, tasks)))
+            ledger = await service.open_ledger(cast(Process, FakeProcess(root, {}, tasks)))
             for number, deed in enumerate(deeds[:done]):
                 entries.append(deed())
                 if number < told:

@@ -18,20 +18,20 @@ def test_repeated_order_has_one_event(tmp_path: Path) -> None:
         assert outbox.place("order-1", BODY, "e1").line == {"order": "order-1", "event": "e1", **BODY}
         again = outbox.place("order-1", BODY, "e2")
         assert (again.kind, again.line["event"], again.row) == ("known", "e1", 0)
-        assert [(row.event, row.body) for row in outbox.pending(5)] == [("e1", BODY)]
+        assert [(row.event, row.body) for row in outbox.unpublished_rows(5)] == [("e1", BODY)]
 
 
 def test_batch_is_the_oldest_unmarked_rows_even_after_a_restart(tmp_path: Path) -> None:
     with closing(Outbox(tmp_path / "db")) as outbox:
         for number in range(7):
             outbox.place(f"order-{number}", BODY, f"e{number}")
-        outbox.mark_published(outbox.pending(2))
-        first = outbox.pending(3)
+        outbox.mark_published(outbox.unpublished_rows(2))
+        first = outbox.unpublished_rows(3)
     with closing(Outbox(tmp_path / "db")) as outbox:
-        assert outbox.pending(3) == first
+        assert outbox.unpublished_rows(3) == first
         assert [row.event for row in first] == ["e2", "e3", "e4"]
         outbox.mark_published(first)
-        assert [row.event for row in outbox.pending(3)] == ["e5", "e6"]
+        assert [row.event for row in outbox.unpublished_rows(3)] == ["e5", "e6"]
 
 
 @pytest.mark.parametrize(
@@ -39,8 +39,8 @@ def test_batch_is_the_oldest_unmarked_rows_even_after_a_restart(tmp_path: Path) 
     [
         (False, {}, [9, 8, 7]),
         (True, {}, [9, None, 8]),
-        (True, {"by_payload": True}, [9, None, None]),
-        (True, {"in_memory": True}, [9, None, 8]),
+        (True, {"dedups_by_payload": True}, [9, None, None]),
+        (True, {"dedups_in_memory": True}, [9, None, 8]),
     ],
 )
 def test_deduplication_key_determines_what_is_a_duplicate(
@@ -53,9 +53,9 @@ def test_deduplication_key_determines_what_is_a_duplicate(
 
 @pytest.mark.parametrize(("in_memory", "remaining"), [(False, None), (True, 8)])
 def test_deduplication_state_after_a_restart(tmp_path: Path, in_memory: bool, remaining: int | None) -> None:
-    with closing(Stock(tmp_path / "db", 10, in_memory=in_memory)) as stock:
+    with closing(Stock(tmp_path / "db", 10, dedups_in_memory=in_memory)) as stock:
         _apply_event(stock, "e1", dedup=True)
-    with closing(Stock(tmp_path / "db", 10, in_memory=in_memory)) as stock:
+    with closing(Stock(tmp_path / "db", 10, dedups_in_memory=in_memory)) as stock:
         assert _apply_event(stock, "e1", dedup=True) == remaining
 
 

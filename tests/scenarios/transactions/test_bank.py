@@ -10,8 +10,8 @@ from pathlib import Path
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.rpc import OK
 from scenarios.records import Records
-from scenarios.transactions._2pc_in_doubt.bank import BUSY, CONFLICT, Bank
-from scenarios.transactions._2pc_in_doubt.bank_database import BankDatabase, Prepared
+from scenarios.transactions._2pc_in_doubt.bank import ACCOUNT_LOCKED, CONFLICT, Bank
+from scenarios.transactions._2pc_in_doubt.bank_database import BankDatabase, TransferPart
 
 ACCOUNTS = {"A1": 100, "A2": 100}
 SHORT_WAIT_S = 0.01
@@ -46,7 +46,7 @@ async def test_waiter_gets_the_account_when_it_is_unlocked(tmp_path: Path) -> No
     async with open_bank(tmp_path) as (bank, database):
         assert (await bank.prepare(prepare("t1")))[0] == OK
         second = asyncio.create_task(bank.prepare(prepare("t2")))
-        move = asyncio.create_task(bank.move({"txn": "m1", "source": "A2", "target": "A1", "cents": 5}))
+        move = asyncio.create_task(bank.transfer_locally({"txn": "m1", "source": "A2", "target": "A1", "cents": 5}))
         await bank.resolve({"txn": "t1", "outcome": "commit", "caller": "c1"})
         assert (await second)[0] == OK
         await bank.resolve({"txn": "t2", "outcome": "abort", "caller": "c1"})
@@ -66,9 +66,12 @@ async def test_lock_wait_times_out(tmp_path: Path) -> None:
     async with open_bank(tmp_path, SHORT_WAIT_S) as (bank, _):
         await bank.prepare(prepare("t1"))
         assert (await bank.prepare(prepare("t2")))[0] == CONFLICT
-        assert await bank.move({"txn": "m1", "source": "A1", "target": "A2", "cents": 5}) == (BUSY, {"holder": "t1"})
+        assert await bank.transfer_locally({"txn": "m1", "source": "A1", "target": "A2", "cents": 5}) == (
+            ACCOUNT_LOCKED,
+            {"holder": "t1"},
+        )
         assert (await bank.prepare(prepare("t2")))[0] == CONFLICT  # a repeated request gets the same vote
-        assert (await bank.in_doubt({}))[1] == {"txns": ["t1"]}
+        assert (await bank.list_in_doubt({}))[1] == {"txns": ["t1"]}
     assert kinds(tmp_path) == [("opened", None), ("prepared", "t1"), ("refused", "t2"), ("blocked", "m1")]
 
 
@@ -80,7 +83,7 @@ async def test_transfer_aborted_while_waiting_is_not_prepared(tmp_path: Path) ->
         await bank.resolve({"txn": "t2", "outcome": "abort", "caller": "c2"})
         await bank.resolve({"txn": "t1", "outcome": "abort", "caller": "c2"})
         assert (await late)[0] == CONFLICT
-        assert database.in_doubt() == []
+        assert database.in_doubt_parts() == []
 
 
 async def test_entries_missing_after_a_crash_are_copied_to_the_ledger(tmp_path: Path) -> None:
@@ -110,8 +113,8 @@ async def test_heuristic_abort_contradicts_a_commit_decision(tmp_path: Path) -> 
 
 async def test_repeated_saga_step_gets_the_same_response(tmp_path: Path) -> None:
     async with open_bank(tmp_path) as (bank, database):
-        part = Prepared("t1", "A1", -60)
+        part = TransferPart("t1", "A1", -60)
         request = {"txn": part.id, "account": part.account, "cents": part.cents, "step": "take"}
-        assert [(await bank.step(request))[0] for _ in range(2)] == [OK, OK]
-        assert [(await bank.step({**request, "txn": "t2"}))[0] for _ in range(2)] == [CONFLICT, CONFLICT]
+        assert [(await bank.run_saga_step(request))[0] for _ in range(2)] == [OK, OK]
+        assert [(await bank.run_saga_step({**request, "txn": "t2"}))[0] for _ in range(2)] == [CONFLICT, CONFLICT]
         assert database.balance("A1") == 40

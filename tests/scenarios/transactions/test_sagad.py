@@ -107,7 +107,7 @@ async def test_a_saga_that_goes_well_is_done(tmp_path: Path) -> None:
 
 
 async def test_compensation_is_retried_until_confirmed(tmp_path: Path) -> None:
-    services, log = await run_saga(tmp_path, rooms=messaging.FULL, comp_starts_at=3)
+    services, log = await run_saga(tmp_path, rooms=messaging.HOTEL_FULL, comp_starts_at=3)
     assert services.calls == ["flight", "hotel", "comp"]
     assert services.traced.count("saga.compensating") >= 3  # the compensator was down
     assert services.traced.index("saga.after_fail_before_compensate") < services.traced.index("saga.compensating")
@@ -115,12 +115,12 @@ async def test_compensation_is_retried_until_confirmed(tmp_path: Path) -> None:
 
 
 async def test_saga_is_stuck_without_retries(tmp_path: Path) -> None:
-    services, log = await run_saga(tmp_path, rooms=messaging.FULL, comp_starts_at=0, retry_until_confirmed="off")
+    services, log = await run_saga(tmp_path, rooms=messaging.HOTEL_FULL, comp_starts_at=0, retry_until_confirmed="off")
     assert (services.calls, log.sagas["b1"].phase) == (["flight", "hotel"], "stuck")
 
 
 async def test_without_compensation_there_is_nothing_to_undo(tmp_path: Path) -> None:
-    services, log = await run_saga(tmp_path, rooms=messaging.FULL, compensation="off")
+    services, log = await run_saga(tmp_path, rooms=messaging.HOTEL_FULL, compensation="off")
     assert (services.calls, log.sagas["b1"].phase) == (["flight", "hotel"], "undone")
 
 

@@ -38,7 +38,7 @@ async def test_successor_resumes_without_repeating_steps(tmp_path: Path, replica
         with pytest.raises(Killed):
             await TransferSaga(ProcessStub({"saga.money_nowhere": crash}), log(), banks.peers).transfer("t1", PARTS)  # type: ignore[arg-type]
         assert banks.balances() == (70, 100)
-        assert banks.databases["banka"].holder("A1") is None  # no account is locked
+        assert banks.databases["banka"].lock_holder("A1") is None  # no account is locked
         assert await log().open() == {"t1": PARTS}
         successor = TransferSaga(ProcessStub(), log(), banks.peers)  # type: ignore[arg-type]
         await successor.sweep()

@@ -33,7 +33,7 @@ async def test_one_no_vote_aborts(tmp_path: Path, parts: Any) -> None:
         assert not await coordinator(banks, LocalDecisionLog(tmp_path / "log")).transfer("t1", parts)
         assert "committed" not in banks.states("t1")
         assert banks.balances() == (100, 100)
-        assert [database.in_doubt() for database in banks.databases.values()] == [[], []]
+        assert [database.in_doubt_parts() for database in banks.databases.values()] == [[], []]
 
 
 async def test_missing_vote_counts_as_no_and_the_prepare_is_aborted(tmp_path: Path) -> None:

@@ -29,7 +29,7 @@ class DirectCaller:
         self.drops_responses = False
 
     async def call(self, method: str, **args: Any) -> Response:
-        status, body = await getattr(self._bank, method)(args)
+        status, body = await self._bank.rpc_handlers[method](args)
         if self.drops_responses:
             raise OutcomeUnknown("no answer")
         return Response(0, status, body)
@@ -75,7 +75,7 @@ class TwoBanks:
         }
 
     def states(self, txn: str) -> tuple[str, ...]:
-        return tuple(database.state(txn) for database in self.databases.values())
+        return tuple(database.transfer_state(txn) for database in self.databases.values())
 
     def balances(self) -> tuple[int | None, ...]:
         """Return the balances of A1 and B1."""
