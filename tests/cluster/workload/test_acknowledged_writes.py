@@ -18,8 +18,8 @@ def test_latest_ack_per_slot_is_kept_and_all_are_counted() -> None:
     promises = _promised(a=1, b=2)
     promises.acknowledge("a", 9)
     assert promises.total == 3
-    assert promises.compare([("a", "9"), ("b", "2")]).lost == 0
-    assert promises.compare([("a", "1"), ("b", "2")]).lost == 1
+    assert promises.compare([("a", "9"), ("b", "2")]).lost_slots == 0
+    assert promises.compare([("a", "1"), ("b", "2")]).lost_slots == 1
 
 
 @pytest.mark.parametrize(
@@ -38,7 +38,7 @@ def test_latest_ack_per_slot_is_kept_and_all_are_counted() -> None:
 )
 def test_missing_or_older_value_is_lost(items: list[tuple[str, str]], lost: int) -> None:
     count = _promised(a=5, b=7).compare(items)
-    assert (count.acked, count.lost) == (2, lost)
+    assert (count.acked_slots, count.lost_slots) == (2, lost)
     assert len(count.examples) == lost
 
 
@@ -47,7 +47,7 @@ def test_writes_acked_during_a_scan_are_not_checked() -> None:
     before = promises.snapshot()
     promises.acknowledge("a", 6)
     promises.acknowledge("b", 7)
-    assert before.compare([("a", "5")]).lost == 0
+    assert before.compare([("a", "5")]).lost_slots == 0
     assert (before.total, promises.total) == (1, 3)
 
 

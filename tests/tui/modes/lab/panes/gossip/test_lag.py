@@ -72,7 +72,7 @@ def test_silent_observer_has_no_data() -> None:
     state = view.nodes["n2"].state
     assert state is not None
     others = [node.state for node in view.nodes.values() if node.node != "n2" and node.state is not None]
-    later = view.now_us + lag.STALE_OBSERVER_US + 1
+    later = view.now_us + lag.STATE_AGE_MAX_US + 1
     view = fold_all(view, [sample.replace(state, at_us=later) for state in others])
     assert "╱" in row_of(view, "n2")
 
