@@ -21,7 +21,8 @@ from typing import Final, NamedTuple
 
 from cluster.net.connection import CallbackConnection
 from cluster.processes.exits import Exit, OutOfMemoryKills, describe_exit, log_size, read_log_tail
-from cluster.processes.zygote import REPORTS, REQUESTS, Exited, Kill, Refused, Report, Spawn, Started, send_signal
+from cluster.processes.zygote import REPORTS, REQUESTS, Exited, Kill, Refused, Report, Spawn, Started
+from cluster.runtime.process_tree import signal_trees
 
 ZYGOTE_GONE: Final = "the zygote process exited"
 _KILL_WITHIN_S = 2.0
@@ -135,10 +136,11 @@ class ProcessOwner:
         return await reaping
 
     def _kill_orphans(self) -> None:
-        """Kill the children of a dead zygote by pid, for platforms without a parent-death signal and for groups."""
-        for name, pid in self._pids.items():
+        """Kill the children of a dead zygote by pid, for platforms without a parent-death signal and for trees."""
+        for name in self._pids.keys() - self._external_names:
             with suppress(ProcessLookupError):
-                send_signal(pid, signal.SIGKILL, to_group=name in self._external_names)
+                os.kill(self._pids[name], signal.SIGKILL)
+        signal_trees([pid for name, pid in self._pids.items() if name in self._external_names], signal.SIGKILL)
 
     def _send(self, request: Spawn | Kill) -> None:
         assert self._connection is not None, "connect was not called"

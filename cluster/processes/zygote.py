@@ -6,7 +6,8 @@ each state change of a child.
 Invariants:
 - It has one thread and no event loop. Forking is therefore safe, and its children die with it (PR_SET_PDEATHSIG is
   tied to the parent thread).
-- It signals only pids that it has not reaped, so a signal never reaches an unrelated process with a reused pid.
+- It signals only pids that it has not reaped, and the process trees of external children (see `process_tree`), so a
+  signal never reaches an unrelated process with a reused pid.
 - When the channel to its owner closes, it kills all children, including stopped ones, and exits.
 - It loads entry points by name (`module:function`), so it imports neither nodes nor incidents.
 """
@@ -22,6 +23,7 @@ import socket
 import sys
 import traceback
 from contextlib import suppress
+from itertools import groupby
 from typing import NoReturn
 
 import msgspec
@@ -32,6 +34,7 @@ from cluster.core.types import Micros
 from cluster.net.framing import Codec, FrameSplitter
 from cluster.processes.limits import describe_limit_error
 from cluster.runtime.platform import SIGCHLD_ON_CONTINUE, close_all_but, die_with_parent
+from cluster.runtime.process_tree import become_leader, signal_trees
 from cluster.runtime.standard_streams import install_lossy_stderr, install_lossy_stdout
 
 _LOG_BYTES_MAX = 1024 * 1024
@@ -47,7 +50,7 @@ EXIT_NOT_FOUND = 71  # there is no such module or function
 class Spawn(msgspec.Struct, frozen=True, array_like=True, tag="spawn"):
     """A request to call `entry` ("module:function") with `payload` in a new child, which is addressed as `name`.
 
-    With `is_external`, the child will execute a foreign program. It then leads its own process group, which receives
+    With `is_external`, the child will execute a foreign program. It then leads its own process tree, which receives
     all its signals and is killed when it exits, and its log is never truncated.
     """
 
@@ -95,12 +98,16 @@ class Continued(msgspec.Struct, frozen=True, array_like=True, tag="continued"):
 
 
 class Exited(msgspec.Struct, frozen=True, array_like=True, tag="exited"):
-    """The child was reaped. `status` is the exit code, or the negated number of the fatal signal."""
+    """The child was reaped. `status` is the exit code, or the negated number of the fatal signal.
+
+    `left_processes` is true if an external child left descendants running. They have been killed.
+    """
 
     name: str
     pid: int
     status: int
     at_us: Micros
+    left_processes: bool = False
 
 
 Request = Spawn | Kill
@@ -115,7 +122,7 @@ def fork_zygote(
     """Fork a zygote and return its pid and the owner's end of the channel.
 
     Call this while the process has one thread and no event loop. With `has_external_children`, the zygote briefly
-    outlives a killed owner: the parent-death signal does not reach its grandchildren, so it must kill their groups.
+    outlives a killed owner: the parent-death signal does not reach its grandchildren, so it must kill them.
     """
     owner_end, zygote_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
     parent = os.getpid()
@@ -205,12 +212,15 @@ class _Zygote:
     def _handle_requests(self) -> bool:
         """Execute the requests that have arrived. Return False if the owner has closed the channel."""
         data = self._channel.recv(256 * 1024)
-        for body in self._frames.feed(data):
-            match REQUESTS.decode_body(body):
-                case Spawn() as spawn:
-                    self._spawn(spawn)
-                case Kill(name=name, signum=signum):
-                    self._signal(name, signum)
+        requests = [REQUESTS.decode_body(body) for body in self._frames.feed(data)]
+        # A freeze signals every child. Consecutive requests for one signal share their search of the process table.
+        for signum, batch in groupby(requests, lambda request: request.signum if isinstance(request, Kill) else None):
+            if signum is not None:
+                self._signal([request.name for request in batch], signum)
+                continue
+            for request in batch:
+                assert isinstance(request, Spawn)
+                self._spawn(request)
         return bool(data)
 
     def _send_report(self, report: Report) -> None:
@@ -242,15 +252,17 @@ class _Zygote:
         self._names[pid] = spawn.name
         self._send_report(Started(spawn.name, pid, now_us()))
 
-    def _signal(self, name: str, signum: int) -> None:
-        pid = self._pids.get(name)
-        if pid is not None:
+    def _signal(self, names: list[str], signum: int) -> None:
+        pids = [self._pids[name] for name in names if name in self._pids]
+        for pid in pids:
             if signum == signal.SIGSTOP:
-                self._wait_for_setup(name)
+                self._wait_for_setup(self._names[pid])
                 self._stopped.add(pid)
-            send_signal(pid, signum, to_group=pid in self._group_leaders)
-            if not SIGCHLD_ON_CONTINUE:
-                self._reap()  # now: the next request may stop the child again, which erases its "continued" status
+            if pid not in self._group_leaders:
+                os.kill(pid, signum)
+        signal_trees(self._group_leaders.intersection(pids), signum)
+        if not SIGCHLD_ON_CONTINUE:
+            self._reap()  # now: the next request may stop the child again, which erases its "continued" status
 
     def _wait_for_setup(self, name: str) -> None:
         """Wait until a child has set its parent-death signal. If stopped earlier, it could outlive the zygote."""
@@ -278,36 +290,20 @@ class _Zygote:
                 self._stopped.discard(pid)
             else:
                 self._stopped.discard(pid)
-                if pid in self._group_leaders:
-                    self._group_leaders.remove(pid)
-                    kill_group(pid)  # while it has members, its ID cannot be reused
+                leaders = self._group_leaders & {pid}
+                self._group_leaders -= leaders
+                left_processes = bool(signal_trees(leaders, signal.SIGKILL, are_reaped=True))
                 self._wait_for_setup(name)
                 del self._pids[name], self._names[pid]
-                self._send_report(Exited(name, pid, os.waitstatus_to_exitcode(status), at_us))
+                self._send_report(Exited(name, pid, os.waitstatus_to_exitcode(status), at_us, left_processes))
 
     def _kill_all(self) -> None:
         """Kill and reap all children. SIGKILL also ends a stopped process."""
-        for pid in self._names:
-            send_signal(pid, signal.SIGKILL, to_group=pid in self._group_leaders)
+        for pid in self._names.keys() - self._group_leaders:
+            os.kill(pid, signal.SIGKILL)
+        signal_trees(self._group_leaders, signal.SIGKILL)
         for pid in self._names:
             os.waitpid(pid, 0)
-
-
-def send_signal(pid: int, signum: int, *, to_group: bool) -> None:
-    """Signal a process, or the process group that it leads."""
-    if not to_group:
-        os.kill(pid, signum)
-        return
-    try:
-        os.killpg(pid, signum)
-    except (ProcessLookupError, PermissionError):  # it has left its group; macOS reports EPERM for a group of zombies
-        with suppress(ProcessLookupError, PermissionError):
-            os.kill(pid, signum)
-
-
-def kill_group(group: int) -> None:
-    with suppress(ProcessLookupError, PermissionError):
-        os.killpg(group, signal.SIGKILL)
 
 
 def _run_child(spawn: Spawn, parent: int) -> NoReturn:
@@ -315,8 +311,6 @@ def _run_child(spawn: Spawn, parent: int) -> NoReturn:
     status = EXIT_CRASHED
     try:
         die_with_parent(parent, watchdog=False)  # fallback: the zygote's owner kills its children by pid
-        if spawn.is_external:
-            os.setpgid(0, 0)
         signal.set_wakeup_fd(-1)
         for signum in (signal.SIGCHLD, signal.SIGTERM):
             signal.signal(signum, signal.SIG_DFL)
@@ -326,6 +320,8 @@ def _run_child(spawn: Spawn, parent: int) -> NoReturn:
             signal.signal(signum, signal.SIG_IGN)
         close_all_but(-1)  # closes the setup pipe, after which the zygote may stop this process
         _redirect_to_log(spawn.log_path, truncates=not spawn.is_external)
+        if spawn.is_external:
+            become_leader()
         status = _run_entry(spawn.entry, spawn.payload)
     except BaseException:  # noqa: BLE001 - no exception may unwind into the zygote's stack
         traceback.print_exc()

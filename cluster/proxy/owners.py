@@ -7,15 +7,14 @@ can attribute every connection. A lookup can take milliseconds, so call these fu
 from __future__ import annotations
 
 import os
-from collections import defaultdict
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 from enum import Enum, auto
 
 import psutil
 
 from cluster.core.types import NodeId
 from cluster.runtime.platform import TcpAddress, find_tcp_socket, has_socket_inode, supports_socket_lookup
+from cluster.runtime.process_tree import find_trees
 
 
 class Outsider(Enum):
@@ -30,8 +29,8 @@ class Outsider(Enum):
 def find_owner(source: TcpAddress, destination: TcpAddress, groups: Mapping[int, NodeId]) -> NodeId | Outsider:
     """Return the owner of the socket that connected from `source` to `destination`.
 
-    `groups` maps process group IDs to servers. A server owns the sockets of its group and of the group's descendants,
-    even if they have switched to another user.
+    `groups` maps process group IDs to servers. A server owns the sockets of its whole process tree, even of
+    processes that have switched to another user.
     """
     if supports_socket_lookup():
         return _find_owner_by_inode(source, destination, groups)
@@ -87,28 +86,5 @@ def _is_same_user(pid: int) -> bool:
 def _list_server_processes(groups: Mapping[int, NodeId]) -> Iterator[tuple[int, NodeId]]:
     """Yield each server process with its server, starting with those that are cheapest to find."""
     yield from groups.items()  # a group's ID is the PID of its leader
-    members = []
-    others = []
-    for pid in psutil.pids():
-        with suppress(OSError):
-            if (server := groups.get(os.getpgid(pid))) is None:
-                others.append(pid)
-            else:
-                members.append((pid, server))
-    yield from ((pid, server) for pid, server in members if pid not in groups)
-    if members:
-        yield from _list_descendants(members, others)
-
-
-def _list_descendants(ancestors: list[tuple[int, NodeId]], candidates: list[int]) -> Iterator[tuple[int, NodeId]]:
-    """Yield the candidates that descend from a server process. PostgreSQL's workers, for example, leave its group."""
-    children = defaultdict(list)
-    for pid in candidates:
-        with suppress(psutil.Error):
-            children[psutil.Process(pid).ppid()].append(pid)
-    pending = list(ancestors)
-    while pending:
-        parent, server = pending.pop()
-        for pid in children.pop(parent, ()):
-            yield pid, server
-            pending.append((pid, server))
+    for group, tree in find_trees(groups).items():
+        yield from ((process.pid, groups[group]) for process in tree if process.pid != group)

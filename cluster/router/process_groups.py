@@ -1,8 +1,7 @@
-"""Measures the CPU time, memory and activity of process groups. A node may be a wrapper and its children."""
+"""Measures the CPU time, memory and activity of each node's process tree, which is identified by its group ID."""
 
 from __future__ import annotations
 
-import os
 from collections.abc import Collection
 from contextlib import suppress
 from typing import Final, NamedTuple
@@ -11,6 +10,7 @@ import psutil
 
 from cluster.core.types import SECOND, Micros
 from cluster.runtime.platform import REPORTS_THREAD_STATES
+from cluster.runtime.process_tree import find_trees
 
 # Listing all processes and reading their usage takes milliseconds, which delays the router's other work.
 USAGE_INTERVAL_US: Final[Micros] = 2 * SECOND
@@ -57,12 +57,12 @@ class UsageMeter:
 
 
 def find_members(groups: Collection[int]) -> dict[int, list[psutil.Process]]:
-    """Return the processes of each group, by group ID."""
+    """Return the processes of each group, and the descendants that have left it, by group ID."""
     members: dict[int, list[psutil.Process]] = {group: [] for group in groups}
-    for pid in psutil.pids():
-        with suppress(OSError, psutil.Error):
-            if (group := os.getpgid(pid)) in members:
-                members[group].append(psutil.Process(pid))
+    for group, tree in find_trees(groups).items():
+        for process in tree:
+            with suppress(psutil.Error):
+                members[group].append(psutil.Process(process.pid))
     return members
 
 

@@ -137,6 +137,119 @@ def max_rss_bytes(ru_maxrss: int) -> int:
     return ru_maxrss if IS_MACOS else ru_maxrss * 1024
 
 
+# ---- the process table, and marks: numbers that a process's descendants inherit, even if they become daemons ---------
+#
+# On Linux, a mark is the soft limit on file locks, which the kernel has not enforced since version 2.4. macOS does not
+# show another process's limits, so a mark is stored twice: in the environment, which servers such as Redis overwrite
+# with their process title, and as the address of an inherited socket, which many `subprocess` libraries close.
+
+_RLIMIT_LOCKS: Final = 10
+_MARK_VARIABLE: Final = "FAULTLINE_MARK"
+_MARK_SOCKET_PREFIX: Final = "mark-"
+_INIT_PID: Final = 1
+
+
+class ProcessEntry(NamedTuple):
+    """A running process. `started` has no fixed unit; it distinguishes processes that have had the same PID."""
+
+    pid: int
+    parent: int
+    group: int
+    started: float
+
+
+def list_processes() -> list[ProcessEntry]:
+    """Return all visible processes, except zombies."""
+    if IS_LINUX:
+        pids = [int(name) for name in os.listdir("/proc") if name.isdigit()]
+    else:
+        import psutil
+
+        pids = psutil.pids()
+    return [process for pid in pids if (process := read_process(pid)) is not None]
+
+
+def read_process(pid: int) -> ProcessEntry | None:
+    """Return the process with this PID, or None if it has exited or may not be inspected."""
+    if IS_LINUX:  # several times faster than psutil
+        fields = _read_proc_file(pid, "stat").rpartition(b")")[2].split()
+        # A process whose main thread has exited is shown as a zombie, although its other threads run.
+        if not fields or (fields[0] in b"ZX" and int(fields[17]) <= 1):
+            return None
+        return ProcessEntry(pid, int(fields[1]), int(fields[2]), int(fields[19]))
+    import psutil
+
+    with suppress(OSError, psutil.Error):
+        process = psutil.Process(pid)
+        if pid and process.status() != psutil.STATUS_ZOMBIE:  # `getpgid(0)` would describe the caller
+            return ProcessEntry(pid, process.ppid(), os.getpgid(pid), process.create_time())
+    return None
+
+
+def _read_proc_file(pid: int, name: str) -> bytes:
+    try:
+        with open(f"/proc/{pid}/{name}", "rb", buffering=0) as file:
+            return file.read(4_096)
+    except (FileNotFoundError, ProcessLookupError, PermissionError):
+        return b""
+
+
+def set_process_mark(mark: int) -> None:
+    """Mark this process with a positive 63-bit number, if the system allows it. See also `mark_environment`."""
+    with suppress(OSError, ValueError):
+        if IS_LINUX:
+            import resource
+
+            resource.setrlimit(_RLIMIT_LOCKS, (mark, resource.getrlimit(_RLIMIT_LOCKS)[1]))
+            return
+        os.environ[_MARK_VARIABLE] = str(mark)
+        path = _socket_directory() / f"{_MARK_SOCKET_PREFIX}{mark}"
+        with socket.socket(socket.AF_UNIX) as endpoint:
+            endpoint.bind(str(path))
+            path.unlink()  # the socket keeps its address
+            os.set_inheritable(endpoint.detach(), True)
+
+
+def mark_environment() -> dict[str, str]:
+    """Return the variables that a marked process must keep when it executes a program with a new environment."""
+    return {_MARK_VARIABLE: os.environ[_MARK_VARIABLE]} if _MARK_VARIABLE in os.environ else {}
+
+
+def read_process_mark(process: ProcessEntry) -> int:
+    """Return a process's mark. For an unmarked process, the result is 0 or another number that is not a mark.
+
+    On macOS, where reading a mark is slow, only orphans are inspected.
+    """
+    if IS_LINUX:
+        return _read_lock_limit(process.pid)
+    if process.parent != _INIT_PID:
+        return 0
+    import psutil
+
+    with suppress(OSError, ValueError, psutil.Error):
+        inspected = psutil.Process(process.pid)
+        if mark := inspected.environ().get(_MARK_VARIABLE):
+            return int(mark)
+        for connection in inspected.net_connections("unix"):
+            name = os.path.basename(str(connection.laddr))
+            if name.startswith(_MARK_SOCKET_PREFIX):
+                return int(name.removeprefix(_MARK_SOCKET_PREFIX))
+    return 0
+
+
+def _read_lock_limit(pid: int) -> int:
+    import resource
+
+    try:
+        return resource.prlimit(pid, _RLIMIT_LOCKS)[0]
+    except ProcessLookupError:
+        return 0
+    except PermissionError:  # in a container, root can signal other users' processes but not query their limits
+        limits = _read_proc_file(pid, "limits") if os.geteuid() == 0 else b""
+        found = re.search(rb"Max file locks +([0-9]+)", limits)
+        return int(found[1]) if found else 0
+
+
 # ---- files ----------------------------------------------------------------------------------------------------------
 
 # Flags for durable writes that bypass the page cache; 0 where the system has none.

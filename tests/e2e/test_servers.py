@@ -18,6 +18,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND
+from cluster.runtime.platform import is_running
 from cluster.session.live import LiveSession
 from cluster.session.server_spec import build_server_spec
 from cluster.telemetry.control import OwnSpec
@@ -141,6 +142,49 @@ async def test_pause_and_freeze_stop_the_whole_process_group(labs):
         await watcher.all_gone(DEADLINE_S)
 
 
+def read_logged_pids(log):
+    return [int(word) for word in log.read_text().split() if word.isdigit()]
+
+
+@exhaustive
+@pytest.mark.usefixtures("system")
+@pytest.mark.parametrize("system", ["linux", "macos"], indirect=True)
+async def test_faults_reach_descendants_in_other_sessions(labs):
+    lab = await start_text(labs, describe_server(defect="workers") + describe_server("other", "workers"))
+    await lab.until(lambda view: all(len(view.traffic.stderr.get(node, ())) == 2 for node in view.nodes))
+    workers, others = (
+        [psutil.Process(pid) for pid in read_logged_pids(labs.base / f"logs/{name}.log")] for name in ("db", "other")
+    )
+    assert len(workers) == len(others) == 2
+    await lab.order("pause db")
+    await lab.until(lambda _: all(worker.status() == psutil.STATUS_STOPPED for worker in workers))
+    assert all(other.status() != psutil.STATUS_STOPPED for other in others)
+    await lab.order("resume db")
+    await lab.until(lambda _: all(worker.status() != psutil.STATUS_STOPPED for worker in workers))
+    with closing(ProcessWatcher([worker.pid for worker in workers])) as watcher:
+        await lab.order("crash db")
+        await watcher.all_gone(DEADLINE_S)
+    assert all(is_running(other.pid) for other in others)
+
+
+async def test_daemon_fails_the_run_and_is_killed(labs):
+    lab = await start_text(labs, describe_server(defect="daemon"))
+    await lab.over()
+    assert "run it in the foreground" in lab.view.traffic.failure
+    (daemon,) = read_logged_pids(labs.base / "logs/db.log")
+    with suppress(ProcessLookupError), closing(ProcessWatcher([daemon])) as watcher:
+        await watcher.all_gone(DEADLINE_S)
+
+
+@exhaustive
+async def test_launcher_that_exits_after_startup_is_not_a_crash(labs):
+    lab = await start_text(labs, describe_server(defect="slow-daemon"), ready_timeout_us=600 * SECOND)
+    await request(lab.view.servers[0].client_address, b"EXIT\n")
+    await lab.over()
+    assert lab.view.traffic.phase == FAILED
+    assert all(check.state != "violated" for check in lab.view.checks.values())
+
+
 @exhaustive
 async def test_restart_keeps_an_edited_file_and_wipe_recreates_it(labs):
     lab = await start_text(labs, describe_server(adapter="") + 'file."conf/db.conf" = "name {name}"\n')
@@ -174,7 +218,7 @@ async def test_server_that_exits_by_itself_violates_a_check(labs):
     [
         ("config", None, 60, "db exited with status 1 during startup: FatalError: bad option", "db.log"),
         ("deaf", None, 1, "db not ready after 1 s: connection refused", "db.log"),
-        pytest.param("daemon", None, 60, "must stay in the foreground", "db.log", marks=exhaustive),
+        pytest.param("quits", None, 60, "must stay in the foreground", "db.log", marks=exhaustive),
         pytest.param(
             "", "mute", 4, "adapter of db: did not acknowledge init", "db-adapter.log", marks=pytest.mark.slow
         ),
@@ -222,7 +266,7 @@ def test_recording_is_checked_and_exported_without_starting_a_program(runtime):
 async def test_kill_leaves_no_process_or_run_directory(runtime, victim):
     wrapper = ("sh", "-c", 'trap "" TERM; "$@"; exit 1', "sh", *PROGRAM)
     path = runtime / "db.toml"
-    path.write_text(describe_server(adapter="", program=wrapper) + describe_server("other", program=wrapper))
+    path.write_text(describe_server(adapter="", program=wrapper) + describe_server("other", "workers", program=wrapper))
     await kill_and_check(runtime, victim, path)
 
 
@@ -246,8 +290,10 @@ async def kill_and_check(runtime, victim, path):
         (zygote,) = supervisor.children()
         (router,) = (child for child in zygote.children() if os.getpgid(child.pid) != child.pid)
         family = [supervisor, *supervisor.children(recursive=True)]
+        for log in (runtime / "state").rglob("other.log"):
+            family += map(psutil.Process, read_logged_pids(log))  # includes an orphan
         pids = {"ui": ui.pid, "supervisor": supervisor.pid, "zygote": zygote.pid, "router": router.pid}
-        with closing(ProcessWatcher([process.pid for process in family])) as watcher:
+        with closing(ProcessWatcher(list({process.pid for process in family}))) as watcher:
             began_s = time.monotonic()
             os.kill(pids[victim], signal.SIGKILL)
             await watcher.all_gone(DEADLINE_S)

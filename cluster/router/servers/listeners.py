@@ -1,4 +1,4 @@
-"""Finds the TCP addresses on which a server's process group accepts connections from other machines."""
+"""Finds the TCP addresses on which a server's processes accept connections from other machines."""
 
 from __future__ import annotations
 

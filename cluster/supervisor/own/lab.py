@@ -89,6 +89,7 @@ class OwnLab(Lab):
         self.workload.send_rate = self.router.send
         self._paused: tuple[str, ...] = ()
         self._started_us: dict[str, Micros] = {}
+        self._daemonized: set[str] = set()  # the processes whose latest exit left a daemon behind
         self._schedules: list[asyncio.Task[None]] = []  # cancelled when the run finishes
 
     def _create_checkers(self, record_history: Callable[[HistoryLine], None]) -> OwnCheckers:
@@ -223,6 +224,12 @@ class OwnLab(Lab):
         node = report.name.partition(".")[0]
         if isinstance(report, Started):
             self._started_us[node] = report.at_us
+            self._daemonized.discard(node)
+        if isinstance(report, Exited) and report.status == 0 and report.left_processes:
+            # A launcher such as `pg_ctl start` exits only when its daemon is ready, which may be after startup.
+            is_starting = report.at_us - self._started_us[node] <= self.options.init_timeout_us
+            if is_starting or self.phase == traffic.STARTING:
+                self._daemonized.add(node)
         if isinstance(report, Exited) and node != ROUTER and not self.ending:
             self.router.submit(partial(control.DrainOutput, node=node), lambda _: self.fleet.handle_report(report))
         else:
@@ -236,6 +243,11 @@ class OwnLab(Lab):
         cause = f": {find_error(self._read_last_stderr(exit))}" if exit.log_tail and exit.crashed else ""
         if name == ROUTER:
             self._fail(f"the router {status}{cause}")
+        elif name in self._daemonized:
+            self._fail(
+                f"{self.members.name_of(name)} exited and left background processes, which were killed; "
+                f"run it in the foreground, not as a daemon (see {self.members.log_path(name)})"
+            )
         elif self.router.is_open:  # otherwise the node lost its pipes, and the router's exit is reported next
             self._report_exit(exit, status, cause)
 

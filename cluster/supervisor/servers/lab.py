@@ -71,8 +71,8 @@ class ServerLab(OwnLab):
         name = self.members.name_of(exit.process)
         log = f"(see {self.members.log_path(exit.process)})"
         if self.phase == traffic.STARTING:
-            is_daemon = exit.exit_code == 0 and exit.process not in self.members.adapters
-            advice = "; a server must stay in the foreground" if is_daemon else ""
+            is_clean = exit.exit_code == 0 and exit.process not in self.members.adapters
+            advice = "; a server must stay in the foreground" if is_clean else ""
             self._fail(f"{name} {status} during startup{cause}{advice} {log}")
         elif exit.process in self.members.adapters:  # many adapters exit when a fault breaks their connection
             text = f"{name} {status}{cause}; restarting it {log}"

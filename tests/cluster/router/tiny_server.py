@@ -33,13 +33,30 @@ def execute(request, defect):
     return {"type": "cas_ok"}
 
 
+def start_detached(*, is_orphan):
+    """Start an idle process in its own session that ignores SIGTERM, and return its PID. It exits after 5 minutes."""
+    read_end, write_end = os.pipe()
+    child = os.fork()
+    if child == 0:
+        os.setsid()
+        if not (is_orphan and os.fork()):
+            signal.signal(signal.SIGTERM, signal.SIG_IGN)
+            signal.alarm(300)
+            os.write(write_end, b"%d" % os.getpid())
+            signal.pause()
+        os._exit(0)
+    if is_orphan:
+        os.waitpid(child, 0)
+    return int(os.read(read_end, 16))
+
+
 def serve(port, defect):
     class Handler(socketserver.StreamRequestHandler):
         def handle(self):
             for line in self.rfile:
                 if line == b"EXIT\n":
                     sys.stderr.write("panic: out of cheese\n")
-                    os._exit(3)
+                    os._exit(0 if defect == "slow-daemon" else 3)
                 with LOCK:
                     fixed = {b"ROLE\n": "leader", b"ENV\n": dict(os.environ)}
                     response = fixed.get(line) or execute(json.loads(line), defect)
@@ -55,8 +72,15 @@ def serve(port, defect):
     os.write(1, b"serving\n")
     if defect == "config":
         sys.exit("FatalError: bad option")
-    if defect == "daemon":
+    if defect == "quits":
         return
+    if defect == "daemon":
+        os.write(1, b"%d\n" % start_detached(is_orphan=True))
+        return
+    if defect == "slow-daemon":
+        start_detached(is_orphan=True)
+    if defect == "workers":
+        os.write(1, b"%d %d\n" % (start_detached(is_orphan=False), start_detached(is_orphan=True)))
     if defect == "deaf":
         signal.pause()
     Server(("127.0.0.1", port), Handler).serve_forever()

@@ -1,0 +1,95 @@
+"""Finds and signals the *process tree* of a user's program: its first process, the *leader*, and all it has started.
+
+The leader's process group is not enough, because a child can leave it with `setsid`, as PostgreSQL's backends do.
+Parent IDs are not enough either, because a daemon's parent exits. The leader therefore also gets a *mark*, a number
+that its descendants inherit. A tree consists of the leader's group, the marked processes, and their descendants.
+
+Invariants:
+- A mark is unique to one leader of one lab, so no unrelated process carries it.
+- No PID is kept between calls, and a process is signalled only if its start time shows that its PID was not reused.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+from collections import defaultdict
+from collections.abc import Collection, Iterable
+from contextlib import suppress
+from typing import Final
+
+from cluster.runtime.platform import ProcessEntry, list_processes, read_process, read_process_mark, set_process_mark
+
+_PID_BITS: Final = 22
+# Chosen in the supervisor, which imports this module before it forks. The zygote and the router share the value.
+_LAB_ID: Final = 1 << 39 | int.from_bytes(os.urandom(5))
+# A tree that still grows after this many searches forks faster than it can be stopped.
+_SEARCHES_MAX: Final = 100
+
+
+def become_leader() -> None:
+    """Make this process the leader of a new process group and tree. Its mark survives `exec`."""
+    os.setpgid(0, 0)
+    set_process_mark(_LAB_ID << _PID_BITS | os.getpid())
+
+
+def find_trees(leaders: Collection[int], *, are_reaped: bool = False) -> dict[int, list[ProcessEntry]]:
+    """Return the running processes of each leader's tree. This reads the whole process table, in a few milliseconds.
+
+    With `are_reaped`, a process that has a leader's PID is unrelated, and so is its group.
+    """
+    trees: dict[int, list[ProcessEntry]] = {leader: [] for leader in leaders}
+    if not trees:
+        return trees
+    processes = list_processes()
+    groups = trees.keys() - {process.pid for process in processes if are_reaped}
+    marks = {_LAB_ID << _PID_BITS | leader: leader for leader in leaders}
+    children = defaultdict(list)
+    for process in processes:
+        leader = process.group if process.group in groups else marks.get(read_process_mark(process))
+        if leader is None:
+            children[process.parent].append(process)
+        else:
+            trees[leader].append(process)
+    for tree in trees.values():
+        for process in tree:  # also visits the appended processes
+            tree.extend(children.pop(process.pid, ()))
+    return trees
+
+
+def signal_trees(leaders: Collection[int], signum: int, *, are_reaped: bool = False) -> set[int]:
+    """Send a signal once to each process of the leaders' trees. Return the leaders whose trees were not empty.
+
+    SIGSTOP and SIGKILL also reach the processes that are forked meanwhile.
+    """
+    trees = find_trees(leaders, are_reaped=are_reaped)  # first: killing a parent would hide its unmarked children
+    signalled: set[tuple[int, float]] = set()
+    for leader, tree in trees.items():
+        if not are_reaped:
+            _signal_group(leader, signum)  # unlike a signal to each member, this cannot miss a concurrent fork
+        _signal_each((process for process in tree if are_reaped or process.group != leader), signum)
+        signalled.update((process.pid, process.started) for process in tree)
+    for _ in range(_SEARCHES_MAX if signalled and signum in (signal.SIGSTOP, signal.SIGKILL) else 0):
+        found = (process for tree in find_trees(leaders, are_reaped=are_reaped).values() for process in tree)
+        missed = [process for process in found if (process.pid, process.started) not in signalled]
+        if not missed:
+            break
+        _signal_each(missed, signum)
+        signalled.update((process.pid, process.started) for process in missed)
+    return {leader for leader, tree in trees.items() if tree}
+
+
+def _signal_group(leader: int, signum: int) -> None:
+    try:
+        os.killpg(leader, signum)
+    except (ProcessLookupError, PermissionError):  # it has left its group; macOS reports EPERM for a group of zombies
+        with suppress(ProcessLookupError, PermissionError):
+            os.kill(leader, signum)
+
+
+def _signal_each(processes: Iterable[ProcessEntry], signum: int) -> None:
+    for process in processes:
+        current = read_process(process.pid)
+        if current is not None and current.started == process.started:
+            with suppress(ProcessLookupError, PermissionError):
+                os.kill(process.pid, signum)
