@@ -11,6 +11,7 @@ from enum import StrEnum
 import msgspec
 
 from cluster.core.types import Micros, NodeId
+from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.servers.model import Server
 from cluster.telemetry.control import HistoryLine, OwnSpec, SetPlan, SetRate
 from cluster.telemetry.events import Event
@@ -85,6 +86,13 @@ class SetPaused(msgspec.Struct, frozen=True, array_like=True, tag=True):
     nodes: tuple[NodeId, ...]
 
 
+class SetServerPlan(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """Replaces the faults between servers. `partitions` holds the links of each partition, even where they overlap."""
+
+    plan: FaultPlan
+    partitions: tuple[LinkFault, ...]
+
+
 class RunCommand(msgspec.Struct, frozen=True, array_like=True, tag=True):
     """Runs a command with resolved targets, such as `put`, `hold` or `finish`."""
 
@@ -112,7 +120,17 @@ class AwaitCluster(msgspec.Struct, frozen=True, array_like=True, tag=True):
     request: int
 
 
-ToRouter = AwaitCluster | SetPlan | SetRate | SetFrozen | SetPaused | RunCommand | DrainOutput | AwaitQuiescence
+ToRouter = (
+    AwaitCluster
+    | SetPlan
+    | SetServerPlan
+    | SetRate
+    | SetFrozen
+    | SetPaused
+    | RunCommand
+    | DrainOutput
+    | AwaitQuiescence
+)
 
 # ---- router -> supervisor -------------------------------------------------------------------------------------------
 

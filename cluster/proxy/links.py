@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
+from collections.abc import Iterable
 from typing import Final
 
 import msgspec
@@ -13,6 +14,9 @@ from cluster.proxy.throttle import Throttle
 
 # Stands for all processes that are not servers. No fault applies to its links.
 CLIENT: Final[NodeId] = "client"
+
+# The links of each active partition, before they were combined into one plan. A link can occur several times.
+Partitions = Iterable[LinkFault]
 
 
 class LinkCounters(msgspec.Struct):
@@ -51,22 +55,34 @@ class Link:
 
     def __init__(self, source: NodeId, target: NodeId, blocked_by_fault: Counter[int]) -> None:
         self._blocked_by_fault = blocked_by_fault
+        self._partition_ids: set[int] = set()
+        self._blocked_since_healthy = 0
         self.counters = LinkCounters(source, target)
         self.fault = LinkFault(source, target)
         self.throttle: Throttle | None = None
 
-    def set_fault(self, fault: LinkFault) -> None:
+    def set_fault(self, fault: LinkFault, partition_ids: set[int]) -> None:
+        if not fault.cut:
+            self._blocked_since_healthy = 0
+        elif self._blocked_since_healthy:
+            # The senders may already be stalled, so a further partition takes over the traffic that is being held.
+            self._blocked_by_fault.update(
+                dict.fromkeys(partition_ids - self._partition_ids, self._blocked_since_healthy)
+            )
+        self._partition_ids = partition_ids
         if fault.bytes_per_s != self.fault.bytes_per_s:
             self.throttle = Throttle(fault.bytes_per_s) if fault.bytes_per_s else None
         self.fault = fault
 
     def count_blocked(self, *, held_bytes: int = 0, stalled: int = 0, rejected: int = 0) -> None:
-        """Attribute held bytes, stalled connections or rejected connections to the current partition."""
+        """Attribute held bytes, stalled connections or rejected connections to every partition of this link."""
         self.counters.held_bytes += held_bytes
         self.counters.stalled_connections += stalled
         self.counters.rejected_connections += rejected
         self.counters.fault_id = self.fault.lease
-        self._blocked_by_fault[self.fault.lease] += held_bytes + stalled + rejected
+        blocked = held_bytes + stalled + rejected
+        self._blocked_since_healthy += blocked
+        self._blocked_by_fault.update(dict.fromkeys(self._partition_ids, blocked))
 
 
 class LinkTable:
@@ -76,6 +92,7 @@ class LinkTable:
         self.blocked_by_fault: Counter[int] = Counter()
         self._links: dict[tuple[NodeId, NodeId], Link] = {}
         self._faults: dict[tuple[NodeId, NodeId], LinkFault] = {}
+        self._partition_ids: defaultdict[tuple[NodeId, NodeId], set[int]] = defaultdict(set)
 
     def get(self, source: NodeId, target: NodeId) -> Link:
         """Return a link, creating it on first use."""
@@ -85,7 +102,18 @@ class LinkTable:
             self._update(pair)
         return self._links[pair]
 
-    def set_plan(self, plan: FaultPlan) -> None:
+    def has_partition_to(self, target: NodeId) -> bool:
+        """Return whether a new connection from any server to `target` would be stalled or rejected."""
+        return any(
+            (fault.cut and fault.target == target) or (fault.reject and fault.source == target)
+            for fault in self._faults.values()
+        )
+
+    def set_plan(self, plan: FaultPlan, partitions: Partitions) -> None:
+        self._partition_ids = defaultdict(set)
+        for fault in (*plan.links, *partitions):
+            if fault.cut:
+                self._partition_ids[fault.source, fault.target].add(fault.lease)
         # A byte stream cannot lose, duplicate or reorder data.
         self._faults = {
             (fault.source, fault.target): msgspec.structs.replace(fault, loss=0.0, duplicate=0.0, reorder=0.0)
@@ -99,4 +127,4 @@ class LinkTable:
         return tuple(msgspec.structs.replace(link.counters) for link in self._links.values())
 
     def _update(self, pair: tuple[NodeId, NodeId]) -> None:
-        self._links[pair].set_fault(self._faults.get(pair) or LinkFault(*pair))
+        self._links[pair].set_fault(self._faults.get(pair) or LinkFault(*pair), self._partition_ids[pair])

@@ -5,7 +5,9 @@ the link whose faults apply.
 
 Invariants:
 - Listeners and targets are on 127.0.0.1.
-- No byte is forwarded before the caller is known to be a server or another process of this user (a *client*).
+- A connection is relayed only if the caller is known to be a server or another process of this user (a *client*).
+- A caller that has already closed its socket cannot be identified. Its data is delivered only if no partition could
+  apply to it, and it receives no response.
 - No fault applies to a client.
 """
 
@@ -23,7 +25,8 @@ from cluster.clock import monotonic
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import Micros, NodeId, Rng
 from cluster.faults.plan import FaultPlan
-from cluster.proxy.links import CLIENT, Link, LinkCounters, LinkTable
+from cluster.proxy.delay_queue import WAITING_BYTES_MAX
+from cluster.proxy.links import CLIENT, Link, LinkCounters, LinkTable, Partitions
 from cluster.proxy.owners import Outsider, find_owner
 from cluster.proxy.relay import RelayEnd, reset_on_close
 from cluster.proxy.server_connection import ServerConnection
@@ -35,6 +38,7 @@ LINK_CONNECTIONS_MAX = 256
 
 _HOST: Final = "127.0.0.1"
 _ACCEPT_RETRY_S: Final = 0.1
+_UNIDENTIFIED_EOF_TIMEOUT_S: Final = 1.0
 
 _Result = TypeVar("_Result")
 
@@ -100,9 +104,12 @@ class ServerProxy:
             if connection.forward.counters.source == CLIENT:
                 self._start(self._identify_again(connection))
 
-    def set_plan(self, plan: FaultPlan) -> None:
-        """Replace the faults. They apply to all connections by the time this method returns."""
-        self._links.set_plan(plan)
+    def set_plan(self, plan: FaultPlan, partitions: Partitions = ()) -> None:
+        """Replace the faults. They apply to all connections by the time this method returns.
+
+        The plan names one fault for each link. `partitions` lists the others that deserve credit for blocking it.
+        """
+        self._links.set_plan(plan, partitions)
         for connection in tuple(self._connections):
             connection.apply_faults()
 
@@ -160,9 +167,12 @@ class ServerProxy:
     async def _admit(self, accepted: socket.socket, source: TcpAddress, route: _Route) -> None:
         """Identify the caller of an accepted connection, and then relay or refuse the connection."""
         owner = await self._find_owner(source, route)
+        if owner is Outsider.UNKNOWN:
+            await self._deliver_unidentified(accepted, route)
+            return
         self._unidentified.remove(accepted)
-        if owner is Outsider.OTHER_USER or owner is Outsider.UNKNOWN:
-            self._refuse(accepted, Refusal.OTHER_USER if owner is Outsider.OTHER_USER else Refusal.UNKNOWN_OWNER)
+        if owner is Outsider.OTHER_USER:
+            self._refuse(accepted, Refusal.OTHER_USER)
             return
         links = self._links_between(CLIENT if owner is Outsider.CLIENT else owner, route.server)
         if links[0].counters.open_connections >= LINK_CONNECTIONS_MAX:
@@ -177,6 +187,31 @@ class ServerProxy:
         except OSError:
             accepted.close()
             connection.reset()
+
+    async def _deliver_unidentified(self, accepted: socket.socket, route: _Route) -> None:
+        """Forward what a caller wrote before it closed its socket, unless it may be on the far side of a partition."""
+        data = await _read_until_eof(accepted)
+        if data is None or (data and self._links.has_partition_to(route.server)):
+            self._refuse(accepted, Refusal.UNKNOWN_OWNER)
+        elif data:
+            await self._send_once(route, data)
+        accepted.close()
+        self._unidentified.remove(accepted)  # only now, so that the buffered data counts towards `CONNECTIONS_MAX`
+
+    async def _send_once(self, route: _Route, data: bytes) -> None:
+        loop = asyncio.get_running_loop()
+        try:
+            with socket.socket() as target:
+                target.setblocking(False)
+                await loop.sock_connect(target, (_HOST, route.target_port))
+                await loop.sock_sendall(target, data)
+        except OSError:
+            self.refusals[Refusal.TARGET_DOWN] += 1
+            return
+        counters = self._links.get(CLIENT, route.server).counters
+        counters.connections += 1
+        counters.reads += 1
+        counters.sent_bytes += len(data)
 
     def _refuse(self, accepted: socket.socket, reason: Refusal) -> None:
         self.refusals[reason] += 1
@@ -215,3 +250,18 @@ class ServerProxy:
             self.refusals[Refusal.TARGET_DOWN] += 1
             return False
         return True
+
+
+async def _read_until_eof(connection: socket.socket) -> bytes | None:
+    """Return all that the peer wrote, or None if it is still connected, has reset the connection or wrote too much."""
+    connection.setblocking(False)
+    data = bytearray()
+    try:
+        async with asyncio.timeout(_UNIDENTIFIED_EOF_TIMEOUT_S):
+            while chunk := await asyncio.get_running_loop().sock_recv(connection, WAITING_BYTES_MAX):
+                data += chunk
+                if len(data) > WAITING_BYTES_MAX:
+                    return None
+    except OSError:  # includes the timeout
+        return None
+    return bytes(data)

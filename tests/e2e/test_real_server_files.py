@@ -62,6 +62,16 @@ async def test_etcd_majority_serves_etcdctl_during_a_partition(labs, monkeypatch
 
 
 @needs_etcd
+async def test_overlapping_partitions_both_block_traffic(labs):
+    lab = await start(labs, ETCD_FILE)
+    await lab.order("isolate etcd1")
+    await lab.order("reject etcd1 | rest")  # covers the same links, and takes precedence in the fault plan
+    await lab.until(lambda view: view.traffic.counts.drops_by_fault.get(2))
+    before = lab.view.traffic.counts.drops_by_fault.get(1, 0)
+    await lab.until(lambda view: view.traffic.counts.drops_by_fault.get(1, 0) > before)
+
+
+@needs_etcd
 @pytest.mark.slow
 async def test_etcd_keeps_acknowledged_writes_when_all_members_crash(labs):
     lab = await start(labs, ETCD_FILE)

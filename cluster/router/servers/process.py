@@ -47,7 +47,7 @@ from cluster.router.servers.output import OutputReader
 from cluster.router.servers.roles import RoleTracker
 from cluster.router.servers.workload import ServerWorkload
 from cluster.runtime.event_loop import loop_factory
-from cluster.telemetry.control import SetPlan, SetRate
+from cluster.telemetry.control import SetRate
 from cluster.telemetry.events import FaultPlanApplied
 from cluster.telemetry.traffic import NodeTraffic
 
@@ -57,7 +57,7 @@ _FIRST_LEADER_TIMEOUT_US: Micros = 10 * SECOND
 _SHUTDOWN_S = 0.3  # how long to keep reading the servers' output at shutdown
 _REFUSAL_TEXTS = {
     Refusal.OTHER_USER: "the proxy refused a connection from another user's process",
-    Refusal.UNKNOWN_OWNER: "the proxy dropped a connection that was closed before its owner could be identified",
+    Refusal.UNKNOWN_OWNER: "the proxy dropped a connection whose owner it could not identify",
     Refusal.CONNECTION_LIMIT: "the proxy refused a connection because too many are open",
 }
 
@@ -198,8 +198,8 @@ class ServerRouter:
 
     def _handle_control(self, message: control.ToRouter) -> None:
         match message:
-            case SetPlan(plan=plan):
-                self._proxy.set_plan(plan)
+            case control.SetServerPlan(plan=plan, partitions=partitions):
+                self._proxy.set_plan(plan, partitions)
                 for node in self._spec.nodes:
                     self._outbox.emit(FaultPlanApplied(node, self._clock.machine_us, plan.version))
             case SetRate(rate=rate):

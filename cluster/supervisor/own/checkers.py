@@ -112,7 +112,8 @@ class OwnCheckers(LiveCheckers):
                 self._has_nemesis_acted |= event.by == NEMESIS
                 if event.kind in _PARTITION_KINDS:
                     self._partitions[event.id] = event
-                    if len(active := self._partitions.keys() & self._active_faults.keys()) > 1:
+                    active = self._partitions.keys() & self._active_faults.keys()
+                    if len(active) > 1 and self._options.servers is None:  # a proxy credits each partition
                         self._overlapped |= active
             case FaultEnded():
                 self._active_faults.pop(event.id, None)

@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from cluster.clock.monotonic import now_us
 from cluster.commands.verbs.own import Finish
 from cluster.core.types import SECOND, Micros
+from cluster.faults.plan import FaultPlan
 from cluster.maelstrom import control
 from cluster.maelstrom.nemesis import Nemesis
 from cluster.processes.owner import ProcessOwner
@@ -206,7 +207,7 @@ class OwnLab(Lab):
         self.time.handle_event(event)
         match event:
             case e.PlanChanged(plan=plan):
-                self.router.send(SetPlan(plan))
+                self._send_plan(plan)
             case e.FreezeChanged(frozen=frozen):
                 self.router.send(control.SetFrozen(frozen))
             case e.FaultBegan() | e.FaultEnded():
@@ -218,6 +219,9 @@ class OwnLab(Lab):
                 self._handle_exit(event)
             case e.CheckStatusChanged(state="violated") if self.options.nemesis:
                 self.finish()
+
+    def _send_plan(self, plan: FaultPlan) -> None:
+        self.router.send(SetPlan(plan))
 
     def handle_process_report(self, report: Report) -> None:
         """Handle a process report. Defer a node's exit until the router has saved the stderr that explains it."""

@@ -1,7 +1,8 @@
 """Checks that the acknowledged writes to slots survive until the final reads.
 
-A *slot* is a key that the workload writes only once (see `cluster.maelstrom.workloads.durable_kv`). A final read that
-does not return the written value therefore proves that the write was lost.
+A *slot* is a key that the workload writes only once (see `cluster.maelstrom.workloads.durable_kv`). Every final read
+must therefore return the written value. A write is *lost* if no read returns it. If only some reads miss it, the check
+still fails, but reports stale reads: a replica may only be lagging.
 """
 
 from __future__ import annotations
@@ -25,7 +26,8 @@ class DurabilityCheck:
         self._names = names
         self._writes: dict[str, HistoryLine] = {}  # the newest acknowledgements, by key
         self._verified: set[str] = set()
-        self._lost: dict[str, HistoryLine] = {}
+        self._found: set[str] = set()
+        self._missed_by: dict[str, NodeId] = {}  # a server on which a read missed the write, by key
 
     def feed(self, line: HistoryLine) -> None:
         if line.kind != "ok":
@@ -36,25 +38,34 @@ class DurabilityCheck:
                 del self._writes[next(iter(self._writes))]
         elif (write := self._writes.get(line.key)) is not None:
             self._verified.add(line.key)
-            if line.value != write.value:
-                self._lost[line.key] = write
+            if line.value == write.value:
+                self._found.add(line.key)
+            else:
+                self._missed_by[line.key] = line.node
+
+    def _list_lost(self) -> list[HistoryLine]:
+        return [write for key, write in self._writes.items() if key in self._missed_by and key not in self._found]
 
     def count_lost(self) -> Counter[NodeId]:
         """Return the number of lost writes that each server acknowledged."""
-        return Counter(write.node for write in self._lost.values())
+        return Counter(write.node for write in self._list_lost())
 
     def finish(self) -> CheckStatus:
         checked = len(self._verified)
-        if self._lost:
-            counts = self.count_lost()
+        if counts := self.count_lost():
             sources = "; ".join(self._describe_losses(node, count) for node, count in counts.most_common())
-            evidence = f"{len(self._lost)} of {checked} acknowledged writes were lost: {sources}"
+            evidence = f"{counts.total()} of {checked} acknowledged writes were lost: {sources}"
             return CheckStatus(VIOLATED, checked, evidence, ViolationDetail(tuple(counts)))
+        if self._missed_by:
+            nodes = tuple(sorted(set(self._missed_by.values())))
+            names = ", ".join(self._names[node] for node in nodes)
+            evidence = f"stale reads: {names} missed {len(self._missed_by)} of {checked} acknowledged writes"
+            return CheckStatus(VIOLATED, checked, evidence, ViolationDetail(nodes))
         if checked < len(self._writes):
             unread = len(self._writes) - checked
             return CheckStatus(UNKNOWN, checked, f"{unread} of {len(self._writes)} writes could not be read back")
         return CheckStatus(OK, checked, f"all {checked} present")
 
     def _describe_losses(self, node: NodeId, count: int) -> str:
-        times_s = [write.at_us / SECOND for write in self._lost.values() if write.node == node]
+        times_s = [write.at_us / SECOND for write in self._list_lost() if write.node == node]
         return f"{self._names[node]} acknowledged {count} between {min(times_s):.1f} and {max(times_s):.1f} s"

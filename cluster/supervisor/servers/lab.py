@@ -9,6 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.core.types import NodeId
+from cluster.faults.plan import FaultPlan
 from cluster.maelstrom import control
 from cluster.supervisor.own.lab import FOREVER_US, OwnLab
 from cluster.supervisor.servers.checkers import ServerCheckers
@@ -57,6 +58,10 @@ class ServerLab(OwnLab):
         super().handle_event(event)
         if isinstance(event, e.NodeReady):
             self._start_adapter(control.adapter_of(event.node))
+
+    def _send_plan(self, plan: FaultPlan) -> None:
+        partitions = tuple(link for lease in self.leases.active() for link in lease.plan.links if link.cut)
+        self.router.send(control.SetServerPlan(plan, partitions))
 
     def _start_adapter(self, adapter: str) -> None:
         node = self.members.adapters.get(adapter)

@@ -11,7 +11,7 @@ import subprocess
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import ExitStack, asynccontextmanager, closing, contextmanager
 
-from cluster.faults.plan import FaultPlan, LinkFault
+from cluster.faults.plan import FaultPlan, LinkFault, compose
 from cluster.processes import ports
 from cluster.proxy.links import LinkCounters
 from cluster.proxy.server_proxy import ServerProxy
@@ -79,7 +79,7 @@ class Network:
         self.proxy.listen(TARGET, self.port, target_port)
 
     def set_faults(self, *faults: LinkFault) -> None:
-        self.proxy.set_plan(FaultPlan(links=faults))
+        self.proxy.set_plan(compose(FaultPlan(links=(fault,)) for fault in faults), faults)
 
     def counters(self, source: str, target: str) -> LinkCounters:
         matches = (link for link in self.proxy.counters() if (link.source, link.target) == (source, target))

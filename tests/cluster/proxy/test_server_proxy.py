@@ -248,14 +248,43 @@ async def test_other_user_is_refused(monkeypatch: pytest.MonkeyPatch, lookup: st
         await network.connect("n1")  # a server may run as any user
 
 
-async def test_caller_that_closed_before_the_lookup_is_not_taken_for_a_client() -> None:
+@pytest.mark.parametrize("faults", [(), (BACKWARD_CUT,), (LinkFault("n1", "n3", cut=True),)])
+async def test_data_of_a_caller_that_closed_before_the_lookup_is_delivered(faults: tuple[LinkFault, ...]) -> None:
     async with running_network() as network:
+        network.set_faults(*faults)
         with network.new_socket() as caller:
             caller.connect(("127.0.0.1", network.port))
-            caller.send(b"x")
+            caller.send(b"hello")
+        assert await receive(await network.accept(), 6) == b"hello"
+        assert not network.proxy.refusals
+
+
+@pytest.mark.parametrize(("faults", "data"), [((FORWARD_CUT,), b"x"), (REJECT[1:], b"x"), ((), b"too long")])
+async def test_caller_that_closed_before_the_lookup_bypasses_no_partition_or_limit(
+    monkeypatch: pytest.MonkeyPatch, faults: tuple[LinkFault, ...], data: bytes
+) -> None:
+    monkeypatch.setattr(server_proxy, "WAITING_BYTES_MAX", 4)
+    async with running_network() as network:
+        network.set_faults(*faults)
+        with network.new_socket() as caller:
+            caller.connect(("127.0.0.1", network.port))
+            caller.send(data)
         await until(lambda: network.proxy.refusals)
         assert network.proxy.refusals == {Refusal.UNKNOWN_OWNER: 1}
         assert network.proxy.counters() == ()
+
+
+async def test_overlapping_partitions_are_each_credited_with_the_held_bytes() -> None:
+    second, third, after_heal = (LinkFault("n1", "n2", cut=True, lease=lease) for lease in (8, 9, 10))
+    async with running_network() as network:
+        caller, _ = await network.connect("n1")
+        network.set_faults(FORWARD_CUT, second, LinkFault("n3", "n2", cut=True, lease=1))
+        await send(caller, b"held")
+        await until(network.proxy.blocked_by_fault)
+        network.set_faults(second, third)
+        network.set_faults()
+        network.set_faults(after_heal)
+        assert network.proxy.blocked_by_fault() == {7: 4, 8: 4, 9: 4}
 
 
 async def test_port_in_use_is_an_environment_error() -> None:

@@ -71,6 +71,24 @@ async def test_two_leaders_count_only_if_they_persist_in_one_term(times_ms, term
     assert any(check.state == "violated" for check in view.checks.values()) == is_violation
 
 
+async def test_write_that_only_one_server_misses_is_a_stale_read_and_not_lost():
+    run = ServerRun()
+    run.access_slot("write", "ok", "1")
+    run.access_slot("read", "ok", None, node="n2")
+    run.access_slot("read", "ok", "1")
+    view = await run.finish()
+    assert (view.checks["acked"].state, view.traffic.result.metrics.get("lost_writes.n1")) == ("violated", None)
+
+
+@pytest.mark.parametrize(("drops", "is_vacuous"), [({1: 5, 2: 5}, False), ({2: 5}, True)])
+async def test_each_overlapping_partition_must_block_traffic(drops, is_vacuous):
+    run = ServerRun()
+    run.partition(1, ends=False)
+    run.partition(2)
+    run.checkers.handle_event(TrafficCounted(0, node_messages=9, drops_by_fault=drops))
+    assert bool((await run.finish()).traffic.result.vacuous) == is_vacuous
+
+
 async def test_crash_violates_its_own_check():
     run = ServerRun()
     run.checkers.report_problem(Problem("n1", Severity.CRASH, "db1 exited"))

@@ -14,6 +14,7 @@ from tests.tui.builders import ui_state
 from tests.tui.debug_runs import new_debug_run
 from tests.tui.drill_views import MOMENTS, FakeDrill
 from tests.tui.golden.recorded_runs import incidents_at
+from tests.tui.modes.own.sample_servers import split_brain
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.view import SIDES
 from tui.state import UiState
@@ -37,6 +38,7 @@ class Scene(NamedTuple):
         step: The demo step.
         drill: The name of a sample drill state to show instead of the lab.
         debug: Show the debugger on a run in which the leader is partitioned.
+        servers: Show a sample lab of servers with two leaders.
         recording: The path of the lab's recording.
     """
 
@@ -52,6 +54,7 @@ class Scene(NamedTuple):
     drill: str = ""
     debug: bool = False
     recording: str = RECORDING
+    servers: bool = False
 
 
 SCENES = (
@@ -119,6 +122,8 @@ SCENES = (
     Scene("time-ascii", 0, ("n", "n", "n"), SIZES[:2], ascii=True, debug=True),
     Scene("present-lab", 3.0, ("B", "down", "tab", "tab", "tab"), SIZES[:2]),
     Scene("present-run", 0, ("B",), SIZES[:1], screen="run"),
+    Scene("servers", 0, servers=True),
+    Scene("servers-inspector", 0, ("enter",), SIZES[:1], servers=True),
     Scene("too-small", 4.0, (), ((40, 10),)),
 )
 # The one screen that is also compared in colour. It uses the styles of every node state, partition side and term.
@@ -143,6 +148,8 @@ def _headlines() -> tuple[str, ...]:
 
 async def render_scene(scene: Scene, size: tuple[int, int]) -> Screenshot:
     """Render a scene at a terminal size."""
+    if scene.servers:
+        return await capture_dashboard(split_brain().view, size, scene.keys)
     if scene.drill:
         ui = ui_state(screen="console", has_lab=False)
         return await capture_dashboard(EMPTY, size, scene.keys, ui, drill=FakeDrill(MOMENTS[scene.drill]))
