@@ -34,7 +34,7 @@ from cluster.core.types import Micros
 from cluster.net.framing import Codec, FrameSplitter
 from cluster.processes.limits import describe_limit_error
 from cluster.runtime.platform import SIGCHLD_ON_CONTINUE, close_all_but, die_with_parent
-from cluster.runtime.process_tree import become_leader, signal_trees
+from cluster.runtime.process_tree import become_leader, kill_remaining, signal_trees
 from cluster.runtime.standard_streams import install_lossy_stderr, install_lossy_stdout
 
 _LOG_BYTES_MAX = 1024 * 1024
@@ -290,9 +290,8 @@ class _Zygote:
                 self._stopped.discard(pid)
             else:
                 self._stopped.discard(pid)
-                leaders = self._group_leaders & {pid}
-                self._group_leaders -= leaders
-                left_processes = bool(signal_trees(leaders, signal.SIGKILL, are_reaped=True))
+                left_processes = pid in self._group_leaders and kill_remaining(pid)
+                self._group_leaders.discard(pid)
                 self._wait_for_setup(name)
                 del self._pids[name], self._names[pid]
                 self._send_report(Exited(name, pid, os.waitstatus_to_exitcode(status), at_us, left_processes))

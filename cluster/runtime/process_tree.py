@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import os
 import signal
+import time
 from collections import defaultdict
 from collections.abc import Collection, Iterable
 from contextlib import suppress
@@ -25,6 +26,8 @@ _PID_BITS: Final = 22
 _LAB_ID: Final = 1 << 39 | int.from_bytes(os.urandom(5))
 # A tree that still grows after this many searches forks faster than it can be stopped.
 _SEARCHES_MAX: Final = 100
+_EXIT_TIMEOUT_S: Final = 1.0
+_EXIT_POLL_S: Final = 0.005
 
 
 def become_leader() -> None:
@@ -77,6 +80,19 @@ def signal_trees(leaders: Collection[int], signum: int, *, are_reaped: bool = Fa
         _signal_each(missed, signum)
         signalled.update((process.pid, process.started) for process in missed)
     return {leader for leader, tree in trees.items() if tree}
+
+
+def kill_remaining(leader: int) -> bool:
+    """Kill the tree of a leader that has been reaped, and return whether any of its processes was still running.
+
+    Wait briefly until they have exited, so that a restarted server finds its ports and locks free.
+    """
+    if not signal_trees([leader], signal.SIGKILL, are_reaped=True):
+        return False
+    deadline_s = time.monotonic() + _EXIT_TIMEOUT_S
+    while find_trees([leader], are_reaped=True)[leader] and time.monotonic() < deadline_s:
+        time.sleep(_EXIT_POLL_S)
+    return True
 
 
 def _signal_group(leader: int, signum: int) -> None:

@@ -225,7 +225,8 @@ def _on_role_reported(view: ClusterView, event: e.RoleReported) -> ClusterView:
     if after is view:
         return view
     led_term = next(leader_term.term for leader_term in reversed(after.leader_terms) if leader_term.node == event.node)
-    return _add_log_line(after, event.at_us, event.node, "RESIGN", f"term {led_term}: {event.reason}")
+    text = event.reason if view.is_own and not led_term else f"term {led_term}: {event.reason}"
+    return _add_log_line(after, event.at_us, event.node, "RESIGN", text)
 
 
 def _update_role(view: ClusterView, event: e.RoleReported) -> ClusterView:

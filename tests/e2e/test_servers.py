@@ -97,6 +97,8 @@ async def test_servers_start_in_order_with_a_clean_environment_and_serve_other_c
     assert not (await lab.ask("workload 10")).ok
     view = await finish(lab)
     assert view.traffic.result.vacuous  # the servers never connected to each other
+    counts = {server.node: (bool(server.sent), bool(server.received)) for server in view.traffic.counts.nodes}
+    assert counts == {app.node: (True, True), db.node: (False, False)}
     assert (labs.base / "logs/app.log").read_text() == "serving\n"
     assert [line.text for line in view.traffic.stderr[app.node]] == ["serving"]
 

@@ -17,6 +17,7 @@ from cluster.commands import display_command, verb_at
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event, TuningChanged
+from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import ClusterView, PastFault, display_end_reason
 from tui.cli import own_plain_text
 from tui.modes.lab.panes.narrator import sentence_and_hint, sentence_for_screen_reader, situation_key
@@ -91,6 +92,7 @@ class Announcer:
         if (past := describe_recent_leader_change(view)) and past != self._last_just_now:
             lines.append(f"Just now: {past}.")
         self._last_just_now = past or self._last_just_now
+        lines = [name_servers(view, line) for line in lines]
         return [spell_out_symbols(line) for line in [*lines, *self._settled_sentence(view, at_us)]]
 
     def mark_announced(self, view: ClusterView) -> None:

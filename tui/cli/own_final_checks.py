@@ -63,7 +63,8 @@ async def _finish(session: Session, store: Store) -> None:
 def format_verdict(view: ClusterView, script: Sequence[LineResult], verdict: RunVerdict) -> list[str]:
     """Return the lines to print on exit: the script's results, the witness, a summary and the verdict."""
     result = view.traffic.result
-    lines = format_rows(script_rows(line.document() for line in script))
+    rows = script_rows(line.document() for line in script)
+    lines = format_rows([(label, name_servers(view, text)) for label, text in rows])
     if result is not None:
         lines += [f"witness: {name_servers(view, line)}" for line in result.witness]
         lines += [f"note: {name_servers(view, note)}" for note in result.notes]

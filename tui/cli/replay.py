@@ -97,6 +97,7 @@ def _print_as_text(file: str) -> int:
 
 def _list_chapters(file: str, as_json: bool) -> int:
     """Print the chapters, numbered as on the dashboard's timeline."""
+    from cluster.telemetry.server_names import name_servers
     from tui.cli.incident_options import print_result
     from tui.widgets.drawing.spans import format_clock
 
@@ -112,7 +113,7 @@ def _list_chapters(file: str, as_json: bool) -> int:
         "chapters": [{"at_s": chapter.at_us / SECOND, "said": chapter.descriptions} for chapter in outline.chapters],
     }
     lines = [
-        f"{number:>3}  {format_clock(chapter.at_us, 0)}  {chapter.text}"
+        f"{number:>3}  {format_clock(chapter.at_us, 0)}  {name_servers(playback.initial, chapter.text)}"
         for number, chapter in enumerate(outline.chapters, 1)
     ]
     if outline.is_uneventful:

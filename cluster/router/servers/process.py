@@ -49,7 +49,7 @@ from cluster.router.servers.workload import ServerWorkload
 from cluster.runtime.event_loop import loop_factory
 from cluster.telemetry.control import SetRate
 from cluster.telemetry.events import FaultPlanApplied
-from cluster.telemetry.traffic import NodeTraffic
+from cluster.telemetry.traffic import LinkTraffic, NodeTraffic
 
 _TICK_US: Micros = 50 * MS
 _COUNT_INTERVAL_US: Micros = 500 * MS  # between two reports of the traffic counters
@@ -320,10 +320,11 @@ class ServerRouter:
         self._counted_us = self._clock.machine_us
         self._roles.has_changed = False
         clients = self._workload.gateway.clients
+        counts = self._links.sample(self._proxy.counters(), self._counted_us)
         self._outbox.emit(
             replace(
-                self._links.sample(self._proxy.counters(), self._counted_us),
-                nodes=tuple(map(self._describe_server, self._spec.nodes)),
+                counts,
+                nodes=tuple(self._describe_server(node, counts.links) for node in self._spec.nodes),
                 drops_by_fault=self._proxy.blocked_by_fault(),
                 late=clients.late,
                 timeouts=clients.timeouts,
@@ -333,11 +334,13 @@ class ServerRouter:
             )
         )
 
-    def _describe_server(self, node: NodeId) -> NodeTraffic:
+    def _describe_server(self, node: NodeId, links: tuple[LinkTraffic, ...]) -> NodeTraffic:
         role, term = self._roles.roles.get(node, ("", 0))
         pid = self._pids.get(node, 0)
         return NodeTraffic(
             node,
+            sent=sum(link.sent for link in links if link.source == node),
+            received=sum(link.sent for link in links if link.target == node),
             pending=self._workload.gateway.clients.count_pending(node),
             cpu_percent=self._usage.cpu_percent(pid),
             memory_bytes=self._usage.memory_bytes(pid),

@@ -18,10 +18,10 @@ pytestmark = pytest.mark.processes
 
 # Forks two leaders. Each starts a daemon that holds a connection, and exits. Prints what the first tree contains.
 _DAEMONS = """
-import json, os, signal, socket, subprocess, sys
+import json, os, socket, subprocess, sys
 from cluster.proxy.owners import find_owner
 from cluster.router.servers.listeners import list_listeners
-from cluster.runtime.process_tree import become_leader, find_trees, signal_trees
+from cluster.runtime.process_tree import become_leader, find_trees, kill_remaining
 
 def start(options):
     read_end, write_end = os.pipe()
@@ -44,7 +44,7 @@ result = {
     "tree": [process.pid == daemon for process in find_trees([leader])[leader]],
     "owner": str(find_owner(tuple(source), listener.getsockname(), {other_leader: "n1", leader: "n2"})),
     "listens": list_listeners(leader) == [tuple(address)],
-    "killed": [signal_trees([each], signal.SIGKILL, are_reaped=True) == {each} for each in (leader, other_leader)],
+    "killed": [kill_remaining(each) for each in (leader, other_leader)],
 }
 print(json.dumps(result))
 """
@@ -70,7 +70,7 @@ def is_responsive(process):
 
 
 def test_process_that_reuses_the_pid_of_a_reaped_leader_is_not_signalled(bystander):
-    assert process_tree.signal_trees([bystander.pid], signal.SIGKILL, are_reaped=True) == set()
+    assert not process_tree.kill_remaining(bystander.pid)
     assert is_responsive(bystander)
 
 

@@ -8,6 +8,7 @@ import pytest
 
 from cluster.commands import parse
 from cluster.telemetry.chapters import Chapter, Outline, Position, build_outline
+from cluster.telemetry.events import RoleReported
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import EMPTY
 from tests.cluster.causes.own.sample_lab import SampleLab
@@ -17,6 +18,7 @@ from tests.tui.modes.own.test_app import User
 from tests.tui.row_text import joined_text, line_with, lines
 from tests.tui.running_app import painted, toasts
 from tui.app import FaultlineApp
+from tui.cli.announcer import Announcer
 from tui.modes.own.mode import OwnTimelineMode
 from tui.modes.own.servers.mode import ServersMode
 from tui.modes.own.servers.names import with_named_chapters
@@ -104,6 +106,19 @@ def test_replay_shows_no_leaderless_period_between_leaders_without_terms():
     outline = build_outline(enumerate(lab.events))
     assert [span.term for span in outline.leader_spans] == [0, 1, 2]
     assert "term" not in outline.chapters[-1].text
+
+
+def test_leader_without_a_term_resigns_without_a_term():
+    lab = SampleLab()
+    lab.elect("n1", 0)
+    lab.add(RoleReported("n1", lab.tick(), "follower", 0, None, "demoted"))
+    assert lab.view.log[-1].text == "demoted"
+
+
+def test_announcements_name_the_servers():
+    announcement = Announcer().poll(split_brain().view, 0)[0]
+    assert "etcd1" in announcement
+    assert "n1" not in announcement
 
 
 def test_only_whole_node_ids_are_replaced_by_names():
