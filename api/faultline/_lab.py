@@ -199,7 +199,9 @@ class Lab:
     def _running(self) -> LabClient:
         client = self._started()
         if client.is_stopping:
-            raise UsageError("the lab has finished: use it before `finish()`, and inside its `async with` block")
+            raise UsageError(
+                "the lab has finished: it cannot be used after `finish()` or outside its `async with` block"
+            )
         if client.has_ended:
             raise client.describe_end()
         _require_same_loop(client)
@@ -342,8 +344,8 @@ class Lab:
             is_exact = False
         if not is_exact:
             raise UsageError(
-                f"cannot run {text[:80]!r}: a key must be one word, and a value one non-empty line that does not start "
-                "or end with a space"
+                f"cannot run {text[:80]!r}: the key must be one word, and the value must be one non-empty line "
+                "without leading or trailing spaces"
             )
         return await self.run(text)
 

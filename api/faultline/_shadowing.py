@@ -27,5 +27,5 @@ def require_own_package(name: str) -> None:
         if Path(location).is_file() and _MARKER in Path(location).read_bytes():
             return
     raise ImportError(
-        f"{location} hides faultline's own package {name!r}: rename it, or move it into a package of yours", name=name
+        f"{location} shadows faultline's package {name!r}: rename it, or move it into your own package", name=name
     )

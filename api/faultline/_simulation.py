@@ -73,7 +73,9 @@ def simulate(
         repro_dir: The directory in which to save failing runs. The first failure of each check is minimized.
     """
     if not isinstance(seeds, range) or not seeds or seeds.step != 1 or seeds.start < 0:  # type: ignore[redundant-expr]
-        raise UsageError(f"seeds must be a range of consecutive numbers from 0 up, such as range(100), not {seeds!r}")
+        raise UsageError(
+            f"seeds must be a range of consecutive non-negative integers, such as range(100), not {seeds!r}"
+        )
     if stop_after < 0:
         raise UsageError(f"stop_after must be 0 or more, not {stop_after}")
     template = build_template(

@@ -183,7 +183,7 @@ def _select_model(entries: Iterable[HistoryEntry], model: str) -> str:
         unsupported = next(entry for entry in entries if entry.process is not None and entry.f not in known)
         hint = ""
         if unsupported.f == "txn":
-            hint = "; transactions need a history of their own, checked without --model"
+            hint = "; put transactions in a separate history, and check it without --model"
         elif not str(unsupported.process).isdecimal():
             hint = f"; if process {unsupported.process!r} injects faults, rename it to `nemesis`"
         raise Malformed(

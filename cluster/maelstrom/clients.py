@@ -190,7 +190,10 @@ class Clients:
                 self._handle_error(request, body["code"], message.sender)
                 return
             if len(message.line) > _VALUE_BYTES_MAX:
-                raise InvalidMessage(f"{body['type']} has {len(message.line)} bytes; clients accept {_VALUE_BYTES_MAX}")
+                raise InvalidMessage(
+                    f"{body['type']} has {len(message.line)} bytes, which exceeds the limit of {_VALUE_BYTES_MAX} for "
+                    "a client response"
+                )
             value = self._workload.complete(request.client, operation, body)
         except InvalidMessage:
             self._complete(request, "fail" if operation.is_read else "info", error="invalid response")

@@ -229,7 +229,10 @@ class Engine:
             self.outbox.report_problem(node, "flood", text, Severity.WARNING)
         while self.network.overflowed:
             inbox = self.network.inboxes[self.network.overflowed.pop()]
-            text = f"dropping messages for {inbox.name}: {inbox.queued} are queued and it is not reading them"
+            text = (
+                f"dropping messages for {inbox.name}: {inbox.queued} messages are queued, and the node is not reading "
+                "its stdin"
+            )
             self.outbox.report_problem(inbox.name, "overflow", text, Severity.WARNING)
 
     def count_traffic(self) -> TrafficCounted:

@@ -65,8 +65,12 @@ class HangDetector:
         pipes = inspect_pipes(node)
         duration = f"{HANG_THRESHOLD_US // SECOND} s"
         if pipes.unread_age_us >= HANG_THRESHOLD_US:
-            return f"has left input on stdin unread for {duration}; it is blocked or overloaded"
+            return f"has not read its pending input for {duration}; it is blocked or overloaded"
         if not self._is_overdue(self._clients.silent_since_us.get(node)):
             return ""
-        cause = "its last output has no newline" if pipes.partial_output else "it is blocked, or must flush stdout"
+        cause = (
+            "its last output does not end with a newline"
+            if pipes.partial_output
+            else "it is blocked or has not flushed stdout"
+        )
         return f"has sent nothing for {duration} after a client request; {cause}"

@@ -106,7 +106,9 @@ class Initializer:
         try:
             if type(number) is not int or number != handshake.msg_id:
                 expected = f'"in_reply_to": {handshake.msg_id}'
-                raise InvalidMessage(f"the response to {request_type} needs {expected}, got {quote_value(number)}")
+                raise InvalidMessage(
+                    f"the response to {request_type} must contain {expected}, got {quote_value(number)}"
+                )
             body = decode_response(message, request_type)
         except InvalidMessage as error:
             self._fail(node, f"{node}: {error}")
@@ -141,9 +143,9 @@ class Initializer:
         if pipes.is_closed:
             return f"{node} closed its stdout without responding to {request}"
         if pipes.partial_output:
-            return f"{node} wrote {quote(pipes.partial_output)} without a newline; end every message with one"
+            return f"{node} wrote {quote(pipes.partial_output)} without a newline; end every message with a newline"
         if pipes.unread_lines and not handshake.last_output:
-            advice = "read messages from stdin, or raise --init-timeout if it starts slowly"
+            advice = "check that it reads from stdin, or increase --init-timeout if it starts slowly"
             return f"{node} did not read {request} within {duration}; {advice}"
         if handshake.last_output:
             return f"{node} sent no {request}_ok within {duration}; its last output was {quote(handshake.last_output)}"

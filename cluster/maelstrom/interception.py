@@ -60,7 +60,7 @@ class Interceptor:
                 return self._clear_rules(kind)
             case own.Deliver(everything=True):
                 if not self._network.held:
-                    raise UsageError("no message is held: hold some first, as in 'hold * to n1'")
+                    raise UsageError("no messages are held: first run a command such as 'hold * to n1'")
                 return f"messages delivered: {self._deliver_held()}"
             case own.Duplicate(message=number):
                 original = self._network.log.recent.get(number) or self._select(number)
@@ -155,7 +155,9 @@ class Interceptor:
                 raise UsageError(f"m{number} is not held or in flight")
             return message
         if not self._network.held:
-            raise UsageError("no message is held: give an ID such as m1207, or hold some first, as in 'hold * to n1'")
+            raise UsageError(
+                "no messages are held: specify an ID such as m1207, or first run a command such as 'hold * to n1'"
+            )
         return self._stopped_at or self._network.held[min(self._network.held)]
 
     def _withdraw(self, message: Message) -> None:

@@ -95,9 +95,9 @@ def parse_line(number: int, sender: str, line: bytes) -> Message:
 def _parse_unusual_line(line: bytes) -> Envelope:
     """Accept a message whose body is not an object, or explain what is wrong with the line."""
     if line.startswith(codecs.BOM_UTF8):
-        raise InvalidMessage("byte order mark (BOM) on stdout; write UTF-8 without one")
+        raise InvalidMessage("byte order mark (BOM) on stdout; write UTF-8 without a BOM")
     if line.removeprefix(codecs.BOM_UTF16_LE).removeprefix(codecs.BOM_UTF16_BE).startswith((b"{\0", b"\0{")):
-        raise InvalidMessage("UTF-16 on stdout; write UTF-8")
+        raise InvalidMessage("stdout is encoded as UTF-16; use UTF-8")
     try:
         document = msgspec.json.decode(line.decode())
     except UnicodeDecodeError:

@@ -58,7 +58,9 @@ def parse_server_file(text: str, path: str, workloads: Collection[str]) -> Serve
     except DocumentError as error:
         raise UsageError(f"{error.location(path)}: invalid TOML: {error.reason}") from None
     if not root.values.get("server") and "servers" not in root.values:
-        raise root.error("server", "no [server.NAME] table; for example files, run: faultline examples DIR")
+        raise root.error(
+            "server", "the file has no [server.NAME] table; to get sample files, run: faultline examples DIR"
+        )
     root.reject_unknown_keys(("workload", "server"))
     tables = _read_server_tables(root.get_table("server"))
     file = ServerFile(
@@ -136,7 +138,7 @@ def _create_instances(tables: Mapping[str, Table]) -> tuple[Server, ...]:
             if reserved := _RESERVED_SERVER_NAME.fullmatch(group) or _RESERVED_SERVER_NAME.fullmatch(name):
                 raise table.error("", f"the name {reserved[0]!r} is reserved in commands; rename the server")
             if any({name, group} & {other.name, other.group} for other in servers if other.group != group):
-                raise table.error("", "another server or instance has the same name; rename one")
+                raise table.error("", "another server or instance has the same name; rename one of them")
             servers.append(replace(template, node=f"n{len(servers) + 1}", name=name, index=index))
     return tuple(
         replace(server, depends_on=tuple(other.node for other in servers if other.group in dependencies[server.group]))
@@ -154,7 +156,9 @@ def _parse_server(group: str, table: Table) -> Server:
     ready = _parse_probe(table, "ready", ("expect",))
     role = _parse_probe(table, "role", ("leader", "term"))
     if role and not role.leader:
-        raise table.error("role.leader", "a regular expression that matches a leader's response is required")
+        raise table.error(
+            "role.leader", "this key is required; expected a regular expression that matches the leader's response"
+        )
     is_leader_only = table.get_choice("target", ("any", "leader"), "any") == "leader"
     if is_leader_only and role is None:
         raise table.error("target", '"leader" needs a role probe')
@@ -190,7 +194,7 @@ def _parse_ports(table: Table) -> tuple[tuple[str, ...], tuple[str, ...]]:
         raise table.error("ports", f"a server can have at most {SERVER_PORTS_MAX} ports")
     for port in ports:
         if port.isdigit():
-            raise table.error("ports", 'expected names, such as "client"; faultline chooses the port numbers')
+            raise table.error("ports", 'expected port names, such as "client"; faultline chooses the port numbers')
         _check_name(table, "ports", port)
         if port in _RESERVED_PORT_NAMES:
             raise table.error("ports", f"the name {port!r} is reserved in placeholders; rename the port")
@@ -199,7 +203,7 @@ def _parse_ports(table: Table) -> tuple[tuple[str, ...], tuple[str, ...]]:
     proxied = tuple(dict.fromkeys(table.get_words("proxied")))
     for port in proxied:
         if port not in ports:
-            raise table.error("proxied", f"{quote(port)} is not in ports{suggest(port, ports)}")
+            raise table.error("proxied", f"{quote(port)} is not listed in `ports`{suggest(port, ports)}")
     return ports, proxied
 
 
@@ -236,7 +240,7 @@ def _parse_probe(server: Table, key: str, pattern_keys: tuple[str, ...]) -> Prob
     table = server.get_table(key)
     table.reject_unknown_keys(("tcp", "send", "http", "post", *pattern_keys))
     if ("tcp" in table.values) == ("http" in table.values):
-        raise table.error("", "a probe needs either tcp or http")
+        raise table.error("", "a probe needs either the `tcp` key or the `http` key")
     if "tcp" in table.values:
         url = f"tcp://{table.get_string('tcp').strip().removeprefix('tcp://')}"
         payload_key, other_key = "send", "post"
@@ -261,7 +265,7 @@ def _parse_environment(table: Table) -> dict[str, str]:
 def _parse_files(table: Table) -> dict[str, str]:
     for path, content in table.values.items():
         if isinstance(content, dict):
-            raise table.error(path, 'put a file name that contains a dot in quotes, as in file."app.conf"')
+            raise table.error(path, 'quote file names that contain a dot, as in file."app.conf"')
         parts = path.split("/")
         if {"", ".", ".."} & set(parts) or not path.isprintable() or len(path.encode()) > _PATH_BYTES_MAX:
             raise table.error("", f"invalid path {quote(path)}; use a path inside the data directory, such as app.conf")
@@ -310,13 +314,13 @@ def _check_expanded(table: Table, server: Server) -> None:
         _compile_pattern(table, f"{key}.expect", probe.expect)
         _compile_pattern(table, f"{key}.leader", probe.leader)
         if probe.term and not _compile_pattern(table, f"{key}.term", probe.term).groups:
-            raise table.error(f"{key}.term", r"put the term's digits in a group, as in 'term:(\d+)'")
+            raise table.error(f"{key}.term", r"capture the term number in a group, as in 'term:(\d+)'")
 
 
 def _check_loopback(table: Table, key: str, address: str) -> None:
     found = _LOOPBACK_ADDRESS.fullmatch(address)
     if found is None or not 0 < int(found[1]) <= _PORT_MAX:
-        raise table.error(key, f"the address must be {LOOPBACK} and a port, as in {LOOPBACK}:{{client}}")
+        raise table.error(key, f"the address must use {LOOPBACK} and include a port, as in {LOOPBACK}:{{client}}")
 
 
 def _compile_pattern(table: Table, key: str, pattern: str) -> re.Pattern[str]:

@@ -113,15 +113,15 @@ class _Expander:
         port = name.removesuffix(".proxy")
         group, _, rest = name.partition(".")
         if key.startswith("each.") and "each" in name.split("."):
-            return f"an each template cannot contain {{{name}}}"
+            return f"an `each` template cannot contain {{{name}}}"
         if port in values and ("." in port or port in server.ports):
-            return f"{unknown}; add {port.rpartition('.')[2]!r} to that server's proxied list"
+            return f"{unknown}; add {port.rpartition('.')[2]!r} to that server's `proxied` list"
         if f"{group}1.{rest}" in values:
             return f"{unknown}; {group} has several instances, so name one, as in {{{group}1.{rest}}}"
         close = difflib.get_close_matches(name.lower(), values, n=1, cutoff=0.7)
         if close:
             return f"{unknown}; did you mean {{{close[0]}}}?"
-        return f"{unknown}; declare it in ports, or write {{{{{name}}}}} for literal braces"
+        return f"{unknown}; declare the port in `ports`, or write {{{{{name}}}}} for literal braces"
 
     def _error(self, server: Server, key: str, reason: str) -> ServerFileError:
         return ServerFileError(self._file.path, f"server.{server.group}.{key}", reason)

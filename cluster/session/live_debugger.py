@@ -49,7 +49,7 @@ _NEEDS_RUNNING_CLUSTER = (model.Put, model.Get, model.Transfer, model.Rumour, *m
 _FREEZE_COMMANDS = (model.Freeze, model.Thaw, model.RunTo)
 CANNOT_GO_BACK_TEXT: Final = "cannot step back or branch in a live cluster; use 'why' to examine earlier steps"
 CANNOT_DELAY_TEXT: Final = (
-    "a live cluster can drop a single message but not delay it; 'latency n1 n2 100ms' delays a whole link"
+    "cannot delay a single message in a live cluster; drop it, or delay the whole link with 'latency n1 n2 100ms'"
 )
 
 

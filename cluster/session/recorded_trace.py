@@ -28,7 +28,7 @@ def load_recorded_run(recording: Recording) -> RecordedRun:
     _reject_servers(opened, name)
     if opened.kind == OWN:
         raise UsageError(
-            f"{name} is a run of your own nodes; to view its messages: faultline replay {quote_path(name)}"
+            f"{name} was recorded by `faultline own`; to view its messages: faultline replay {quote_path(name)}"
         )
     if not recording.has_trace:
         raise UsageError(
@@ -78,5 +78,6 @@ def _check_node_name(node: str, path: str) -> None:
 def _reject_servers(opened: LabOpened, path: str) -> None:
     if opened.servers:
         raise UsageError(
-            f"{path} is a run of servers, which has no messages; to view it: faultline replay {quote_path(path)}"
+            f"{path} was recorded with a server file and contains no messages; to view it: faultline replay "
+            f"{quote_path(path)}"
         )

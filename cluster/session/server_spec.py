@@ -96,7 +96,7 @@ def _select_workload(file: ServerFile, workload: str | None) -> ServerFile:
     if workload not in WORKLOADS:
         raise UsageError(f"unknown workload {workload[:40]!r}{did_you_mean(workload[:40], WORKLOADS)}")
     if not has_clients:
-        raise UsageError(f"{file.path}: the {workload} workload needs a server with a client key")
+        raise UsageError(f"{file.path}: the {workload} workload needs a server that has a `client` setting")
     check_workload(file, workload)
     return replace(file, workload=workload)
 

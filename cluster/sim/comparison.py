@@ -49,7 +49,7 @@ def compare_branches(base: Branch, other: Branch) -> Comparison:
     lines.append("final state")
     lines += [f"  {run.name}  {end}" for run, end in zip(both, ends, strict=True)]
     lines.append(
-        "Note: both branches use the same random sequence, so latencies also differ after the first difference."
+        "Note: the branches share one random number sequence, so once they diverge, message latencies also differ."
     )
     return Comparison(divergence, lines)
 

@@ -24,7 +24,7 @@ from scenarios.drill.score import PART_NAMES, Reason
 
 WEAK_PERCENT = 70  # a part or family whose average is below this share of its points is a weak area
 DEDUCTIONS_LISTED_MAX = 3
-TEAM_RESULT = "several people responded together"
+TEAM_RESULT = "the score belongs to a team"
 
 
 class DeductionCount(msgspec.Struct, frozen=True):

@@ -123,7 +123,7 @@ def describe_release(log: DrillLog, release: ReleaseEvent) -> str:
     if release.is_unrelated:
         return f"{name_releases(log, release)} (did not cause the incident)"
     if release.is_secondary:
-        return f"{name_releases(log, release)} (shipped with the trigger; not rolled back by the minimal fix)"
+        return f"{name_releases(log, release)} (shipped with the faulty release; the minimal fix does not revert it)"
     return f"{name_releases(log, release)}{' (started the incident)' if release.is_trigger else ''}"
 
 
@@ -308,11 +308,11 @@ def assess_change(drill: SavedDrill, record: ActionRecord) -> str:
         return "unfinished"
     rating, served_note = rate_setting(drill.effects, record.action.argument)
     if rating is Rating.WORSENS and was_clean_with(drill.log, record.action.argument):
-        assessed.append(f"no impact with this drill's other settings, but alone in a reference run: {rating.text}")
+        assessed.append(f"no impact with this drill's other settings; when tested alone: {rating.text}")
     elif rating is Rating.PART_OF_FIX:
         assessed.append(rating.text)
     elif rating is not None:
-        assessed.append(f"alone in a reference run: {rating.text}{f' ({served_note})' if served_note else ''}")
+        assessed.append(f"when tested alone: {rating.text}{f' ({served_note})' if served_note else ''}")
     return "; ".join(assessed)
 
 
@@ -380,7 +380,7 @@ def _describe_part(part: str, drill: SavedDrill, spec: DrillSpec) -> str:
     if part == EVIDENCE_PART:
         if score.pins:
             return f"relevant pins: {sum(pin.relevant for pin in score.pins)} of {len(score.pins)}"
-        return "relevant log pinned" if score.parts[part] else "no relevant log pinned"
+        return "relevant log pinned" if score.parts[part] else "no relevant log line pinned"
     if not log.alerts:
         return "no alert fired"
     if part == ACK_PART:
@@ -405,10 +405,10 @@ def describe_impact(log: DrillLog, score: Score, drill: DrillSpec) -> str:
     """Describe the customer impact, and how much of it came in the batches that the rules count."""
     if not log.valid_affected:
         began = any(batch.affected for batch in log.batches)
-        return "no request batch produced a valid result during the incident" if began else "none recorded"
+        return "no request batch could be scored during the incident" if began else "none recorded"
     impacted = impacted_batches(log)
     meter = ImpactMeter.for_drill(log, drill)
-    text = meter.describe(impacted) if impacted else "none in the batches with a valid result"
+    text = meter.describe(impacted) if impacted else "none in the scored batches"
     if impacted and log.alerts and (score.recovered or log.rules == 1):  # rules 2 also count ongoing impact
         ack_target_s, recovery_target_s = _targets(log, drill)
         target = f"{ack_target_s if log.rules == 1 else recovery_target_s:.0f} s after the page"

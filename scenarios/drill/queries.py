@@ -29,7 +29,7 @@ Investigate (ps and log use the last completed batch of requests):
   service                 show the components and their dependencies
   alerts                  list the alerts with their current values
   metrics [TEXT]          compare metrics and event counts with the baseline
-  ps                      list processes and the max time between log lines
+  ps                      list processes and their longest gaps in logging
   log PROCESS [TEXT]      show the log of a process
   find TEXT               search all batches, for example for an order ID
   changes                 list changes made by you or by a release

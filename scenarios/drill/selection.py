@@ -72,8 +72,8 @@ def find_seed(slug: str, specs: Sequence[IncidentSpec], first_seed: int) -> int:
     """
     if slug not in SEEDED_SLUGS:
         raise UsageError(
-            f"cannot invite a trainee to {slug}: an invitation can select only a built-in incident; "
-            "let the trainee start the drill, then use --join instructor without an incident"
+            f"cannot invite a trainee to {slug}: an instructor can preselect only a built-in incident; have the "
+            "trainee start the drill, then use --join instructor without an incident"
         )
     seeded = seeded_specs(specs)
     return next(

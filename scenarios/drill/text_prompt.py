@@ -24,7 +24,7 @@ from scenarios.spec.model import IncidentSpec
 
 # Action -> (the next action to suggest, the suggestion's text). An action that was already taken is not suggested.
 _NEXT_STEPS: dict[str, tuple[Verb, str]] = {
-    Verb.ACKNOWLEDGE: (Verb.SEVERITY, "Next, set the severity: `severity` lists the levels."),
+    Verb.ACKNOWLEDGE: (Verb.SEVERITY, "Next, set the severity. Type `severity` to list the levels."),
     Verb.SEVERITY: (Verb.UPDATE, "Next, post a status update with `update TEXT`, and repeat it every few minutes."),
     Verb.UPDATE: (Verb.PIN, "Investigate with `metrics` and `find`, and `pin` the lines that show the cause."),
     Verb.RESOLVE: (Verb.NOTE, "Before the debrief, type `note TEXT` to summarize the root cause and your evidence."),

@@ -30,7 +30,11 @@ def incident_directory(text: str) -> Path:
     directory = Path(os.path.realpath(path))
     if not os.path.isfile(directory / SPEC_FILE):
         inside = ", ".join(map(display_path, find_incidents(directory)[:3]))
-        hint = f"name one of the incidents in it, such as {inside}" if inside else "see `faultline new --help`"
+        hint = (
+            f"specify one of the incidents that it contains, such as {inside}"
+            if inside
+            else "see `faultline new --help`"
+        )
         raise UsageError(f"{text}: not an incident directory: it has no {SPEC_FILE} ({hint})")
     return directory
 

@@ -91,8 +91,8 @@ def check_servers_can_freeze(spec: IncidentSpec, settings: Mapping[str, str], ur
     for name, backend in needed_backends(spec.backends, settings).items():
         if name in urls and substitute_program(backend, urls[name]) in ("", "etcd"):
             raise UsageError(
-                f"--backend {name}: a manual run must be able to pause its servers and cannot pause this backend; "
-                "omit --backend"
+                f"--backend {name}: a manual run needs to pause its servers, but this backend cannot be paused; omit "
+                "--backend"
             )
 
 

@@ -330,4 +330,4 @@ def _detail_errors(detail: DetailQuestion, baseline_variant: str, processes: tup
     if detail.rule and (detail.source or detail.answer != "subject"):
         yield 'drill.detail.rule: applies only to answer = "subject"; remove this key'
     if detail.answer == "release" and baseline_variant == "broken":
-        yield 'drill.detail.answer: "release" requires an incident that a release starts; set baseline = "fixed"'
+        yield 'drill.detail.answer: "release" requires an incident triggered by a release; set baseline = "fixed"'

@@ -28,6 +28,6 @@ METAMORPHIC = (
         name="shorter timeout with idempotency keys",
         overrides={"timeout_ms": "250", "idempotency_keys": "on"},
         expect="PASS",
-        why="retries are safe, however many there are",
+        why="idempotency keys make any number of retries safe",
     ),
 )

@@ -179,7 +179,8 @@ def _verify_unlocked(run_dir: Path, slug: str) -> Outcome:
         incident = load_incident(original.slug)
     except UnknownIncident:
         raise UsageError(
-            f"{run_dir} is a run of the unknown incident {original.slug!r}: name its directory with --incident DIR"
+            f"{run_dir} is a run of the unknown incident {original.slug!r}: pass the incident's directory with "
+            "--incident DIR"
         ) from None
     recomputed = compute_verdict(incident, run_dir, original.duration_s, original.error, original.unexpected_exits)
     if recomputed.verdict != "ERROR" and (recomputed.verdict, recomputed.violations.count) != (

@@ -53,7 +53,7 @@ SECTIONS = {
     "Live cluster": {
         "live": "Start a cluster and its dashboard (the default command).",
         "own": "Test your own distributed system, written in any language.",
-        "examples": "List the example nodes for own, or copy them for editing.",
+        "examples": "List or copy the example nodes for `faultline own`.",
         "attach": "Attach to a running lab.",
         "recover": "Rebuild a cluster from one surviving node's data.",
     },

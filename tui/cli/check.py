@@ -134,7 +134,8 @@ Exit codes (with several histories, the order of precedence is 1, 2, 3):
     type=click.IntRange(1, 100_000_000),
     default=STEPS_MAX,
     show_default=True,
-    help="Maximum search steps (each uses 300 bytes of memory). If the limit is reached, the verdict is unknown.",
+    help="Maximum number of search steps (each uses 300 bytes of memory). If the limit is reached, the verdict is "
+    "unknown.",
 )
 @click.option(
     "--initial",

@@ -92,7 +92,7 @@ HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
     "for_us",
     type=Duration(),
     default=10 * SECOND,
-    help="With --live: time limit of `to` and `continue`.  [default: 10s]",
+    help="With --live, the time limit for the `to` and `continue` commands.  [default: 10s]",
 )
 @click.option("-n", "--nodes", default=5, show_default=True, help="Number of nodes; at most five are voters.")
 @click.option(
@@ -157,7 +157,7 @@ def command(
     as_json: bool,
     share: ShareSettings | None,
 ) -> int:
-    """Step through a run, ask why an event happened, and try alternatives.
+    """Step through a run, trace causes, and branch from any step.
 
     Opens a simulator seed, a repro or a recording. With --live, it starts a real cluster and stops it at breakpoints.
     """
@@ -177,7 +177,10 @@ def command(
             as_json=as_json,
         )
     if not target:
-        raise UsageError("nothing to debug: give a seed such as 4, a repro, a recording, or --live for a real cluster")
+        raise UsageError(
+            "nothing to debug: pass a seed (such as 4), a repro file or a recording, or use --live to debug a real "
+            "cluster"
+        )
     from cluster.session.recording import Recording
     from cluster.sim.debugger import Debugger
     from tui.cli.sim import parse_fault_kinds
@@ -207,7 +210,7 @@ def command(
         source = f"seed {target}"
         warning = ""
     else:
-        _reject_options(ctx, "cannot be used with a repro, which contains its own settings", allowed=("rerun",))
+        _reject_options(ctx, "cannot be used with a repro file, which contains its own settings", allowed=("rerun",))
         source = target
         debugger, warning = _open_repro(target, rerun=rerun)
     debugger.formats["svg"] = render_svg

@@ -56,18 +56,18 @@ NAME_CHARS_MAX = 60
 _GREETING = "You are on call. While you wait for a page, type `service` for an overview and `metrics` for the baseline."
 _LEVEL_HELP = "Difficulty. Level 1 allows more time and lists fewer possible root causes."
 _JOIN_HELP = (
-    "Join a drill that is running in another terminal. `--join instructor SLUG` waits for a trainee and hides the "
-    "incident's name from the trainee. `--join` without a role joins a waiting instructor, or resumes a drill that "
-    "was disconnected in the last ten minutes (for a pack, put its path first: `drill PATH --join`)."
+    "Join a drill that is running in another terminal. `--join instructor SLUG` waits for a trainee, who is not "
+    "shown the incident's name. Without a role, `--join` joins a waiting instructor, or resumes a drill that was "
+    "disconnected in the last ten minutes. To resume a drill of your own incident, use `drill PATH --join`."
 )
 _OUT_HELP = (
-    "Also write the result to FILE as JSON, for `faultline drills FILE`. Earlier content of FILE is kept under a "
-    "numbered name."
+    "Also write the result to FILE as JSON, for `faultline drills FILE`. If FILE exists, its content is kept in a "
+    "numbered backup file."
 )
-_SHARE_HELP = "Run a team drill in browsers: print a link for each responder, for an instructor and for observers."
+_SHARE_HELP = "Run a team drill in web browsers. Prints links for the responders, an instructor and observers."
 _RESPONDERS_HELP = (
-    "With --share, the names of up to eight responders, separated by commas. The first is the incident commander.  "
-    "[default: Commander,Responder]"
+    "Comma-separated names of up to eight responders for --share. The first is the incident commander.  [default: "
+    "Commander,Responder]"
 )
 
 EPILOG = """\
@@ -328,13 +328,16 @@ def _resumed_slug(checkpoint: ClaimedCheckpoint, named: str) -> str:
 
     slug = checkpoint.log.plan.slug
     if named not in ("", slug):
-        raise UsageError(f"the disconnected drill is not {named}; resume it with `faultline drill --join`")
+        raise UsageError(
+            f"the disconnected drill uses a different incident than {named}; to resume that drill, run `faultline "
+            "drill --join`"
+        )
     try:
         find_entry(slug)
     except UsageError:
         raise UsageError(
-            f"cannot resume: {slug} is not a built-in or configured incident; "
-            "name its directory with `faultline drill PATH --join`"
+            f"cannot resume: {slug} is not a built-in or configured incident; pass its directory, as in `faultline "
+            "drill PATH --join`"
         ) from None
     return slug
 

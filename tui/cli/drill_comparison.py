@@ -25,7 +25,7 @@ from tui.cli.wrapping import columns, wrap_words
 
 CsvRow = dict[str, str | float | None]
 
-_LEGEND = "TTA, TTM: time to acknowledge and to mitigate, from the page."
+_LEGEND = "TTA: time from page to acknowledgment. TTM: time from page to mitigation."
 _SHORT_PART_NAMES = {"recovery": "recov", "diagnosis": "diag", "evidence": "evid", "communication": "comms"}
 _CSV_COLUMNS = (
     "row",
@@ -72,10 +72,13 @@ def format_comparison(result_set: ResultSet) -> str:
 def list_notes(result_set: ResultSet) -> Iterator[str]:
     """Yield what a reader must know to interpret the averages."""
     if len({result.drill.log.rules for result in result_set.results}) > 1:
-        yield "Each version of the scoring rules has its own averages, because their scores are not comparable."
+        yield (
+            "Averages are computed separately for each scoring rules version, because scores are not comparable "
+            "across versions."
+        )
     excluded = Counter(filter(None, (exclusion_reason(result.drill) for result in result_set.results)))
     for reason, count in excluded.items():
-        yield f"* Not comparable, and left out of averages ({format_count(count, 'drill')}): {reason}."
+        yield f"* Not comparable and excluded from averages ({format_count(count, 'drill')}): {reason}."
     if result_set.duplicates:
         files = ", ".join(dict.fromkeys(result_set.duplicates))
         yield f"Ignored {format_count(len(result_set.duplicates), 'duplicate')} in {files}: each drill is counted once."
@@ -155,7 +158,9 @@ def _average_lines(comparison: Comparison) -> Iterator[str]:
     ]
     yield from _table(("", "drills", "score", *parts, "TTA", "TTM"), rows)
     if not comparison.same_drills:
-        yield from _wrap("People ran different incidents, seeds or levels, so the ranking is approximate.", "  ", "  ")
+        yield from _wrap(
+            "The participants ran different incidents, seeds or levels, so the ranking is approximate.", "  ", "  "
+        )
 
 
 def _weak_area_lines(comparison: Comparison) -> Iterator[str]:

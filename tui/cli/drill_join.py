@@ -68,7 +68,7 @@ def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
     """
     if pack_directory(slug) is not None:  # no seed selects it
         raise UsageError(
-            f"an invitation can name only a built-in incident: have the trainee run `faultline drill "
+            "an instructor can preselect only a built-in incident: have the trainee run `faultline drill "
             f"{command_argument(slug)}`, then use `faultline drill --join instructor`"
         )
     load_incident(slug)

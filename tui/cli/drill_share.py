@@ -41,8 +41,8 @@ INSTRUCTOR_NAME: Final = "Instructor"
 LINGER_S: Final = 300.0
 HOST_HELP: Final = """\
 Commands:
-  start         start the drill (so can the commander and the instructor)
-  who           list who is connected
+  start         start the drill (the commander or instructor can also start it)
+  who           list the connected participants
   links         print the links again
   add NAME      add a responder
   revoke NAME   disconnect a participant and disable the link
@@ -70,7 +70,7 @@ def build_team(responders: tuple[str, ...]) -> Team:
 
 def _reject_reserved_name(name: str) -> None:
     if name.strip().casefold() in (INSTRUCTOR_NAME.casefold(), OBSERVER.name, OBSERVERS_LABEL):
-        raise UsageError(f"{name.strip()!r} is the name of another link; choose a different name")
+        raise UsageError(f"{name.strip()!r} is a reserved name; choose a different name")
 
 
 class HostPrompt:
@@ -93,7 +93,7 @@ class HostPrompt:
         shared.listeners.append(self._on_change)
 
     def introduce(self) -> None:
-        self._write("Send each person their own link. Anyone who has a link can act in its role.\n")
+        self._write("Send each person their own link. Anyone who has a link can join in that role.\n")
         self._print_links()
         self._write(f"\n{HOST_HELP}\n")
 
@@ -131,7 +131,7 @@ class HostPrompt:
         """Stop the server. While the drill is running, only the second request in a row does."""
         if self._shared.has_started and self._shared.view.in_progress and not self._is_quit_pending:
             self._is_quit_pending = True
-            self._write("The drill is still running and would not be scored. Repeat this to end it for everyone.")
+            self._write("The drill is still running. Quit again to end it for everyone without a score.")
         else:
             self.stopped.set()
 
@@ -242,7 +242,7 @@ async def _host(options: DrillOptions, team: Team, settings: ShareSettings) -> b
 
     def report_error(error: Exception) -> None:
         errors.append(error)
-        _write(f"faultline: internal error ({type(error).__name__}); the details follow when sharing stops")
+        _write(f"faultline: internal error ({type(error).__name__}); details will be printed when sharing stops")
 
     sys.setswitchinterval(SWITCH_INTERVAL_S)  # a search in a thread must not delay the other consoles
     collect_when_idle(loop, lambda: None)

@@ -36,7 +36,12 @@ UNNAMED = "me"  # stands for the trainee in the user's own drills that have no n
 )
 @click.option("--postmortem", is_flag=True, help="Print the post-mortem of the latest drill, in Markdown.")
 @click.option("--timeline", is_flag=True, help="Print the full timeline of the latest drill, in Markdown.")
-@click.option("--csv", "as_csv", is_flag=True, help="Print the comparison as CSV: a row per drill, person and team.")
+@click.option(
+    "--csv",
+    "as_csv",
+    is_flag=True,
+    help="Print the comparison as CSV, with rows for each drill, each person and the team.",
+)
 @JSON_OPTION
 def command(
     files: tuple[str, ...], due: bool, rescore: bool, postmortem: bool, timeline: bool, as_csv: bool, as_json: bool
@@ -44,8 +49,8 @@ def command(
     """List past drills and their scores, or compare people's results.
 
     Without FILE, list your own drills and when each incident is next due for practice. With FILEs, compare scores and
-    response times, and show the weak areas of each person and of the team. Each FILE was written by `drill --out`,
-    `drill --json` or `drills --json`, or is a directory of such files.
+    response times, and show the weak areas of each person and of the team. Each FILE is the output of `drill --out`,
+    `drill --json` or `drills --json`, or a directory of such files.
     """
     from scenarios.drill.comparison import compare
     from scenarios.drill.results import read_results
@@ -103,7 +108,7 @@ def _print_document(drills: Sequence[SavedDrill], *, timeline: bool) -> None:
 
     if not drills:
         document = "timeline" if timeline else "post-mortem"
-        raise UsageError(f"no saved drill to write a {document} for; start one with `faultline drill`")
+        raise UsageError(f"cannot write a {document}: there are no saved drills; start one with `faultline drill`")
     newest = max(drills, key=lambda drill: drill.at_s)
     render = render_timeline if timeline else render_postmortem
     print(render(with_effects(newest), spec_for_reports(newest)), end="")

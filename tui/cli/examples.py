@@ -64,7 +64,7 @@ def command(directory: str | None, as_json: bool) -> int:
 def _print_list(as_json: bool) -> None:
     width = max(len(example.name) for example in EXAMPLES)
     lines = [f"{example.name:<{width}}  {example.description}" for example in EXAMPLES]
-    lines += ["", "To copy them and print the command that runs each: faultline examples DIR"]
+    lines += ["", "To copy the examples and see how to run them: faultline examples DIR"]
     document = {"examples": [{"name": example.name, "description": example.description} for example in EXAMPLES]}
     print_result(document, lambda: "\n".join(lines), as_json=as_json)
 

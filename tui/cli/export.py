@@ -23,12 +23,14 @@ from cluster.text.escaping import escape_controls
     type=click.Choice(["jsonl", "history", "stdin"], case_sensitive=False),
     default="jsonl",
     show_default=True,
-    help="jsonl: all events. history: client operations, "
-    "for `faultline check`. stdin: the input of one of your own nodes.",
+    help="What to export: all events (jsonl), client operations for `faultline check` (history), or the standard "
+    "input of a `faultline own` node (stdin).",
 )
-@click.option("--node", default="", metavar="ID", help="The node for --to stdin.")
+@click.option("--node", default="", metavar="ID", help="With --to stdin, the node whose input is exported.")
 @click.option(
-    "--start", type=click.IntRange(1), help="Which of the node's processes, if it was restarted.  [default: 1]"
+    "--start",
+    type=click.IntRange(1),
+    help="If the node was restarted, export the input of its Nth process.  [default: 1]",
 )
 def command(file: str, kind: str, node: str, start: int | None) -> int:
     """Export a recording to standard output as JSON Lines."""
@@ -65,11 +67,13 @@ def _export_stdin(file: str, node: str, start: int) -> int:
     with closing(Recording(file)) as recording:
         lab = recording.event(0) if recording.count else None
         if not isinstance(lab, LabOpened) or lab.kind != OWN:
-            raise UsageError(f"--to stdin needs a recording of `faultline own`, and {file} is not one")
+            raise UsageError(f"--to stdin: {file} was not recorded by `faultline own`")
         if lab.servers:
-            raise UsageError(f"--to stdin needs a recording of message nodes, and {file} is one of servers")
+            raise UsageError(
+                f"--to stdin: {file} was recorded with a server file, and servers receive no messages on stdin"
+            )
         if node not in lab.nodes:
-            raise UsageError(f"--to stdin needs --node with one of {', '.join(lab.nodes)}")
+            raise UsageError(f"--to stdin requires --node (choose from {', '.join(lab.nodes)})")
         starts = 0
         for event in recording.events(0, recording.count):
             if isinstance(event, StdinWritten) and event.node == node:
@@ -78,9 +82,13 @@ def _export_stdin(file: str, node: str, start: int) -> int:
                     _write_input(event.data)
     sys.stdout.buffer.flush()
     if start > starts:
-        raise UsageError(f"--start {start}: the recording has input for {starts} of {node}'s processes")
+        raise UsageError(f"--start {start} is out of range (recorded processes of {node}: {starts})")
     if start < starts:
-        print(f"faultline: this is process {start} of {starts} of {node}; select another with --start", file=sys.stderr)
+        print(
+            f"faultline: {node} was restarted; this is the input of process {start} of {starts} (use --start to "
+            "select another)",
+            file=sys.stderr,
+        )
     if recording.damage_warning:
         print(f"faultline: {recording.damage_warning}", file=sys.stderr)
     return 0

@@ -53,7 +53,7 @@ def command(
     """Test an incident's mitigations one at a time.
 
     This command runs the broken variant, then one run per setting change, then the fixed variant, all with the same
-    seed. For some incidents, it also runs all value combinations of two related settings.
+    seed. For some incidents, it also runs every combination of values for two related settings.
     """
     from scenarios.catalog import load_incident
     from scenarios.drill.log import SERVED_MIN

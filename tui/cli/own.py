@@ -46,13 +46,13 @@ _HEADLESS_OPTIONS = {
 }
 # The options that a server file cannot use, each with the alternative.
 _MESSAGE_NODE_OPTIONS = {
-    "node_count": "set count in the file",
-    "node_names": "set count in the file",
+    "node_count": "set `count` in the server file",
+    "node_names": "set `count` in the server file",
     "latency": "use the latency command in a script or the dashboard",
     "latency_dist": "use the latency command in a script or the dashboard",
-    "leader": "add a role probe to the file",
-    "log_net_send": "faultline does not decode the traffic of servers",
-    "log_net_recv": "faultline does not decode the traffic of servers",
+    "leader": "add a role probe to the server file",
+    "log_net_send": "faultline does not decode server traffic",
+    "log_net_recv": "faultline does not decode server traffic",
 }
 
 EPILOG = """\b
@@ -90,13 +90,20 @@ class _OwnCommand(click.Command):
 
 @click.command("own", cls=_OwnCommand, epilog=EPILOG)
 @click.argument("program", nargs=-1, type=click.UNPROCESSED, metavar="PROGRAM... [-- ARGS] | FILE.toml")
-@click.option("--bin", "binary", default="", metavar="FILE", help="The program. Other arguments are passed to it.")
+@click.option(
+    "--bin",
+    "binary",
+    default="",
+    metavar="FILE",
+    help="The node program to run. The remaining arguments are passed to it.",
+)
 @click.option(
     "-w",
     "--workload",
     type=click.Choice([*WORKLOADS, "none"], case_sensitive=False),
     metavar="NAME",
-    help=f"One of {', '.join(WORKLOADS)}; for servers, also none.  [default: lin-kv, or as in FILE.toml]",
+    help=f"Workload to run: {', '.join(WORKLOADS)}. A server file also accepts 'none'.  "
+    "[default: lin-kv, or as in FILE.toml]",
 )
 @click.option("-n", "--node-count", type=click.IntRange(1, NODES_MAX), help="Number of nodes.  [default: 5]")
 @click.option("--nodes", "node_names", default="", metavar="N|IDS", help="Number of nodes, or their IDs: n1,n2,n3.")
@@ -109,56 +116,57 @@ class _OwnCommand(click.Command):
     default="2n",
     show_default=True,
     metavar="N",
-    help="Number of clients; 2n is two per node.",
+    help="Number of clients. The suffix n means per node, so 2n is two clients per node.",
 )
 @click.option(
     "--latency",
     type=own_options.Latency(),
     default="0",
-    help="Mean delay between nodes and services. A plain number is in ms.  [default: 0]",
+    help="Mean latency of messages between nodes and services. The default unit is ms.  [default: 0]",
 )
 @click.option(
     "--latency-dist",
     type=click.Choice(["constant", "uniform", "exponential"], case_sensitive=False),
     default="constant",
     show_default=True,
-    help="Distribution of the delay.",
+    help="Latency distribution.",
 )
 @click.option(
     "--topology", type=click.Choice(TOPOLOGIES, case_sensitive=False), help="Broadcast topology.  [default: grid]"
 )
-@click.option("--availability", default="", metavar="total|RATIO", help="Required ratio of successful operations.")
+@click.option("--availability", default="", metavar="total|RATIO", help="Fraction of operations that must succeed.")
 @click.option(
     "--consistency",
     "--consistency-models",
     metavar="MODELS",
-    help="Comma-separated models for transactions.  [default: strict-serializable]",
+    help="Comma-separated consistency models for transactions.  [default: strict-serializable]",
 )
-@click.option("--key-count", type=click.IntRange(1, 500), help="Keys in use at one time.")
+@click.option("--key-count", type=click.IntRange(1, 500), help="Number of keys in use at a time.")
 @click.option("--max-txn-length", type=click.IntRange(1, 100), help="Operations per transaction.  [default: 4]")
 @click.option(
     "--max-writes-per-key",
     type=click.IntRange(1, 1_000_000),
-    help="Writes before a key is retired.  [default: 16; kafka: 128]",
+    help="Number of writes to a key before the workload switches to a new key.  [default: 16; kafka: 128]",
 )
 @click.option(
     "--leader",
     default="",
     metavar="TYPE[.FIELD]",
-    help="The message type that identifies the leader, and its term field.  [default: append_entries.term]",
+    help="Message type that only a leader sends, and the field that holds its term.  [default: append_entries.term]",
 )
 @click.option("--nemesis", default="", metavar="partition,pause,kill", help="Inject faults until a check fails.")
 @click.option(
     "--nemesis-interval",
     type=Duration(),
-    help="Length of each faulty and healed period.  [default: 8s faulty, 3s healed]",
+    help="Duration of each fault, and of the interval between faults.  [default: 8s faults, 3s intervals]",
 )
 @click.option(
     "--init-timeout",
     "--ready-timeout",
     "init_timeout",
     type=Duration(),
-    help="Time for a node to acknowledge init, or for a server to become ready.  [default: 10s; servers: 30s]",
+    help="How long to wait for a node to acknowledge init, or for a server to become ready.  "
+    "[default: 10s; servers: 30s]",
 )
 @click.option("--allow-external", is_flag=True, help="Allow servers to listen on addresses other than loopback.")
 @click.option(
@@ -166,7 +174,8 @@ class _OwnCommand(click.Command):
     "--time-limit",
     "for_us",
     type=Duration(),
-    help="Time until the final reads and checks.  [default: 20s if headless, or until 3s after the script ends]",
+    help="How long to run before the final reads and checks.  "
+    "[default: 20s if headless, or until 3s after the script ends]",
 )
 @click.option(
     "--seed", type=click.IntRange(0, SEED_MAX), help="Seed for the workload, latencies and nemesis.  [default: random]"
@@ -176,7 +185,11 @@ class _OwnCommand(click.Command):
 @click.option("--keep", is_flag=True, help="Keep the lab running after you quit. Reattach with `faultline attach`.")
 @click.option("--headless", is_flag=True, help="Run without the dashboard and print a report.")
 @click.option("--json", "as_json", is_flag=True, help="Print the headless report as JSON.")
-@click.option("--test-count", type=click.IntRange(1, 10_000), help="Repeat a headless run until one does not pass.")
+@click.option(
+    "--test-count",
+    type=click.IntRange(1, 10_000),
+    help="Number of headless runs. Stops at the first run that does not pass.",
+)
 @click.option("--log-stderr", is_flag=True, help="Print the nodes' stderr or the servers' logs (headless).")
 @click.option("--log-net-send", is_flag=True, help="Print each message when it is sent (headless).")
 @click.option("--log-net-recv", is_flag=True, help="Print each message when it is delivered (headless).")
@@ -185,9 +198,9 @@ class _OwnCommand(click.Command):
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
 @share_options()
 def command(**options: Any) -> int:
-    """Test your own distributed system, written in any language, or real servers such as etcd, under faults.
+    """Test your own distributed system (in any language) or real servers such as etcd by injecting faults.
 
-    Without a terminal, or with an option that only a headless run has, the run is headless.
+    The run is headless if there is no terminal, or if you pass a headless-only option.
     """
     spec = _build_spec(options)
     assert spec.own is not None
@@ -251,7 +264,7 @@ def _build_server_spec(options: dict[str, Any]) -> LabSpec:
 
     path, *arguments = options["program"]
     if arguments:
-        raise UsageError(f"unexpected argument {arguments[0][:40]!r} after {path}; set extra_args in the file")
+        raise UsageError(f"unexpected argument {arguments[0][:40]!r} after {path}; set `extra_args` in the server file")
     context = click.get_current_context()
     for option in context.command.params:
         name = option.name or ""

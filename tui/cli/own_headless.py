@@ -167,7 +167,7 @@ class OwnRun:
             for line in event.lines:
                 self._print(line.at_us, f"{self.reporter.view.name_of(line.node)}: {line.text}")
             if event.skipped:
-                self._print(event.at_us, f"({event.skipped} more lines are only in the log files)")
+                self._print(event.at_us, f"({event.skipped} more lines omitted; see the log files)")
         elif isinstance(event, MessagesLogged) and (output.log_send or output.log_receive):
             for record in event.records:
                 text = f"m{record.id} {record.sender} > {record.dest} {record.body}"

@@ -13,7 +13,7 @@ from cluster.text.plaintext import mask_controls
 from tui.cli.script_report import Row, format_rows, script_rows
 from tui.cli.summary import format_fault, format_operations, other_command_row
 
-_SCRIPT_ORIGIN = "; script times count from that point, other times from lab startup"
+_SCRIPT_ORIGIN = "; script times are relative to this time, all others to lab start"
 _WARNINGS_SHOWN_MAX = 10
 _LEADERS_SHOWN_MAX = 12
 

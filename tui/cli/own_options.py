@@ -42,7 +42,7 @@ def parse_availability(text: str) -> float:
     word = text.strip().lower()
     ratio = {"": 0.0, "total": 1.0}.get(word, read_number(word[:40]))
     if ratio is None or (word and not 0 < ratio <= 1):
-        raise UsageError(f"--availability: expected 'total' or a ratio above 0 and up to 1, got {text[:40]!r}")
+        raise UsageError(f"--availability: expected 'total' or a ratio greater than 0 and at most 1, got {text[:40]!r}")
     return ratio
 
 

@@ -24,15 +24,21 @@ _Result = TypeVar("_Result")
 _PEM_FILE: Final = click.Path(exists=True, dir_okay=False, path_type=Path)
 _NETWORK_OPTIONS: Final = (
     click.option(
-        "--share-port", type=click.IntRange(0, 65_535), metavar="PORT", help="Port for --share (default: a free port)."
+        "--share-port",
+        type=click.IntRange(0, 65_535),
+        metavar="PORT",
+        help="Port to listen on with --share (default: a free port).",
     ),
     click.option(
         "--share-bind",
         metavar="ADDRESS",
-        help="IP address for --share (default: 127.0.0.1). Any address other than loopback needs --share-cert.",
+        help="IP address to listen on with --share (default: 127.0.0.1). Any address other than loopback needs "
+        "--share-cert.",
     ),
     click.option("--share-cert", type=_PEM_FILE, help="TLS certificate chain for --share, in PEM format."),
-    click.option("--share-key", type=_PEM_FILE, help="Private key of --share-cert, if it is in a separate file."),
+    click.option(
+        "--share-key", type=_PEM_FILE, help="Private key for --share-cert, if the certificate file does not include it."
+    ),
     click.option("--public-url", metavar="URL", help="Base URL of the links, if browsers connect through a proxy."),
 )
 

@@ -118,7 +118,9 @@ WORTH_COMPILING_S = 240.0
     help="Run this script on every seed. Use '-' to read standard input.",
 )
 @click.option(
-    "--calm", is_flag=True, help="Use a fast, low-jitter network and fast disks instead of random conditions per seed."
+    "--calm",
+    is_flag=True,
+    help="Use a fast, low-jitter network and fast disks. By default, each seed has random conditions.",
 )
 @click.option(
     "--break",

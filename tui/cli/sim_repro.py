@@ -132,7 +132,7 @@ def _report_lines(repro: Repro, path: str, outcome: Outcome | None, search: _Sea
         return
     yield from _finding_lines("stored result", _stored_finding(repro))
     if outcome is None:
-        yield "this run: stopped, because a saved debugger change refers to a step or message that is not in this run"
+        yield "this run: stopped, because a saved debugger command refers to a step or message that does not exist"
     elif replayed.monitor or repro.edited or not repro.monitor:
         yield from _finding_lines("this run", replayed)
     else:

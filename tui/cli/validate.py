@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 def command(path: str, as_json: bool) -> int:
     """Check the spec and modules of the incident in DIR, and report all errors.
 
-    DIR may also contain several incidents, or be the name of a configured one. This command imports the incident's
+    DIR can also be a directory of incidents, or the name of a configured incident. This command imports the incident's
     Python modules.
 
     Exit codes: 0 valid, 2 invalid.

@@ -35,18 +35,20 @@ RUNNING = Metric("faultline_drill_batch_running", "1 while a batch is running, o
 PAUSED = Metric("faultline_drill_paused", "1 while an instructor has paused the drill, otherwise 0.")
 BATCHES = Metric("faultline_drill_batches_total", "Completed batches.", ("result",))
 IMPACT = Metric(
-    "faultline_drill_customer_impact_total", "Customer impact of the scored batches, in the console's unit."
+    "faultline_drill_customer_impact_total", "Customer impact of the scored batches, in the unit shown on the console."
 )
 ALERT_FIRING = Metric("faultline_drill_alert_firing", "1 while an alert is firing, 0 once it has cleared.", ("alert",))
 ACKNOWLEDGED = Metric("faultline_drill_acknowledged", "1 once the page has been acknowledged, otherwise 0.")
 SEVERITY = Metric("faultline_drill_severity", "The declared severity, from 1 (critical) to 3.")
-CHANGES = Metric("faultline_drill_changes_total", "Changes to the service, by responders or releases.", ("source",))
+CHANGES = Metric("faultline_drill_changes_total", "Changes made to the service by responders or releases.", ("source",))
 REQUEST_RATE = Metric("faultline_drill_requests_per_second", "Completed requests per second in the latest batch.")
 ERROR_RATIO = Metric("faultline_drill_error_ratio", "Share of requests that failed in the latest batch.")
 LATENCY_P99 = Metric("faultline_drill_latency_p99_seconds", "p99 request latency in the latest batch.")
 BUSINESS = Metric("faultline_drill_business_metric", "The service's business metric in the latest batch.", ("name",))
-EVENTS = Metric("faultline_drill_events_total", "Events in the logs of each process.", ("process", "event"))
-PROCESS_UP = Metric("faultline_drill_process_up", "1 if the process is running in the latest batch.", _PROCESS)
+EVENTS = Metric("faultline_drill_events_total", "Number of events logged by each process.", ("process", "event"))
+PROCESS_UP = Metric(
+    "faultline_drill_process_up", "1 if the process is running in the latest batch, otherwise 0.", _PROCESS
+)
 LOG_GAP = Metric("faultline_drill_log_gap_seconds", "Longest gap between log lines in the latest batch.", _PROCESS)
 # Lab drills only.
 NODE_DISK = Metric("faultline_drill_disk_latency_seconds", "Median disk latency in the latest batch.", _PROCESS)

@@ -23,30 +23,38 @@ _NODE = ("node",)
 
 FROZEN = Metric("faultline_lab_frozen", "1 while the lab is frozen, otherwise 0.")
 FAULTS = Metric("faultline_lab_faults_total", "Faults injected.")
-ACTIVE_FAULTS = Metric("faultline_lab_active_faults", "Active faults of each kind.", ("kind",))
-LEADER_TERMS = Metric("faultline_lab_leader_terms_total", "Terms in which a leader was elected.")
-CHECK_STATUS = Metric("faultline_check_status", "1 for the current status of each check.", ("check", "status"))
+ACTIVE_FAULTS = Metric("faultline_lab_active_faults", "Number of active faults, by kind.", ("kind",))
+LEADER_TERMS = Metric("faultline_lab_leader_terms_total", "Number of terms in which a leader was elected.")
+CHECK_STATUS = Metric("faultline_check_status", "Status of each check: 1 for the current status.", ("check", "status"))
 REQUESTS = Metric("faultline_client_requests_total", "Completed client operations.", ("outcome",))
 LATENCY_P50 = Metric("faultline_client_latency_p50_seconds", "Median client latency in the last interval.")
 LATENCY_P99 = Metric("faultline_client_latency_p99_seconds", "p99 client latency in the last interval.")
-UNAVAILABLE = Metric("faultline_client_unavailable_seconds_total", "Time in which no client operation succeeded.")
-NODE_STATE = Metric("faultline_node_state", "1 for the current state of each node's process.", ("node", "state"))
-NODE_STARTS = Metric("faultline_node_starts_total", "Starts of the node's process, including the first.", _NODE)
+UNAVAILABLE = Metric(
+    "faultline_client_unavailable_seconds_total", "Total time during which no client operation succeeded."
+)
+NODE_STATE = Metric("faultline_node_state", "State of each node's process: 1 for the current state.", ("node", "state"))
+NODE_STARTS = Metric("faultline_node_starts_total", "Number of times that the node's process has started.", _NODE)
 NODE_LEADER = Metric("faultline_node_leader", "1 if the node acts as a leader, otherwise 0.", _NODE)
-NODE_SENT = Metric("faultline_node_sent_messages_total", "Messages that the node sent.", _NODE)
-NODE_RECEIVED = Metric("faultline_node_received_messages_total", "Messages that the node received.", _NODE)
-NODE_DROPPED = Metric("faultline_node_dropped_messages_total", "Messages of the node that were dropped.", _NODE)
+NODE_SENT = Metric("faultline_node_sent_messages_total", "Messages sent by the node.", _NODE)
+NODE_RECEIVED = Metric("faultline_node_received_messages_total", "Messages received by the node.", _NODE)
+NODE_DROPPED = Metric(
+    "faultline_node_dropped_messages_total", "Number of the node's messages that were dropped.", _NODE
+)
 NODE_CPU = Metric("faultline_node_cpu_usage_ratio", "The node's CPU usage in the last interval; 1 is one core.", _NODE)
 # Built-in nodes only.
 NODE_FSYNC = Metric("faultline_node_fsync_seconds", "The node's recent median fsync latency.", _NODE)
-NODE_SUSPECTED = Metric("faultline_node_suspected_peers", "Peers that the node's failure detector suspects.", _NODE)
+NODE_SUSPECTED = Metric(
+    "faultline_node_suspected_peers", "Number of peers suspected by the node's failure detector.", _NODE
+)
 RAFT_TERM = Metric("faultline_raft_term", "The node's current term.", _NODE)
 RAFT_LAST = Metric("faultline_raft_last_index", "The index of the last entry in the node's log.", _NODE)
 RAFT_COMMIT = Metric("faultline_raft_commit_index", "The node's commit index.", _NODE)
 RAFT_APPLIED = Metric("faultline_raft_applied_index", "The index of the last entry that the node applied.", _NODE)
 # User-supplied nodes only.
 NODE_MEMORY = Metric("faultline_node_memory_bytes", "Memory used by the node and its child processes.", _NODE)
-NODE_PENDING = Metric("faultline_node_pending_requests", "Client requests that the node has not answered.", _NODE)
+NODE_PENDING = Metric(
+    "faultline_node_pending_requests", "Number of client requests awaiting a response from the node.", _NODE
+)
 
 
 def sample_lab(view: ClusterView) -> Iterator[Sample]:

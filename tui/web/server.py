@@ -131,9 +131,9 @@ class _Site:
         if not self._settings.allows_host(host):
             return _respond(421, "unknown host name: start faultline with --public-url to allow it")
         if origin is not None and not self._settings.allows_origin(origin, host):
-            return _respond(403, "foreign origin: behind a proxy, start faultline with --public-url")
+            return _respond(403, "origin not allowed: if you use a proxy, start faultline with --public-url")
         if request.method not in (hdrs.METH_GET, hdrs.METH_HEAD) or request.body_exists:
-            return _respond(405, "only GET and HEAD without a body are supported", {"Allow": "GET, HEAD"})
+            return _respond(405, "only GET and HEAD requests without a body are supported", {"Allow": "GET, HEAD"})
         path = request.path
         if path.startswith(f"{self._prefix}/"):  # a proxy may or may not remove the prefix
             path = path.removeprefix(self._prefix)

@@ -97,7 +97,7 @@ class ShareSettings(NamedTuple):
                 "or keep the default address and use an SSH tunnel"
             )
         if address.is_unspecified and self.public_url is None:
-            raise UsageError(f"--share-bind {self.bind} needs --public-url, to set the host name in the links")
+            raise UsageError(f"--share-bind {self.bind} needs --public-url, which sets the host name in the links")
 
     def base_url(self, port: int) -> BaseUrl:
         """Return the URL of the page, for a server that listens on `port`."""

@@ -196,7 +196,8 @@ def prepare(spec: GroupSpec, trace: Trace) -> EtcdGroup:
     program = shutil.which("etcd")
     if program is None:
         raise EnvironmentFailed(
-            "etcd not found on PATH: install it (etcd-server), pass --backend kv=etcd://HOST:PORT, or omit --backend"
+            "etcd not found on PATH: install the etcd-server package, pass --backend kv=etcd://HOST:PORT, or omit "
+            "--backend"
         )
     return EtcdGroup(spec, trace, program)
 

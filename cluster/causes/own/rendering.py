@@ -60,7 +60,7 @@ def _origin(input: Origin, node: NodeId) -> str:
         case "client":
             return f"client {input.sender} sends the request {message}"
         case "timer":
-            return f"{input.sender} sends {message} without recent input, presumably on a timer"
+            return f"{input.sender} sends {message} without any recent input, probably because a timer fired"
         case "edit":
             return f"an operator edits {message}, which {input.sender} sent"
         case "manual":

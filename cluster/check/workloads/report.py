@@ -35,9 +35,9 @@ _ANOMALY_TEMPLATES = {
     "never-written": "a read of key {key} returned {element}, which no transaction wrote",
     "incompatible-order": "two reads of key {key} have different elements at index {index}: {elements}",
     "reordered-appends": "one transaction appended {missing} and then {element} to key {key}, "
-    "but a read has {element} without {missing} before it",
+    "but a read returned {element} without {missing} before it",
     "G1a": "aborted read: {element}{on_key} was read although its transaction failed",
-    "G1b": "intermediate read: key {key} was read at {element}, but the same writer went on to write {final}",
+    "G1b": "intermediate read: {element} was read from key {key}, but its writer later wrote {final}",
     "lost-update": "two transactions read {value} from key {key}, and both then wrote that key",
     "non-repeatable-read": "one transaction read two values of key {key} without writing it: {values}",
 }
@@ -57,29 +57,29 @@ _REASON_TEXTS = {
     Reason.INDEFINITE_POLL: "an acknowledged message was never polled, but a poll with an unknown result "
     "may have consumed it; end the history by polling every key from the beginning",
     Reason.TOO_MANY_IDS: "the history has too many IDs to compare",
-    Reason.TOO_MANY_SUMS: "the indefinite adds have too many possible sums; use smaller deltas",
+    Reason.TOO_MANY_SUMS: "the adds with unknown outcomes have too many possible sums; use smaller deltas",
     Reason.REPEATED_WRITES: "a value was written to the same key twice, so that key was not checked; use unique values",
-    Reason.UNORDERED_WRITES: "no anomaly was found, but neither was a valid order of the writes; "
+    Reason.UNORDERED_WRITES: "no anomaly was found, but a valid write order could not be determined; "
     "read each key before writing it, so that the history shows the order",
 }
 # Templates for a `Dependency`, by kind and basis.
 _DEPENDENCY_TEMPLATES: dict[tuple[str, Basis | None], str] = {
     ("realtime", None): "{before} completed before {after} began",
     ("process", None): "the same process ran {before} before {after}",
-    ("wr", None): "{after} read {earlier} in key {key}, which {before} wrote",
+    ("wr", None): "{after} read {earlier} from key {key}, which {before} wrote",
     ("ww", Basis.LIST_ORDER): "{before} appended {earlier} to key {key} before {after} appended {later}, "
-    "as {evidence} read them in that order",
+    "because {evidence} read them in that order",
     ("ww", Basis.NOT_IN_LIST): "{before} appended {earlier} to key {key} before {after} appended {later}, "
-    "as {evidence} read {earlier} without {later}",
+    "because {evidence} read {earlier} without {later}",
     ("ww", Basis.READ_THEN_WRITE): "{after} read {before}'s value {earlier} of key {key} and overwrote it with {later}",
     ("rw", Basis.NOT_IN_LIST): "{before} read key {key} without {later}, which {after} appended",
-    ("rw", Basis.INITIAL): "{before} read key {key} as unwritten, and {after} wrote {later} to it",
+    ("rw", Basis.INITIAL): "{before} read the initial value of key {key}, and {after} wrote {later} to it",
     (
         "rw",
         Basis.READ_THEN_WRITE,
-    ): "{before} read {earlier} in key {key}, which {after} read and overwrote with {later}",
-    ("rw", Basis.REALTIME): "{before} read {earlier} in key {key}, which {after} overwrote with {later}, "
-    "as {after} began after {evidence} had completed with {earlier}",
+    ): "{before} read {earlier} from key {key}, which {after} read and overwrote with {later}",
+    ("rw", Basis.REALTIME): "{before} read {earlier} from key {key}, which {after} overwrote with {later}, "
+    "because {after} began after {evidence} had completed with {earlier}",
 }
 
 

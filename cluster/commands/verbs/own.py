@@ -266,7 +266,7 @@ OWN_VERBS = (
     _declare_verb(
         "hold",
         "hold TYPE|* [from T] [to T] [times N] · hold off",
-        "Withhold matching messages while the lab runs.",
+        "Hold matching messages. The lab keeps running.",
         "hold request_vote from n1 times 2",
         read=lambda line: _parse_rule(line, Hold()),
         words=("from", "to", "times", "off", "T"),
@@ -297,13 +297,17 @@ OWN_VERBS = (
     _declare_verb(
         "delay",
         "delay [ID] DURATION",
-        "Deliver a held or delayed message after this time.",
+        "Deliver a held or delayed message after DURATION.",
         "delay m1207 500ms",
         read=_parse_delay,
         aliases=("late",),
     ),
     _declare_verb(
-        "edit", "edit [ID] FIELD=JSON", "Change a body field of a held message.", "edit m1207 term=7", read=_parse_edit
+        "edit",
+        "edit [ID] FIELD=JSON",
+        "Edit a field in the body of a held message.",
+        "edit m1207 term=7",
+        read=_parse_edit,
     ),
     _declare_verb(
         "send", "send T JSON", "Send a message body to a node.", 'send n1 {"type": "read"}', read=_parse_send
@@ -311,7 +315,7 @@ OWN_VERBS = (
     _declare_verb(
         "step",
         "step",
-        "In a frozen lab, deliver the next message and run only its receiver.",
+        "While frozen, deliver the next message and resume only its receiver.",
         "step",
         read=lambda line: line.end_with(Step()),
     ),

@@ -39,7 +39,9 @@ class RwRegister(Workload):
         steps = require_field(response, "txn", list[tuple[str, Any, Any]], "an array of [f, key, value]")
         if len(steps) != len(operation.value) or not all(map(_matches_requested_step, operation.value, steps)):
             expected = quote_value(operation.value)
-            raise InvalidMessage(f"txn_ok must repeat {expected} with the reads filled in, got {quote_value(steps)}")
+            raise InvalidMessage(
+                f"txn_ok must repeat {expected} with the read results filled in, got {quote_value(steps)}"
+            )
         for f, key, value in steps:
             if f == "r" and self.write_function == "append" and not isinstance(value, list | None):
                 raise InvalidMessage(f"the read of key {key} must return an array or null, got {quote_value(value)}")

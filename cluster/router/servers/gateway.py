@@ -88,7 +88,7 @@ class Gateway:
         for node, started_us in list(self._adapter_started_us.items()):
             if self._clock.lab_us - started_us >= init_timeout_us:
                 del self._adapter_started_us[node]
-                text = f"did not acknowledge init within {init_timeout_us / SECOND:g} s; flush stdout"
+                text = f"did not acknowledge init within {init_timeout_us / SECOND:g} s; check that it flushes stdout"
                 self._report_adapter(node, text, Severity.ADAPTER_FATAL)
 
     def close(self) -> None:

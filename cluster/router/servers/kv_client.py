@@ -54,7 +54,7 @@ class KvClient:
             return error_body(ErrorCode.TEMPORARILY_UNAVAILABLE if error.is_definite else ErrorCode.CRASH, str(error))
         except OSError as error:
             if isinstance(error, InvalidResponse):
-                self._warn(f"{request['type']} failed: {error}; check the client key in the server file")
+                self._warn(f"{request['type']} failed: {error}; check the `client` setting in the server file")
             return error_body(ErrorCode.CRASH, str(error))
         finally:
             if is_reusable:
@@ -89,7 +89,7 @@ class KvClient:
             return {"type": "write_ok"}
         if await self._compare_and_set(connection, key, _encode(request["from"]), _encode(request["to"])):
             return {"type": "cas_ok"}
-        return error_body(ErrorCode.PRECONDITION_FAILED, "the key has another value")
+        return error_body(ErrorCode.PRECONDITION_FAILED, "the key does not have the expected value")
 
     async def _read(self, connection: Connection, key: bytes) -> bytes | None:
         raise NotImplementedError

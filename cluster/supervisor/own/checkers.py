@@ -224,7 +224,7 @@ class OwnCheckers(LiveCheckers):
         if self._options.nemesis and not self._has_nemesis_acted and result.status.state == OK:
             notes.append("the run ended before the nemesis injected a fault; use a longer --for")
         if result.status.state == OK and (unpolled := (result.metrics or {}).get("unpolled")):
-            notes.append(f"no poll returned the last {unpolled:.0f} acknowledged messages, so they may be lost")
+            notes.append(f"the last {unpolled:.0f} acknowledged messages were never polled, so they may have been lost")
         if self._partitions and not self._traffic.node_messages:
             notes.append("the nodes sent no messages to each other, so partitions had no effect")
         invoked = self._counts["invoke"]

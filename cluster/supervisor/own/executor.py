@@ -68,7 +68,9 @@ class OwnExecutor(CommandExecutor):
         if workload != "lin-kv":
             raise UsageError(f"'{command.verb}' needs the lin-kv workload, not {workload}: use 'send' instead")
         if isinstance(command, model.Get) and command != model.Get(command.key):
-            raise UsageError(f"read mode '{command.mode}' needs the built-in nodes: use 'get {command.key}'")
+            raise UsageError(
+                f"read mode '{command.mode}' is supported only by the built-in nodes: use 'get {command.key}'"
+            )
         self._check_can_wait()
 
     def _send_to_router(self, command: BaseCommand) -> asyncio.Future[Response]:

@@ -249,8 +249,8 @@ class OwnLab(Lab):
             self._fail(f"the router {status}{cause}")
         elif name in self._daemonized:
             self._fail(
-                f"{self.members.name_of(name)} exited and left background processes, which were killed; "
-                f"run it in the foreground, not as a daemon (see {self.members.log_path(name)})"
+                f"{self.members.name_of(name)} exited and left background processes, which faultline killed; "
+                f"configure it to run in the foreground (see {self.members.log_path(name)})"
             )
         elif self.router.is_open:  # otherwise the node lost its pipes, and the router's exit is reported next
             self._report_exit(exit, status, cause)

@@ -28,7 +28,7 @@ def parse_nodes(count: int | None, names: str) -> tuple[NodeId, ...]:
         nodes = tuple(names.replace(",", " ").split())
     for node in nodes or (names,):
         if node != "n0" and not is_node_id(node):
-            raise UsageError(f"--nodes: invalid node ID {node[:40]!r}; use n and a number, as in n1,n2,n3")
+            raise UsageError(f"--nodes: invalid node ID {node[:40]!r}; use 'n' followed by a number, as in n1,n2,n3")
     if len(set(nodes)) < len(nodes):
         raise UsageError(f"--nodes: {next(node for node in nodes if nodes.count(node) > 1)} is listed twice")
     if count is not None and count != len(nodes):
@@ -67,17 +67,19 @@ def resolve_command(words: list[str]) -> tuple[bytes, ...]:
     if "/" not in name and os.path.isfile(name) and (os.access(name, os.X_OK) or not shutil.which(name)):
         name = f"./{name}"
     if " " in name.strip() and not os.path.exists(name) and not shutil.which(name):
-        raise UsageError(f"program not found: {name!r}; if this includes arguments, pass them as separate words")
+        raise UsageError(
+            f"program not found: {name!r}; pass the program and its arguments separately, not as one quoted string"
+        )
     if "/" not in name:
         if not shutil.which(name):
             raise UsageError(f"program not found: {name} is neither in the current directory nor on PATH")
     elif not os.path.exists(name):
         raise UsageError(f"program not found: {name} does not exist")
     elif os.path.isdir(name):
-        raise UsageError(f"{name} is a directory; pass the program's file")
+        raise UsageError(f"{name} is a directory; pass the path of an executable file")
     elif not os.access(name, os.X_OK):
         raise UsageError(
-            f"{name} is not executable; run chmod +x {shlex.quote(name)}, or put its interpreter before it"
+            f"{name} is not executable; run chmod +x {shlex.quote(name)}, or start the command with an interpreter"
         )
     elif _has_crlf_shebang(name):
         raise UsageError(f"{name} has Windows line endings, which break its #! line; convert it to LF")

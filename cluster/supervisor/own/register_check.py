@@ -128,7 +128,7 @@ def _values_of(operation: Operation) -> tuple[str | None, ...]:
 def _describe_witness(witness: Witness) -> tuple[str, ...]:
     start = _unquote(witness.value_before) if isinstance(witness.value_before, str) else None
     heading = (
-        f"key {_unquote(witness.key)}, starting with {start or 'no value'}; {witness.omitted_count} operations omitted"
+        f"key {_unquote(witness.key)}, initial value: {start or 'none'}; {witness.omitted_count} operations omitted"
     )
     return (heading, *map(_describe_entry, witness.operations))
 

@@ -72,7 +72,10 @@ class ServerCheckers(OwnCheckers):
 
     def _find_ineffective_partition(self) -> str:
         if self._partitions and not self._traffic.node_messages:
-            return "no connection between servers passed through a proxy; make them advertise their {PORT.proxy} ports"
+            return (
+                "no connection between servers passed through a proxy; configure the servers to advertise their "
+                "{PORT.proxy} ports"
+            )
         number = self._find_partition_without_drops()
         return "" if number is None else f"partition #{number} blocked no traffic between servers"
 

@@ -68,4 +68,4 @@ class DurabilityCheck:
 
     def _describe_losses(self, node: NodeId, count: int) -> str:
         times_s = [write.at_us / SECOND for write in self._list_lost() if write.node == node]
-        return f"{self._names[node]} acknowledged {count} between {min(times_s):.1f} and {max(times_s):.1f} s"
+        return f"{self._names[node]} acknowledged {count} of them between {min(times_s):.1f} and {max(times_s):.1f} s"

@@ -10,7 +10,9 @@ from cluster.supervisor.own.executor import OwnExecutor
 from cluster.telemetry.control import SLOT_PREFIX
 from cluster.telemetry.traffic import FINISHED, FINISHING, RUNNING
 
-_NO_WORKLOAD = "the lab has no workload client: add a client key to the server file, or use the server's own client"
+_NO_WORKLOAD = (
+    "the lab has no workload client: add a `client` setting to the server file, or use the server's own client"
+)
 
 
 class ServerExecutor(OwnExecutor):

@@ -55,8 +55,8 @@ METAMORPHIC = (
         overrides={"overlap": "1.67"},
         expect="PASS",
         why=(
-            "the total is correct only by coincidence: the merge loses 40% of the count by dropping sketch data, "
-            "and counting two thirds of the users twice makes up for the loss"
+            "the total is correct only by coincidence: the merge drops 40% of the count, but two thirds of the users "
+            "are counted twice, which offsets the loss"
         ),
     ),
     MetamorphicCase(

@@ -52,8 +52,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=200,
         why=(
-            "sticky sessions route all requests from the user carol to one gateway, which "
-            "admits only 200 of the 1000 that her limit allows"
+            "sticky sessions route all of a user's requests to one gateway, which admits only 200 requests although "
+            "the user's limit is 1000"
         ),
     ),
     MetamorphicCase(
@@ -95,7 +95,7 @@ METAMORPHIC = (
         overrides={"redis_link": "cut", "fail_mode": "open"},
         expect="FAIL",
         min_violations=100,
-        why="gw3 enforces no limit while it cannot reach Redis",
+        why="gateway gw3 enforces no limit while it cannot reach Redis",
     ),
     MetamorphicCase(
         name="Redis unreachable, fail closed",
@@ -103,13 +103,13 @@ METAMORPHIC = (
         overrides={"redis_link": "cut"},
         expect="FAIL",
         min_violations=10,
-        why="the limit is enforced, but gateway gw3 also rejects legitimate requests from the user carol",
+        why="the limit is enforced, but gateway gw3 also rejects requests from a legitimate user",
     ),
     MetamorphicCase(
         name="Redis unreachable, large lease",
         base="canonical",
         overrides={"redis_link": "cut", "limiter": "leased", "lease": "200"},
         expect="PASS",
-        why="gateway gw3 has already reserved enough quota to serve the user carol until Redis is reachable again",
+        why="gateway gw3 has already reserved enough quota to serve the legitimate user until Redis is reachable again",
     ),
 )

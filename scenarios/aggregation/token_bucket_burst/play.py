@@ -42,8 +42,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=500,
         why=(
-            "the user carol stays well below the rate limit, but sends requests in bursts of "
-            "five, and the bucket admits only one request per burst"
+            "a legitimate user stays well below the rate limit but sends bursts of five requests; the bucket admits "
+            "only one request per burst"
         ),
     ),
     MetamorphicCase(

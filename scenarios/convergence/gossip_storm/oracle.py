@@ -125,7 +125,7 @@ def _build_stale_map_violation(sample: MapSample, actual_owners: list[str], over
     return Violation(
         "old_maps",
         tuple(line.where for line in stale[:3]),
-        f"{summary} during second {overdue_second} after the convergence deadline",
+        f"{summary} in second {overdue_second} past the convergence deadline",
         subjects=(),
     )
 

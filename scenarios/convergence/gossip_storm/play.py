@@ -60,7 +60,7 @@ METAMORPHIC = (
         overrides={"interval_ms": "50"},
         expect="FAIL",
         min_violations=2,
-        why="gossip rounds run twice as often, which halves the convergence time, but convergence is still too slow",
+        why="gossiping twice as often halves the convergence time, which is still too long",
     ),
     MetamorphicCase(
         name="push-pull with random entries",

@@ -53,8 +53,8 @@ METAMORPHIC = (
         overrides={"cas": "email"},
         expect="PASS",
         why=(
-            "no update is lost, because the European region reads the American region's phone update before writing; "
-            "a phone update that arrived slightly later would still overwrite the new email address"
+            "no update is lost, but only because the phone update arrives before the email update is written; a "
+            "later phone update would overwrite the new email address"
         ),
     ),
     MetamorphicCase(

@@ -92,8 +92,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=1,
         why=(
-            "deleting a word moves the inserts on both sides of it to the same position, so an editor that "
-            "applies the delete first may put the inserts in the wrong order"
+            "deleting a word moves the inserts on both sides of it to the same position, so an editor that applies "
+            "the deletion first may order the inserts incorrectly"
         ),
     ),
     MetamorphicCase(

@@ -34,7 +34,7 @@ LAB = "lab"  # used in place of an incident slug
 NODES: tuple[NodeId, ...] = ("n1", "n2", "n3", "n4", "n5")
 IDLE_VALUE = "no"  # the permanent value of the settings that represent one-off operations
 INVESTIGATION_HINT = (
-    "Compare the nodes: pauses in logging, replication lag, disk latency, peer RTT and suspected status."
+    "Compare the nodes: gaps in logging, replication lag, disk latency, peer RTT and suspicion by peers."
 )
 # The longest allowed fault duration, which exceeds any drill.
 _FAULT_DURATION = "60min"

@@ -51,7 +51,7 @@ def list_follow_ups(facts: IncidentFacts) -> list[FollowUp]:
         items += _missing_fix(facts, covered | in_effect)
         items += _remediation(facts, items)
     if facts.impacted and not facts.log.alerts and all(item.kind != "detect" for item in items):
-        items.append(FollowUp("detect", "Add an alert for this failure: none fired."))
+        items.append(FollowUp("detect", "Add an alert for this failure, because no alert fired."))
     return sorted(items, key=lambda item: (not item.done, _KINDS.index(item.kind)))
 
 
@@ -144,7 +144,7 @@ def _resolve_item(facts: IncidentFacts, item: ActionItem, in_effect: set[str], c
 def _describe_missing(missing: list[str], changed: list[str]) -> str:
     names = {setting.partition("=")[0] for setting in missing}
     replaced = [setting for setting in changed if setting.partition("=")[0] in names]
-    return f"Still to set: {_join(missing)}{f' in place of {_join(replaced)}' if replaced else ''}."
+    return f"Not yet applied: {_join(missing)}{f' in place of {_join(replaced)}' if replaced else ''}."
 
 
 def _explain_harm(facts: IncidentFacts, setting: str, in_effect: set[str]) -> str:
@@ -187,7 +187,7 @@ def _responder_changes(facts: IncidentFacts, settings: Iterable[str], in_effect:
         elif (warning := _explain_harm(facts, setting, in_effect)) and not was_clean_with(facts.log, setting):
             yield FollowUp("mitigate", f"Decide whether to keep {setting}. {warning}")
         elif assessment is None:
-            yield FollowUp("mitigate", f"Decide whether to keep {setting}: its effect on its own was not measured.")
+            yield FollowUp("mitigate", f"Decide whether to keep {setting}: its effect was not measured in isolation.")
         else:
             yield FollowUp("mitigate", f"Set {setting}. {warning}".strip(), done=True, settings=(setting,))
 
@@ -221,7 +221,9 @@ def _lab_repair(facts: IncidentFacts) -> FollowUp:
     """Return the item for the fault itself. A restart or replacement restores the service, but may leave the fault."""
     fault = as_sentence(facts.log.plan.root_cause)
     if facts.recovery_batches and not facts.is_repaired:
-        return FollowUp("mitigate", f"Confirm that the fault is gone, as no crew repaired it: {fault}")
+        return FollowUp(
+            "mitigate", f"Check whether the fault persists, because it was not repaired during the incident: {fault}"
+        )
     return FollowUp("mitigate", f"Repair the fault: {fault}", facts.is_repaired)
 
 

@@ -169,7 +169,7 @@ def _summarize_outcome(facts: IncidentFacts) -> str:
         if facts.log.valid_affected[-1].clean:
             return "The last batch of requests was clean, but one batch does not confirm a recovery."
         if facts.log.valid_affected[-1] in facts.degraded:
-            return "A measured fix was in place, but the last batch did too little work to confirm a recovery."
+            return "A verified fix was in place, but throughput in the last batch was too low to confirm a recovery."
         return "The service had not recovered when the drill ended."
     if not any(is_change(record) and record.at_s <= facts.mitigated_s for record in facts.log.actions):
         return f"The service recovered without any change by the {facts.responder}."
@@ -205,7 +205,7 @@ def _impact(facts: IncidentFacts) -> Iterator[str]:
             items.append("Method: the total covers only the batches that failed the service's correctness checks")
         if not (facts.meter.is_business_unit or facts.is_lab) and facts.meter.count(impacted):
             unit = facts.spec.drill.impact
-            missing = f" This drill's log has no count of {unit.many}." if unit is not None else ""
+            missing = f" This drill did not record the number of {unit.many}." if unit is not None else ""
             items.append(f"Unit: a violation is one failed correctness check.{missing}")
     else:
         items.append("Total: unknown" if facts.is_impact_unknown else "Total: none measured")
@@ -262,7 +262,7 @@ def _root_cause(facts: IncidentFacts) -> Iterator[str]:
         items.append(f"The {facts.responder} identified this root cause{diagnosed_by}.")
     else:
         reason = explain_wrong_diagnosis(facts.spec, score.diagnosis_id)
-        label = "That cause has a different symptom" if facts.is_lab else "Why it does not fit"
+        label = "That cause has a different symptom" if facts.is_lab else "Why it is ruled out"
         ruled_out = f" {as_sentence(f'{label}: {reason}')}" if reason else ""
         items.append(
             as_sentence(f"The {facts.responder}'s diagnosis{diagnosed_by} was incorrect: {score.diagnosis}") + ruled_out
@@ -293,7 +293,7 @@ def _detection(facts: IncidentFacts) -> Iterator[str]:
     for onset in [batch for batch in facts.log.batches if batch.affected and (batch.invalid or not batch.clean)][:1]:
         delay_s = -facts.offset_s(onset.began_s)
         delay = f"{format_duration(abs(delay_s))} {'after' if delay_s >= 0 else 'before'}"
-        which = "an affected batch with no valid result" if onset.invalid else "the first batch with impact"
+        which = "an affected batch with no valid result" if onset.invalid else "the first batch with customer impact"
         items.append(f"Time to detect: {delay} the start of {which} (batch {onset.number})")
     if others := dict.fromkeys(alert.name for alert in later if alert.name != first.name):
         items.append(f"Further alerts: {', '.join(others)}")

@@ -82,7 +82,7 @@ class IncidentFacts:
 
     def describe_degraded(self, batches: Iterable[BatchResult]) -> str:
         share = min(batch.served for batch in batches)
-        return f"only {share:.0%} of {self.meter.work} with a measured fix in place, probably because of host load"
+        return f"only {share:.0%} of {self.meter.work} despite a verified fix, probably because the host was overloaded"
 
     def first_action(self, verb: Verb) -> ActionRecord | None:
         return next((record for record in self.log.actions if record.action.verb == verb), None)

@@ -124,7 +124,10 @@ def _round_deductions(*deductions: Deduction) -> list[Deduction]:
 
 def _incomparable_reason(log: DrillLog) -> str:
     if log.is_basic_script:
-        return "the script uses no line pin, detail, severity or status update, so those were not scored"
+        return (
+            "evidence lines, diagnosis detail, severity and status updates were not scored, because the script uses "
+            "none of them"
+        )
     return "an instructor injected a fault" if log.has_injected_fault else ""
 
 
@@ -191,13 +194,15 @@ def _recovery_shortfalls(log: DrillLog, times: ResponseTimes) -> Iterator[Deduct
 def _unexplained_fix(log: DrillLog, parts: dict[str, float], pins: Sequence[AssessedPin]) -> Iterator[Deduction]:
     """Yield the penalty for a wrong root cause, or for a right one that neither the detail nor a log line supports."""
     if not _is_root_cause_correct(log):
-        missing = "the right root cause"
+        missing = "the correct root cause"
     elif _is_detail_correct(log) is False and not supports_diagnosis(log, pins):
-        missing = "the right detail or supporting evidence"
+        missing = "the correct detail or supporting evidence"
     else:
         return
     lost = UNEXPLAINED_SHARE * (parts[IMPACT_PART] + parts[RECOVERY_PART])
-    yield Deduction(Reason.UNEXPLAINED_FIX, lost, f"impact and recovery points cut to a third without {missing}")
+    yield Deduction(
+        Reason.UNEXPLAINED_FIX, lost, f"impact and recovery points reduced by two thirds: the diagnosis lacks {missing}"
+    )
 
 
 # ---- diagnosis and evidence
@@ -250,8 +255,8 @@ def _diagnosis_shortfalls(log: DrillLog, points: float, pins: Sequence[AssessedP
         yield _detail_shortfall(log)
     if not supports_diagnosis(log, pins):
         is_buried = any(pin.relevant and (log.is_basic_script or LineId.parse(pin.target)) for pin in pins)
-        flaw = "its evidence is buried among other pins" if is_buried else "no relevant log line is pinned"
-        text = f"right root cause, but {flaw}"
+        flaw = "too many irrelevant log lines are pinned" if is_buried else "no relevant log line is pinned"
+        text = f"correct root cause, but {flaw}"
         yield Deduction(Reason.UNSUPPORTED_DIAGNOSIS, UNSUPPORTED_SHARE * points, text, DIAGNOSIS_PART, index)
 
 
@@ -263,7 +268,10 @@ def _detail_shortfall(log: DrillLog) -> Deduction:
     fitting = next((batch for batch in log.batches if matches_detail(answer, batch.truth.details, question)), None)
     text = f"wrong detail: {answer}"
     if fitting is not None:
-        text = f"detail not accepted: {answer} fits batch {fitting.number}, but no recent pin is from that batch"
+        text = (
+            f"detail not accepted: {answer} applies to batch {fitting.number}, but no line from that batch was "
+            "recently pinned"
+        )
     return Deduction(Reason.WRONG_DETAIL, DETAIL_POINTS, text, DIAGNOSIS_PART, _last_index(log, Verb.DETAIL))
 
 

@@ -67,7 +67,7 @@ METAMORPHIC = (
         overrides={"prevote": "on", "kill_leader": "on"},
         expect="FAIL",
         min_violations=12,
-        why="every pre-vote times out, so no new leader is elected in the remaining 7 s of high latency",
+        why="every pre-vote times out, so no new leader is elected until latency returns to normal 7 s later",
     ),
     MetamorphicCase(
         name="highly variable latency",

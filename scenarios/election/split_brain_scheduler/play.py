@@ -92,8 +92,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=1,
         why=(
-            "the old leader sends an email but does not record it; the new leader resends the email, "
-            "and fencing accepts the duplicate because its token is higher"
+            "the old leader sends an email without recording it, so the new leader sends it again; fencing accepts "
+            "the duplicate because the new token is higher"
         ),
     ),
     MetamorphicCase(
@@ -101,8 +101,8 @@ METAMORPHIC = (
         overrides={"lock": "raft", "fencing": "on", "fence_on_acquire": "on", "stop": "before_record"},
         expect="PASS",
         why=(
-            "the new leader skips the emails that the mailer reports as sent, "
-            "and the mailer rejects older fencing tokens once the new token is registered"
+            "the new leader skips emails that were already sent, and the mailer rejects the old leader's token once "
+            "the new token is registered"
         ),
     ),
 )

@@ -75,8 +75,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=40,
         why=(
-            "writing to two of three replicas and reading from one does not guarantee overlap; half of the reads "
-            "go to the replica that was down during the writes"
+            "with W=2, R=1 and N=3, the read and write sets need not overlap; half of the reads go to the replica "
+            "that was down during the writes"
         ),
     ),
 )

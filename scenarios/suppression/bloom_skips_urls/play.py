@@ -56,7 +56,8 @@ METAMORPHIC = (
         name="exact lookup for every filter match",
         overrides={"exact_fallback": "all_positives"},
         expect="PASS",
-        why="no page is skipped, but every known page now needs an exact lookup, which the filter was meant to avoid",
+        why="no page is skipped, but every known page now needs an exact lookup, which defeats the purpose of the "
+        "filter",
     ),
     MetamorphicCase(
         name="scalable filter with high-value lookups",

@@ -64,8 +64,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=1,
         why=(
-            "the consumer discards the five republished events, but loses its in-memory list of "
-            "processed event IDs when it crashes, so one event is applied twice"
+            "the consumer discards the five republished events, but a crash erases its in-memory list of event IDs, "
+            "so one event is applied twice"
         ),
     ),
     MetamorphicCase(

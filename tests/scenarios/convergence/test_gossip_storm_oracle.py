@@ -96,7 +96,7 @@ def test_each_second_beyond_two_counts(tmp_path: Path) -> None:
     assert (outcome.metrics["converged_s"], outcome.metrics["rounds"]) == (16.5, 165)
     assert (
         outcome.violations.evidence[0].text
-        == "1 of 50 slot maps is stale or missing during second 1 after the convergence deadline"
+        == "1 of 50 slot maps is stale or missing in second 1 past the convergence deadline"
     )
 
 

@@ -118,8 +118,8 @@ def test_effect_of_an_earlier_change_is_not_attributed_to_a_later_one() -> None:
             "..✖✖✓",
             "20 violations; no batch with impact started more than 20 s after the page; no recovery was confirmed",
         ),
-        ("....!!", "no request batch produced a valid result during the incident"),
-        ("..✓✓", "none in the batches with a valid result"),
+        ("....!!", "no request batch could be scored during the incident"),
+        ("..✓✓", "none in the scored batches"),
     ],
 )
 def test_impact_is_split_at_the_target_time(verdicts: str, expected: str) -> None:

@@ -140,7 +140,7 @@ def test_misdiagnosis_is_separate_from_the_root_cause() -> None:
     found = sections(drill)
     why_not = next(item.why_not for item in drill.spec.drill.diagnoses if item.id == "client_retry")
     assert found["Root cause"].strip().startswith(drill.log.plan.root_cause)
-    assert f"incorrect: client_retry. Why it does not fit: {why_not}" in found["Root cause"]
+    assert f"incorrect: client_retry. Why it is ruled out: {why_not}" in found["Root cause"]
     assert dict(rows(found["Response times"]))["Time to the correct diagnosis"] == "not reached"
 
 

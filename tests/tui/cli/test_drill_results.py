@@ -205,7 +205,7 @@ def test_incomparable_scores_are_left_out_of_averages_with_a_note(capsys: Captur
     assert [(item["rules"], item["team"]["drills"]) for item in comparisons] == [(2, 1), (1, 1)]
     text = " ".join(output_of(capsys, *files).split())
     assert text.count("70*") == 2
-    assert all(note in text for note in ("scoring rules has its own", "injected a fault", "was interrupted"))
+    assert all(note in text for note in ("separately for each scoring", "injected a fault", "was interrupted"))
 
 
 def test_csv_has_rows_for_drills_people_and_the_team(capsys: Capture) -> None:

@@ -163,9 +163,7 @@ def test_report_shows_each_change_with_its_isolated_effect() -> None:
     played = log("..✖✖✖✖", (24, "set", "ttl_ms=2000"))
     one = SavedDrill(FORMAT, 0.0, True, played, score_drill(played, card.drill))
     report = " ".join(format_drill_report(one).split())
-    assert (
-        "ttl_ms=2000 [alone in a reference run: no effect]: 10 violations (batch 3) → 10 violations (batch 4)" in report
-    )
+    assert "ttl_ms=2000 [when tested alone: no effect]: 10 violations (batch 3) → 10 violations (batch 4)" in report
     assert "fix fencing=on (minimal fix)" in report
     document = build_drill_json(one)
     assert document["changed"] == [

@@ -383,7 +383,7 @@ class DebuggerController(Controller):
                 r.StateChanged(replace(self._state, voters_only=not shown_nodes.shows_only_voters(view, ui)))
             )
         else:
-            self.show_notice("all nodes are voters: there are none to hide")
+            self.show_notice("nothing to hide: all nodes are voters")
 
     # ---- causes -------------------------------------------------------------------------------------------------
 

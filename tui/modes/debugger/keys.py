@@ -138,7 +138,7 @@ ACTIONS: tuple[Action, ...] = (
         key_label="n N",
         group="debugger",
         label="Next",
-        description="Jump to the next (n) or previous (N) match. Without a search, jump to a leader change or fault.",
+        description="Jump to the next (n) or previous (N) match. With no search, jump to a leader change or fault.",
         keywords="go to the next election or fault",
     ),
     Action(

@@ -18,7 +18,7 @@ from tui.state import Prompt, hints
 RESOLVE_SUMMARY_HINT = "Optional: state the root cause. Press enter to resolve or esc to go back."
 SUMMARY_HINT = "Summarize the incident in one sentence. Press enter to save or esc to cancel."
 UPDATE_HINT = "State the impact and what you are doing about it. Press enter to post or esc to cancel."
-DETAIL_HINT = "Type the name as shown in LOG or CHANGES. Press enter to save, or esc to answer later."
+DETAIL_HINT = "Type the name shown in LOG or CHANGES. Press enter to save, or esc to answer later."
 
 
 class DialogControls:

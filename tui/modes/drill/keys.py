@@ -85,7 +85,7 @@ ACTIONS = (
         key_label="u",
         group="drill",
         label="Update",
-        description="Post a status update. Only its timing is scored.",
+        description="Post a status update. The timing is scored, but not the text.",
         keywords="post a status update",
     ),
     Action(
@@ -293,7 +293,7 @@ ACTIONS = (
         key_label="t",
         group="drill",
         label="Detail",
-        description="Type the answer to the question that completes the diagnosis (levels 2 and 3).",
+        description="Answer the follow-up question about the diagnosis (levels 2 and 3).",
     ),
     Action(
         name="select-severity",

@@ -119,7 +119,7 @@ class LogControls:
         elif entry is None:
             self._dashboard.show_toast("no log line selected", bad=True)
         elif view.is_superseded(entry) and entry.reference not in view.pins:
-            self._dashboard.show_toast(f"batch {entry.batch} was run again; select a line of the new run", bad=True)
+            self._dashboard.show_toast(f"batch {entry.batch} was rerun; select one of its new log lines", bad=True)
         elif self._is_following_running_batch():  # the line may have arrived after the trainee last read the screen
             self.move(0)
             self._dashboard.show_toast("stopped following the log; check the selected line, then press e to pin it")

@@ -31,7 +31,7 @@ LEGENDS: dict[str, Legend] = {
             Symbol("✗", "bad", "condition not met"),
             Symbol(*CAUSED_BY_FAULT_MARK, "expected effect of the fault"),
             Symbol("".join(dict.fromkeys(SHADES)), "text", "value scale, from low to high"),
-            Symbol(HIGHLIGHT_GLYPH, "accent", "tracked entry, such as one visitor's counters"),
+            Symbol(HIGHLIGHT_GLYPH, "accent", "highlighted item, such as a visitor's counters"),
             Symbol(CHANGED_MARK, "warn", "run with changed settings"),
             Symbol("→", "accent", "value for the next run"),
             Symbol("·", "dim", "no value"),

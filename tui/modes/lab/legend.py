@@ -106,11 +106,11 @@ LEGENDS: dict[str, Legend] = {
     "detector": {
         "Phi chart": [
             Symbol("┏━┓", "detector.akka", "φ of the active detector", "#"),
-            Symbol("┗┃┛", "detector.timeout", "φ of the other detectors, during a long silence", ".-'"),
+            Symbol("┗┃┛", "detector.timeout", "φ of the other detectors, when heartbeats stop", ".-'"),
             Symbol("╍", "text", "φ threshold, or the fixed timeout's deadline"),
             Symbol("•", "text", "heartbeat arrival", "*"),
             Symbol("~", "text", "mean interval between heartbeats"),
-            Symbol("┄", "text", "the detector tolerates the silence"),
+            Symbol("┄", "text", "the detector does not suspect the peer"),
             Symbol("█", "text", "the detector suspects the peer"),
             Symbol("▸", "text", "deciding detector"),
             Symbol("limit", "text", "time without a heartbeat before the peer is suspected"),

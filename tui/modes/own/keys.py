@@ -20,7 +20,7 @@ _SHARED = (
 )
 # Help texts that replace the built-in lab's, by action name.
 _DESCRIPTIONS = {
-    "restart": "Restart the target. It receives init again, and keeps its data directory.",
+    "restart": "Restart the target. The node keeps its data directory and receives a new init message.",
     "freeze": "Freeze all nodes, clients and messages. Press again to resume. "
     "Your program's clock keeps running, so overdue timers fire on resume.",
     "filter": "Filter events, nodes and stderr by text.",

@@ -42,7 +42,7 @@ _LAB_LEGENDS: dict[str, Legend] = {
         "Checker": [
             Symbol("✓", "good", "passed so far", "y"),
             Symbol("✗", "bad", "violated"),
-            Symbol("?", "dim", "not decided, or checked at the end of the run"),
+            Symbol("?", "dim", "inconclusive, or not checked until the run ends"),
         ],
     },
     "faults": fault_legend(),
@@ -50,8 +50,8 @@ _LAB_LEGENDS: dict[str, Legend] = {
 TIMELINE_LEGEND: Legend = {
     "Messages": [
         *(symbol for symbol in LEGENDS["time"]["Messages"] if symbol.glyph != "┄‖"),
-        Symbol("┄‖", "warn", "held message, or one in flight during a freeze"),
-        Symbol("+3", "warn", "more messages wait on the same link: press ← → to select"),
+        Symbol("┄‖", "warn", "message that is held, or in flight while frozen"),
+        Symbol("+3", "warn", "more messages queued on this link (← → to select)"),
     ],
     "Nodes": [*_NODE_SYMBOLS, Symbol(LIFELINE_GLYPHS["leader"], "leader", "lifeline of a leader")],
     "Time bar": TIME_BAR_SYMBOLS,

@@ -174,7 +174,9 @@ async def _measure(home: Path, incident: str, batches: int) -> TeamResults:
     saved, _ = load_all(home / "faultline" / "drills")
     latencies_ms = [latency for responder in responders for latency in responder.latencies_ms]
     if not saved or not latencies_ms:
-        raise EnvironmentFailed(f"the team drill ended early: try `faultline drill {incident} --share` for the cause")
+        raise EnvironmentFailed(
+            f"the team drill ended early: run `faultline drill {incident} --share` to find the cause"
+        )
     runs = saved[0].log.batches
     summary = summarise(latencies_ms, sum(responder.timed_out for responder in responders))
     return TeamResults(incident, len(responders), summary, len(runs), sum(run.invalid for run in runs), cpu_percent)
@@ -220,13 +222,13 @@ def build_team_report(results: TeamResults) -> Report:
     figures = (str(latency.count), *(f"{value:.1f}" for value in (latency.p50, latency.p90, latency.p99, latency.max)))
     lines = (
         f"Team drill of {results.incident} with {results.responders} responders",
-        *table(("", "keys", "p50", "p90", "p99", "max"), [("key to screen, ms", *figures)]),
-        f"  host process: {results.host_cpu_percent:.1f} % of a core; "
-        f"voided batches: {results.voided} of {results.runs}; keys that timed out: {latency.timed_out}",
+        *table(("", "keys", "p50", "p90", "p99", "max"), [("input latency, ms", *figures)]),
+        f"  host process: {results.host_cpu_percent:.1f} % of a core; unscored batches: {results.voided} of "
+        f"{results.runs}; timed-out key presses: {latency.timed_out}",
         "",
     )
     targets = (
-        Target(f"key to screen with {results.responders} responders, p99", LATENCY_P99_MS, latency.p99, "ms"),
-        Target("voided batches in the team drill", 0, results.voided, ""),
+        Target(f"p99 input latency with {results.responders} responders", LATENCY_P99_MS, latency.p99, "ms"),
+        Target("unscored batches in the team drill", 0, results.voided, ""),
     )
     return Report({"team_drill": {**results._asdict(), "latency_ms": msgspec.to_builtins(latency)}}, lines, targets)

@@ -225,7 +225,7 @@ class BrowserConsole:
         self._reject("copy")
 
     def request_quit(self) -> None:
-        self.show_toast("to leave, close this tab; your link brings you back to the same console")
+        self.show_toast("close this tab to leave; open your link again to rejoin")
 
     def submit(self, text: str) -> None:
         self._reject(text)

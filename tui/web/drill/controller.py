@@ -25,8 +25,8 @@ from tui.web.drill.view import Page, TeamState, TeamView
 
 # The label and the help text of the prompt for each of the instructor's commands.
 _INSTRUCTOR_PROMPTS = {
-    "hint": ("Hint:", "Everyone sees the text in the ALERTS pane. Press enter to send it or esc to cancel."),
-    "note": ("Note:", "The team sees the text in the debrief. Press enter to save it or esc to cancel."),
+    "hint": ("Hint:", "The hint appears in everyone's ALERTS pane. Press enter to send it or esc to cancel."),
+    "note": ("Note:", "The team sees the note in the debrief. Press enter to save it or esc to cancel."),
     "inject": (
         "Inject:",
         "Type a fault, such as `pause {0} 3s` or `crash {0}`. Press enter to inject or esc to cancel.",

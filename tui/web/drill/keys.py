@@ -38,7 +38,7 @@ ACTIONS = (
         key_label="t",
         group="team",
         label="Team",
-        description="Show who is connected, and everything that the team has done.",
+        description="Show the connected participants and the team's actions.",
     ),
     Action(
         name="close-page",
@@ -56,7 +56,7 @@ ACTIONS = (
         key_label=f"1–{RESPONDERS_MAX}",
         group="instructor",
         label="Watch",
-        description="Watch the screen of the responder with this number. The responder is not notified.",
+        description="Press a responder's number to watch their screen. The responder is not notified.",
     ),
     Action(
         name="show-overview",
@@ -75,7 +75,7 @@ ACTIONS = (
         key_label="c",
         group="instructor",
         label="Console",
-        description="Read the metrics and logs in a console of your own.",
+        description="Open your own console to read the metrics and logs.",
     ),
     Action(
         name="send-hint",
@@ -84,7 +84,7 @@ ACTIONS = (
         key_label="h",
         group="instructor",
         label="Hint",
-        description="Show a text in everyone's ALERTS pane. The team loses no points.",
+        description="Send a hint to everyone's ALERTS pane. The hint costs no points.",
     ),
     Action(
         name="inject-fault",
@@ -102,7 +102,7 @@ ACTIONS = (
         key_label="space",
         group="instructor",
         label="Pause",
-        description="Hold the next batch and stop the scoring clock, or resume. A running batch completes.",
+        description="Pause or resume the drill and its scoring clock. A batch that is already running still completes.",
     ),
     Action(
         name="add-note",
@@ -111,7 +111,7 @@ ACTIONS = (
         key_label="n",
         group="instructor",
         label="Note",
-        description="Add a note to the debrief. The team does not see it earlier.",
+        description="Add a note to the debrief. The note is hidden from the team until then.",
     ),
 )
 

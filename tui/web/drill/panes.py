@@ -23,19 +23,19 @@ ROLE_NAMES = {
     Role.OBSERVER: "observer",
 }
 _INTRODUCTION = (
-    "This is an on-call drill. A small service runs on real processes, and after a few healthy batches of work an "
+    "This is an on-call drill. A small service processes requests in batches. After a few healthy batches, an "
     "incident begins. The responders are paged, find the root cause in the metrics and logs, and mitigate it."
 )
 _READING_STEPS = (
-    ("tab ↑ ↓", "Move between the panes and within them. You can also click a pane."),
+    ("tab ↑ ↓", "Switch panes and select rows. You can also click a pane."),
     ("/", "Search the logs."),
 )
 _RESPONDER_STEPS = (
     ("a", "Acknowledge the page."),
     *_READING_STEPS,
     ("e", "Pin a log line as evidence."),
-    ("d", "Diagnose the root cause. The team has one diagnosis, and the last one counts."),
-    ("m", "Mitigate by changing a setting. Agree on it first: needless changes cost points."),
+    ("d", "Diagnose the root cause. Only the team's latest diagnosis is scored."),
+    ("m", "Mitigate by changing a setting. Consult the team first: needless changes cost points."),
 )
 # What each role does, and its main keys.
 _GUIDES = {
@@ -52,9 +52,10 @@ _GUIDES = {
         _RESPONDER_STEPS,
     ),
     Role.INSTRUCTOR: (
-        "You see the answer once the drill starts, so do not share your screen. Your actions appear in the debrief.",
+        "You will see the root cause when the drill starts, so do not share your screen. Your actions appear in the "
+        "debrief.",
         (
-            ("g", "Show the ground truth and what the team has done."),
+            ("g", "Show the ground truth and the team's actions."),
             ("1 2 …", "Watch a responder's screen."),
             ("c", "Read the metrics and logs yourself."),
             ("h i n", "Send a hint, inject an extra fault, or add a note to the debrief."),
@@ -63,7 +64,7 @@ _GUIDES = {
     ),
     Role.OBSERVER: ("You can read the metrics and logs, but you cannot change anything.", _READING_STEPS),
 }
-_COMMON_STEPS = (("t ?", "Show the team's actions, or all keys. The bottom rows always suggest the next step."),)
+_COMMON_STEPS = (("t ?", "Show the team's actions (t) or all keys (?). The bottom rows suggest the next step."),)
 _KEY_CELLS = 10
 
 
@@ -116,7 +117,7 @@ def _suggest_next_step(view: TeamView, ui: UiState) -> tuple[str, str]:
             "warn",
         )
     if page == "overview":
-        return "Press a responder's number to watch that screen. If the team is stuck, press h to send a hint.", "text"
+        return "Press a responder's number to watch their screen. If the team is stuck, press h to send a hint.", "text"
     return "This console is read-only. Press tab to move between panes, ↑ ↓ to scroll, or / to search the logs.", "text"
 
 

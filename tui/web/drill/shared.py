@@ -24,7 +24,7 @@ from tui.web.drill.activity import list_activity, list_ground_truth
 from tui.web.drill.view import OBSERVER, Activity, Participant, TeamView
 
 # Replaces the cause of a failure, which can name the incident or a host path.
-FAILURE_NOTICE = "the host's terminal shows the cause"
+FAILURE_NOTICE = "see the host's terminal for details"
 
 
 class SharedDrill:

@@ -90,7 +90,7 @@ def _validate_steps(operation: Operation, write_name: str) -> Sequence[Any]:
         return request
     result = operation.result
     if not is_array(result) or len(result) != len(request) or not all(map(_matches_request, result, request)):
-        expected = f"the steps of the request on line {operation.line}, with the reads filled in"
+        expected = f"the steps of the request on line {operation.line}, with the read results filled in"
         raise malformed_value(operation.completion_line, "transaction result", result, expected)
     return result
 

@@ -79,7 +79,7 @@ def test_narrator_explains_election() -> None:
     sentences = [explain_row(branch.trace, row) for row in branch.rows[2:8]]
     assert sentences == [
         "n1's election timer expires (first election). "
-        "A pre-vote comes first, so that a node that cannot win does not disrupt the cluster.",
+        "It starts with a pre-vote, which keeps nodes that cannot win from disrupting the cluster.",
         "n1 asks n2, n3, n4 and n5 whether it could win term 1. "
         "A pre-vote is not binding and does not start a new term.",
         "n4 and n5 would vote for n1. Including its own vote, n1 has a majority "

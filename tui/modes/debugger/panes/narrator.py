@@ -153,7 +153,7 @@ def _explain_local_event(row: DiagramRow) -> str:
         return f"{turn.node} {suspicion}: no new heartbeat arrived in time. Press w for φ and the causes."
     if role is not None and role.after == "precandidate":
         began = f"{turn.node}'s election timer expires ({labels.describe_role_change_reason(turn)})."
-        return f"{began} A pre-vote comes first, so that a node that cannot win does not disrupt the cluster."
+        return f"{began} It starts with a pre-vote, which keeps nodes that cannot win from disrupting the cluster."
     if role is not None and role.before == "leader":
         return f"{turn.node} {describe_effects(PROTOCOLS, turn)}. A leader cannot commit without a majority."
     return text

@@ -93,7 +93,7 @@ def _suggest_before_page(view: DrillView) -> tuple[str, str]:
 def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
     """Describe the effect of the trainee's changes, and the next step. Return None if there is nothing to verify."""
     if view.recovered and view.resolve_requested:
-        more = " A comparison batch without your mitigations follows." if view.needs_comparison else ""
+        more = " One more batch then runs unmitigated, for comparison." if view.needs_comparison else ""
         return f"The incident will be resolved if the current batch is also clean.{more}", "good"
     if view.recovered and view.commander:
         first = "Ask" if view.diagnosis else "Press d to diagnose, then ask"
@@ -133,7 +133,7 @@ def _reminder(view: DrillView) -> str:
         "Press s to set the severity.": view.severity is None and not view.commander,
         "Press u to post a status update.": (not view.last_update or view.is_update_due) and not view.commander,
         "Press d to diagnose.": not view.diagnosis and not view.recovered,
-        "Press d, then t, for the detail.": bool(view.diagnosis and view.detail_question and not view.detail),
+        "Press d, then t, to add a detail.": bool(view.diagnosis and view.detail_question and not view.detail),
         "Press e to pin evidence.": len(view.pins) < PINS_MIN,
     }
     return next((text for text, is_skipped in skipped.items() if is_skipped), "")
@@ -159,7 +159,7 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
     if view.diagnosis:
         return f"Press m to mitigate. Make the smallest change that removes the root cause. {_reminder(view)}", "text"
     if len(view.pins) >= PINS_MIN:
-        text = "Check CHANGES and PROCESSES too (tab), then press d to diagnose the root cause."
+        text = "Press tab to check CHANGES and PROCESSES, then d to diagnose the root cause."
     elif is_focused(ui, "log") and view.pins:
         text = f"Pin {PINS_MIN} to {PINS_MAX} lines with e, then press d to diagnose. Press / to search all batches."
     elif is_focused(ui, "log"):
@@ -167,7 +167,7 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
     elif is_focused(ui, "batch_metrics"):
         text = "↑ and ↓ mark deviations from the baseline. Select an event below the charts; enter shows its log lines."
     elif ui.of(DrillState).has_seen_metrics:
-        text = "Look for the cause in LOG, CHANGES and PROCESSES (tab), or press / to search. Pin evidence with e."
+        text = "Press tab to check LOG, CHANGES and PROCESSES, or / to search. Press e to pin evidence."
     else:
         presses = (METRICS_PANE - ui.pane) % len(PANES)
         keys = "tab" if presses == 1 else f"tab {presses} times"

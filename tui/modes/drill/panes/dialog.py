@@ -143,7 +143,7 @@ def _resolve_rows(view: DrillView, width: int) -> list[Row]:
     batches: list[Span] = [(" Recent batches  ", "dim")]
     for batch in last:
         batches += [(f"{batch.number} ", "dim"), batch_status(batch), ("   ", "")]
-    steps = "resolve" if view.summary else "add an optional summary, then enter again to resolve"
+    steps = "resolve" if view.summary else "add an optional summary, then press enter again to resolve"
     running = "; the current batch must also be clean" if view.is_batch_running else ""
     explanation = (
         f"Press enter to {steps}. The drill ends after two consecutive clean batches{running}. "

@@ -312,9 +312,9 @@ def _describe_manual_run(incident: IncidentDetails, run: RunView, outcome: Outco
     elif not repeated:
         rerun_hint = " Press v to run both variants with the original faults."
     elif modified:  # settings changed by hand are not repeated
-        rerun_hint = " Press v to repeat these faults in both runs, with default settings."
+        rerun_hint = " Press v to run both variants with these faults and default settings."
     else:
-        rerun_hint = " Press v to repeat these faults in both runs."
+        rerun_hint = " Press v to run both variants with these faults."
     if not fault_summary:
         return f"{result} after manual actions: {join_names(outcome.format_manual_actions())}.{rerun_hint}"
     if not modified:

@@ -67,8 +67,7 @@ VIOLATION_HEADLINES = {
 
 # What to watch while a degrading fault is active, by fault kind.
 EFFECT_OF_FAULT = {
-    "slow": "writes wait for the fastest majority, and the leader is stable while latency stays below "
-    "the election timeout",
+    "slow": "writes wait for a majority to respond; the leader is stable while latency is below the election timeout",
     "loss": "Raft retries until it gets a response, and gossip spreads through other peers",
     "dup": "receivers must detect duplicates and apply each message only once",
     "reorder": "receivers must ignore stale messages that arrive late",

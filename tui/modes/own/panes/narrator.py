@@ -56,7 +56,7 @@ def _has_verdict(view: ClusterView) -> Narration | None:
         return Narration(text, style, f"{_TIMELINE_STEP} Press q to quit.", is_command=False)
     if down := _nodes_in_state(view, "down"):
         return Narration(text, style, f"Select {down[0]} to read its stderr, and press r to restart it.")
-    return Narration(text, style, f"{_TIMELINE_STEP} Press C to end the run and get the witness.")
+    return Narration(text, style, f"{_TIMELINE_STEP} Press C to end the run and see the evidence.")
 
 
 def _not_running(view: ClusterView) -> Narration | None:
@@ -75,9 +75,9 @@ def _frozen(view: ClusterView) -> Narration | None:
         return None
     stopped_at = view.traffic.interception.stopped_at
     where = f" at a breakpoint, before m{stopped_at}" if stopped_at else ""
-    text = f"The lab is frozen{where}. The nodes' timers will fire at once when it resumes."
+    text = f"The lab is frozen{where}. On resume, overdue node timers fire immediately."
     remove = " Type :break off to remove breakpoints." if stopped_at else ""
-    return Narration(text, "warn", f"Press f to resume, or 4 and then s to step.{remove}")
+    return Narration(text, "warn", f"Press f to resume. To step, press 4, then s.{remove}")
 
 
 def _holding(view: ClusterView) -> Narration | None:

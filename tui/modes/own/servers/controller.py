@@ -33,7 +33,7 @@ _COPIED_PANES = {"links": links.rows, "checker": checker.rows}
 
 
 class ServersController(OwnController):
-    debugger_query_hint = "The :why command needs message nodes: faultline does not decode the traffic of servers."
+    debugger_query_hint = "The :why command is not available for servers: faultline does not decode their traffic."
 
     def start_trace(self) -> None:
         """Do nothing, because servers have no message timeline."""

@@ -22,7 +22,7 @@ _DESCRIPTIONS = {
     "The servers' clocks keep running, so overdue timers fire on resume.",
     "filter": "Filter events and server logs by text.",
     "inspect": "Show the ports, command line and log of the selected server. In a replay: jump to the selected event.",
-    "live": "Servers with their client addresses, links, checks, logs and events.",
+    "live": "Servers, client addresses, links, checks, logs and events.",
 }
 _FOOTER_GROUPS = (
     {"cut": 1, "reject": 5, "isolate": 6, "pause": 3, "crash": 2, "degrade": 7, "restart": 4},
@@ -42,7 +42,7 @@ ACTIONS = (
         label="Reject",
         command="reject {sides}",
         role="operator",
-        description="Partition as p does, but reset open connections and refuse new ones. Shows a preview first.",
+        description="Partition the servers: reset open connections and refuse new ones. Shows a preview first.",
         keywords="connection refused, firewall",
     ),
 )

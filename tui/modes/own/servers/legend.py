@@ -11,13 +11,13 @@ _LIVE: Legend = {
     "Servers": [
         node_symbol("leader", "leader, according to its role probe"),
         node_symbol("stale", "stale leader: still reports itself as the leader"),
-        node_symbol("follower", "follower, or running without a role probe"),
+        node_symbol("follower", "follower, or a server that has no role probe"),
         Symbol(UNRESPONSIVE_GLYPH, "warn", "no response to the role probe"),
         *(node_symbol(state) for state in ("paused", "dead", "starting")),
         Symbol("t3", "text", "term"),
         Symbol("▸ •", "marked", "selected server, marked server", "> +"),
         Symbol("A B", "side.a", "partition sides, largest first"),
-        Symbol("id", "text", "another name for the server in commands"),
+        Symbol("id", "text", "node ID, which commands accept as an alias"),
         Symbol("pending", "text", "workload requests without a response"),
     ],
     "Links": [

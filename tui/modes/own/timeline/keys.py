@@ -63,15 +63,22 @@ ACTIONS = (
         ),
         _DESCRIPTIONS,
     ),
-    _interception("hold-type", ("h",), "Hold", "Withhold further messages like the selected one while the lab runs."),
-    _interception("break-on-type", ("b",), "Break", "Freeze the lab before the next message like the selected one."),
-    _interception("step-message", ("s",), "Step", "In a frozen lab, deliver the next message and run its receiver."),
+    _interception("hold-type", ("h",), "Hold", "Hold new messages that match the selected one. The lab keeps running."),
+    _interception(
+        "break-on-type", ("b",), "Break", "Freeze the lab before the next message that matches the selected one."
+    ),
+    _interception(
+        "step-message",
+        ("s",),
+        "Step",
+        "While the lab is frozen, deliver the next message and let the receiver process it.",
+    ),
     _interception("deliver-message", ("r",), "Deliver", "Release the selected held message to its receiver."),
     _interception("deliver-all", ("R", "shift+r"), "Deliver all", "Release all held messages. Hold rules stay active."),
     _interception("drop-held", ("d",), "Drop", "Drop the selected held message."),
-    _interception("delay-message", ("l",), "Delay", "Deliver the selected held message later."),
+    _interception("delay-message", ("l",), "Delay", "Deliver the selected held message after a delay."),
     _interception("duplicate-message", ("plus",), "Duplicate", "Deliver a copy of a held or recent message.", "+"),
-    _interception("edit-message", ("E", "shift+e"), "Edit", "Change a body field of the selected held message."),
+    _interception("edit-message", ("E", "shift+e"), "Edit", "Edit a field in the body of the selected held message."),
 )
 
 

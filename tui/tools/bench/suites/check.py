@@ -61,7 +61,8 @@ PARAMETERS: list[click.Parameter] = [
         type=click.IntRange(0, 1_000_000),
         default=0,
         metavar="N",
-        help="Also time `faultline check` on histories of N/10 and N transactions. The targets apply to 100000.",
+        help="Also time `faultline check` on histories of N/10 and N transactions. The performance targets assume N = "
+        "100000.",
     ),
 ]
 

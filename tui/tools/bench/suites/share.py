@@ -37,7 +37,7 @@ PARAMETERS: list[click.Parameter] = [
         type=click.IntRange(2, Limits().viewers),
         default=100,
         show_default=True,
-        help="Number of viewers, including the stalled one.",
+        help="Number of viewers. One of them stops reading, to simulate a stalled client.",
     ),
     click.Option(
         ["-n", "--nodes"], type=click.IntRange(1, NODES_MAX), default=5, show_default=True, help="Number of nodes."
@@ -60,7 +60,7 @@ PARAMETERS: list[click.Parameter] = [
         default="stale-lock-holder",
         show_default=True,
         metavar="SLUG",
-        help="The team drill's incident.",
+        help="Incident to use for the team drill.",
     ),
     click.Option(
         ["--batches"], type=click.IntRange(3, 100), default=6, show_default=True, help="Length of the team drill."
@@ -250,6 +250,6 @@ def build_report(viewers: int, nodes: int, size: tuple[int, int], results: Mirro
     targets = (
         Target(f"CPU added by {viewers} viewers", ADDED_CPU_PERCENT, added_cpu_percent, "%"),
         Target(f"memory added by {viewers} viewers", ADDED_MEMORY_MB, added_memory_mb, "MB"),
-        Target("reading viewers that were disconnected", 0, delivery.disconnected, ""),
+        Target("healthy viewers disconnected", 0, delivery.disconnected, ""),
     )
     return Report(document, lines, targets)

@@ -139,7 +139,7 @@ def test_summary_lists_the_injected_faults() -> None:
     )
     assert told(replace(view, runs={"broken": touched}), 120) == [
         "You paused w1 for 2.5 s, inside the window: FAIL with 10 violations. "
-        "Press v to repeat these faults in both runs."
+        "Press v to run both variants with these faults."
     ]
 
 

@@ -215,7 +215,7 @@ def test_manual_run_names_changed_settings_first() -> None:
         answered = replace(run, outcome=outcome, answers=("as it happened",), faults=faults, settings=now)
         said = current_sentence(replace(view, runs={"broken": answered}), UIS["run"])[0]
         assert said.startswith("With fencing=on: FAIL with 10 violations. You paused w1 for 2.5 s")
-        assert said.endswith("Press v to repeat these faults in both runs, with default settings.")
+        assert said.endswith("Press v to run both variants with these faults and default settings.")
         assert view.incident is not None
         half = replace(
             view, incident=replace(view.incident, minimal_fix=("fencing=on", "lock=raft")), runs={"broken": answered}
@@ -238,7 +238,7 @@ def test_manual_setting_change_is_not_offered_for_repeat() -> None:
         settings=now,
     )
     for answers, again in (
-        (("as it happened",), "Press v to repeat these faults in both runs, with default settings."),
+        (("as it happened",), "Press v to run both variants with these faults and default settings."),
         ((NO_FAULT,), "Press v to run both variants with the original faults."),
     ):
         said = current_sentence(replace(view, runs={"broken": replace(touched, answers=answers)}), UIS["run"])[0]

@@ -101,7 +101,7 @@ def describe_chart(view: ClusterView, pair: NodePair) -> list[str]:
         )
     limits = sorted(zip(sample.silence_limits_us, DETECTORS, strict=True))
     lines.append(
-        f"Current silence limit, by detector: {', '.join(f'{name} {duration(limit)}' for limit, name in limits)}."
+        f"Time without a heartbeat until suspicion: {', '.join(f'{name} {duration(limit)}' for limit, name in limits)}."
     )
     if (silence := latest_long_silence(history)) is not None:
         lines.append(describe_silence(history, pair, silence))
@@ -111,5 +111,5 @@ def describe_chart(view: ClusterView, pair: NodePair) -> list[str]:
 def explain_missing_data(view: ClusterView, pair: NodePair) -> str:
     """Explain why there are no samples for a pair."""
     if view.tuning is None:
-        return "No heartbeat data: this lab was run by an earlier release of faultline, which did not report it."
+        return "No heartbeat data: this lab used an older faultline release that does not report it."
     return f"No heartbeat data yet: {pair.observer} has not reported on {pair.peer}."

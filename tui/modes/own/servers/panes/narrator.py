@@ -33,7 +33,7 @@ def _run_failed(view: ClusterView) -> Narration | None:
 def _frozen(view: ClusterView) -> Narration | None:
     if not view.frozen:
         return None
-    text = "The lab is frozen. The servers' timers will fire at once when it resumes."
+    text = "The lab is frozen. On resume, overdue server timers fire immediately."
     return Narration(text, "warn", "Press f to resume.")
 
 
@@ -46,7 +46,7 @@ def _has_verdict(view: ClusterView) -> Narration | None:
         return Narration(text, style, "Press tab to reach the CHECKER pane, or q to quit.", is_command=False)
     if down := servers_in_state(view, "dead"):
         return Narration(text, style, f"Select {down[0]} to read its log, and press r to restart it.")
-    return Narration(text, style, "Press C to end the run and get the witness.")
+    return Narration(text, style, "Press C to end the run and see the evidence.")
 
 
 def _not_running(view: ClusterView) -> Narration | None:
@@ -95,7 +95,10 @@ def _running(view: ClusterView) -> Narration:
         return Narration(f"{text} The workload is off.", "dim", "Press w to start it.")
     if view.ops is not None and view.ops.failed + view.ops.unknown and not view.ops.ok:
         return Narration(
-            "No operation has succeeded yet.", "warn", "Check client in the server file.", is_command=False
+            "No operation has succeeded yet.",
+            "warn",
+            "Check the `client` setting in the server file.",
+            is_command=False,
         )
     style = "warn" if servers_in_state(view, "stale", UNRESPONSIVE) else "good"
     if view.faults_total:

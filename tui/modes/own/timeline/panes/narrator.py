@@ -30,9 +30,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def _explain_row(trace: RunTrace, row: DiagramRow, number: int) -> tuple[str, str]:
     if is_violation_row(row):
-        return labels.describe_external_events(
-            row.events
-        ), "Press w for the witness, or / to search for one of its values."
+        return labels.describe_external_events(row.events), "Press w to see the evidence, or / to search for a value."
     if row.kind == FAULT:
         begins = any(isinstance(each.event, FaultBegan) for each in row.events)
         return (
@@ -43,14 +41,14 @@ def _explain_row(trace: RunTrace, row: DiagramRow, number: int) -> tuple[str, st
         summary = labels.fold_labels(row, is_observed=True)[0]
         return f"Routine traffic: {summary}.", "Press enter to expand, or / to search for a value or type."
     if row.kind == NOTE:
-        return f"{describe_turn(trace, row.turns[0])}.", "Press c for the message that led to this."
+        return f"{describe_turn(trace, row.turns[0])}.", "Press c to go to the message that caused this event."
     traced = trace.find_message(number)
     assert traced is not None, "a row lists only traced messages"
     record = latest_form(traced).record
     route = f"{traced.sent.kind} m{number} from {record.sender} to {record.dest}"
     if row.kind == HELD:
-        queue = f" {count(len(row.messages), 'message')} wait on this link." if len(row.messages) > 1 else ""
+        queue = f" {count(len(row.messages), 'message')} are queued on this link." if len(row.messages) > 1 else ""
         return f"{route} is waiting.{queue}", "Press r to deliver it, d to drop it, E to edit it or l to delay it."
     if traced.lost is not None:
-        return f"{route} is lost: {describe_loss_in_full(trace, traced.lost)}.", "Press w for the causes."
-    return f"{route} is delivered.", "Press c for its cause, e for its effect, or w for the chain."
+        return f"{route} is lost: {describe_loss_in_full(trace, traced.lost)}.", "Press w to list the causes."
+    return f"{route} is delivered.", "Press c for its cause, e for its effect, or w for the causal chain."

@@ -85,7 +85,8 @@ def test_plain_text_has_the_values_of_the_chart() -> None:
         "n1 suspects n2: phi is 99.9 and the threshold is 8.",
         "The last heartbeat arrived 3.0 seconds ago. The mean interval is 100 milliseconds, "
         "with a standard deviation of 10 milliseconds.",
-        "Current silence limit, by detector: akka 406 milliseconds, normal 418 milliseconds, timeout 1.0 seconds, "
+        "Time without a heartbeat until suspicion: akka 406 milliseconds, normal 418 milliseconds, "
+        "timeout 1.0 seconds, "
         "cassandra 1.8 seconds.",
         "n2 is paused and has been silent for 3.0 seconds. Suspected by akka after 406 milliseconds. "
         "Would suspect: normal after 418 milliseconds, timeout after 1.0 seconds, cassandra after 1.8 seconds.",
