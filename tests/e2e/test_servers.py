@@ -172,7 +172,7 @@ async def test_faults_reach_descendants_in_other_sessions(labs):
 async def test_daemon_fails_the_run_and_is_killed(labs):
     lab = await start_text(labs, describe_server(defect="daemon"))
     await lab.over()
-    assert "run it in the foreground" in lab.view.traffic.failure
+    assert "run in the foreground" in lab.view.traffic.failure
     (daemon,) = read_logged_pids(labs.base / "logs/db.log")
     with suppress(ProcessLookupError), closing(ProcessWatcher([daemon])) as watcher:
         await watcher.all_gone(DEADLINE_S)

@@ -22,9 +22,9 @@ def run_clients(lab):
 @pytest.mark.parametrize(
     ("pipes", "cause"),
     [
-        (PipeState(3, HANG_THRESHOLD_US), "unread"),
+        (PipeState(3, HANG_THRESHOLD_US), "has not read"),
         (PipeState(), "sent nothing"),
-        (PipeState(partial_output=b"{"), "no newline"),
+        (PipeState(partial_output=b"{"), "newline"),
     ],
 )
 def test_hang_is_reported_once(pipes, cause):

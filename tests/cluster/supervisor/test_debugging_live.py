@@ -129,7 +129,7 @@ async def test_stopping_and_continuing_cause_no_election_or_clock_gap(debugger: 
 async def test_unsupported_commands_raise_usage_errors(debugger: RecordingDebugger) -> None:
     for line, said in (
         ("back", "cannot step back"),
-        ("late m1 5ms", "not delay it"),
+        ("late m1 5ms", "cannot delay"),
         ("blame", "cannot step back"),
         ("future b", "cannot step back"),
         ("break on crash", "cannot break on 'crash'"),

@@ -398,4 +398,4 @@ def test_shortfall_despite_a_measured_fix_is_not_incident_impact(
 ) -> None:
     impact = sections(build_drill("..✖✓½✓✓", *commands))["Impact"]
     assert f"since the incident began {extent}" in impact
-    assert ("host load" in impact) == (extent == "(batch 3)")
+    assert ("overloaded" in impact) == (extent == "(batch 3)")

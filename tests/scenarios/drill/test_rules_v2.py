@@ -252,7 +252,7 @@ def test_time_to_mitigate_is_that_of_the_change_that_helped(script: str, recover
 
 def test_detail_of_another_batch_is_not_called_wrong() -> None:
     (deduction,) = score_drill(build_log(FIXED_IN_TIME, f"{GOOD}; at 100 detail order-5")).deductions
-    assert (deduction.code, "fits batch 5" in deduction.text) == (Reason.WRONG_DETAIL, True)
+    assert (deduction.code, "applies to batch 5" in deduction.text) == (Reason.WRONG_DETAIL, True)
 
 
 def test_setting_that_an_action_item_recommends_is_not_needless() -> None:
