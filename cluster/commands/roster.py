@@ -74,7 +74,7 @@ def resolve(targets: Targets, roster: Roster, named: Iterable[NodeId] = ()) -> t
         return tuple(found)
     taken = {*found, *named}
     if not taken:
-        raise UsageError("'rest' means all nodes not named: name at least one other target")
+        raise UsageError("'rest' means all other nodes: specify at least one other target")
     rest = [node for node in roster.nodes if node not in taken]
     if not rest and not found:
         raise UsageError("'rest' is empty: every node is already named")

@@ -53,7 +53,7 @@ def read_header(file: BinaryIO, name: str) -> int:
     """
     head = file.read(_HEADER_BYTES_MAX)
     if (found := _HEADER.match(head)) is None:
-        packed = "; it is compressed: unpack it first (gunzip)" if head.startswith(b"\x1f\x8b") else ""
+        packed = "; it is compressed: decompress it first with gunzip" if head.startswith(b"\x1f\x8b") else ""
         raise UsageError(
             f"{name} is {'a recording with a damaged header' if head.startswith(MARK) else 'not a recording'}{packed}"
         )

@@ -103,7 +103,8 @@ class Debugger(ReadOnlyDebugger[Branch]):
         if end is not None and end.step <= self.step:
             outcome = "received" if message.received is not None else "lost"
             raise UsageError(
-                f"m{number} was {outcome} at step {end.step}: use 'to m{number}' to go back to when it was in flight"
+                f"m{number} was {outcome} at step {end.step}: use 'to m{number}' to return to a step where it is in "
+                "flight"
             )
         return self._create_branch(
             request, f", {message.sent.kind} from {message.sent.sender} to {message.sent.receiver}"

@@ -28,7 +28,7 @@ def command(remove_modules: bool, as_json: bool) -> int:
     simulations give the same results as the Python sources. If the sources change, faultline runs from source until you
     compile again.
 
-    Requires a C compiler and the Python headers. If faultline was installed as a package, it also requires the
+    Requires a C compiler and the Python headers. If faultline was installed as a package, compiling also requires the
     'native' extra.
     """
     from tui.tools.compiler import compile_modules, remove_build

@@ -74,7 +74,7 @@ def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> t
     type=click.IntRange(1),
     default=1,
     metavar="N",
-    help="Start at the Nth incident of the playlist.",
+    help="Start at the Nth incident in the playlist.",
 )
 @click.option(
     "--rehearse",

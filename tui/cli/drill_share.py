@@ -268,7 +268,11 @@ async def _host(options: DrillOptions, team: Team, settings: ShareSettings) -> b
     if final_view.failure:
         raise EnvironmentFailed(final_view.failure)
     if was_running and is_interrupted and shared.run.is_resumable:
-        _write(with_launcher_name("To resume within ten minutes, with new links: faultline drill --join --share"))
+        _write(
+            with_launcher_name(
+                "You can resume the drill within ten minutes (the links will change): faultline drill --join --share"
+            )
+        )
     elif final_view.in_progress:
         _write("faultline: drill not scored: you quit before it finished")
     return is_interrupted

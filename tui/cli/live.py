@@ -147,7 +147,9 @@ def _complete_bug_names(ctx: click.Context, param: click.Parameter, incomplete: 
     help="Directory for node data, which is reused on the next start.",
 )
 @click.option(
-    "--damaged", is_flag=True, help="Start from the readable part of damaged logs in --data, and report what is lost."
+    "--damaged",
+    is_flag=True,
+    help="Start from the readable part of damaged logs in --data, and report the lost entries.",
 )
 @click.option(
     "--port",

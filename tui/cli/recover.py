@@ -29,7 +29,9 @@ from tui.cli.launcher_name import with_launcher_name
     show_default=True,
     help="Number of nodes in the new cluster; all are voters.",
 )
-@click.option("--damaged", is_flag=True, help="Use the readable part of a damaged log, and report what is lost.")
+@click.option(
+    "--damaged", is_flag=True, help="Recover from the readable part of a damaged log, and report the lost entries."
+)
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 def command(directory: Path, target: Path | None, nodes: int, damaged: bool, as_json: bool) -> int:
     """Rebuild a cluster from one node's data after permanent quorum loss.

@@ -115,8 +115,7 @@ def _find_operations_in_log(text: str, skipped: SkipReasons) -> Iterator[Operati
         elif not logger and _OPERATION_OF_UNKNOWN_LOGGER.search(line):
             raise Malformed(
                 number,
-                "this line looks like an operation, "
-                "but it was not logged by jepsen.util or jepsen.print like the others",
+                "this line looks like an operation, but its logger is not jepsen.util or jepsen.print",
             )
         elif has_operation and _TEST_START.search(line):
             raise Malformed(number, "another test starts here: split the log and check each test separately")

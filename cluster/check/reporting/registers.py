@@ -212,7 +212,7 @@ def _format_initial_values(values_by_key: dict[str, tuple[State, ...]], key_coun
         ),
         None,
     )
-    advice = "pass `--initial nil` if the store started empty (the verdict will be: not linearizable)"
+    advice = "pass `--initial nil` if the store started empty (the history is then not linearizable)"
     if common is not None:
         subject = "every key" if key_count > 1 else "the key"
         advice = f"pass `--initial {shlex.quote(common)}` if {subject} started with that value; {advice}"

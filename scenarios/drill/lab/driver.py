@@ -243,7 +243,8 @@ class LabDriver:
             detail = last_action(self._journal.actions, Verb.DETAIL) if self._requires_detail else None
             if self._requires_detail and detail is None:
                 raise UsageError(
-                    "repair: name the affected nodes first with `detail`, so that the crew knows where to go"
+                    "repair: name the affected nodes first with `detail`, so that the repair crew knows which nodes "
+                    "to repair"
                 )
             nodes = detail.action.argument if detail is not None else ""
             self._repairs_in_progress.add(len(self._journal.actions))

@@ -55,9 +55,9 @@ def test_roles_resolve_to_nodes(asked: str, meant: str) -> None:
         ("cut leader | n3", "n3 is on more than one side of the partition"),
         ("cut any | any", "n1 is on more than one side of the partition"),
         ("cut all | rest", "'rest' is empty: every node is already named"),
-        ("cut rest | rest", "'rest' means all nodes not named: name at least one other target"),
+        ("cut rest | rest", "'rest' means all other nodes: specify at least one other target"),
         ("cut n1 | rest | rest", "n2 is on more than one side of the partition"),
-        ("slow rest 80ms", "'rest' means all nodes not named: name at least one other target"),
+        ("slow rest 80ms", "'rest' means all other nodes: specify at least one other target"),
         ("pause n9", "unknown node n9 (did you mean 'n5'?): the nodes are n1 to n5"),
     ],
 )

@@ -113,7 +113,7 @@ ODD = msgspec.structs.replace(SEVEN, leader="n6")
         (ALL_DOWN, "any", "no node is running"),
         (ONE, "minority", "'minority' is empty: it needs at least 3 voters, but the cluster has 1"),
         (TWO, "minority", "'minority' is empty: it needs at least 3 voters, but the cluster has 2"),
-        (FIVE, "rest", "'rest' means all nodes not named: name at least one other target"),
+        (FIVE, "rest", "'rest' means all other nodes: specify at least one other target"),
     ],
     ids=lambda value: value[:20] if isinstance(value, str) else str(len(value.nodes)),
 )

@@ -372,7 +372,7 @@ class DebuggerController(Controller):
         if shown_nodes.find_partitions(self._view.branch):
             self._store.dispatch(r.StateChanged(replace(self._state, sort_by_side=not self._state.sort_by_side)))
         else:
-            self.show_notice("cannot sort by partition side: this run has no partition")
+            self.show_notice("cannot sort by partition side: this run has no partitions")
 
     def _toggle_voters_only(self) -> None:
         """Toggle between columns for all nodes and columns for Raft voters only."""

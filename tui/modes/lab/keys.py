@@ -98,7 +98,7 @@ ACTIONS: tuple[Action, ...] = (
         group="break",
         label="Disk",
         role="operator",
-        description="Slow down, hang or fail the target's disk. Press k again to close the menu and move up one row.",
+        description="Slow down, hang or fail the target's disk. Pressing k again closes the menu and moves up one row.",
         keywords="inject a disk fault",
         danger_override="reversible",
     ),

@@ -42,7 +42,7 @@ def list_ground_truth(spec: IncidentSpec, log: DrillLog, view: DrillView) -> tup
     first_affected = next((f"batch {batch.number}" for batch in log.plan.batches if batch.affected), "")
     declared = f"SEV{view.severity}" if view.severity else "none"
     details = tuple(dict.fromkeys(detail for batch in log.batches for detail in batch.truth.details))
-    accepted = format_details(details) if details else "known after the first affected batch"
+    accepted = format_details(details) if details else "not known until the first affected batch"
     smallest_fix: tuple[str, ...] = min(log.rubric.fixes, key=len, default=())
     facts = (
         Fact("Incident", f"{spec.slug}: {spec.scenario.title}"),

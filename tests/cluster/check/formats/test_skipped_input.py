@@ -145,7 +145,7 @@ def test_logger_format_of_2018_is_parsed() -> None:
         ("2026 INFO [worker 1] jepsen.util: 1 :ok", "expected the columns"),
         ("2026 INFO [worker 1] jepsen.util: 1\t: ok\t:read\t1", "expected the columns"),
         ("2026 INFO [worker 1] jepsen.util: 1\t", "expected the columns"),
-        ("1\t:ok\t:read\t1", "not logged by jepsen.util"),
+        ("1\t:ok\t:read\t1", "logger is not jepsen.util"),
         ("2026 INFO [runner] jepsen.core: Running test:", "another test starts"),
     ],
 )

@@ -470,7 +470,7 @@ def test_narrator_suggests_next_step_within_80_columns(view: DrillView, says: st
 
 def test_narrator_leads_from_the_alerts_through_the_metrics_to_the_log() -> None:
     assert "tab to go to METRICS" in pane_text("console_narrator", INVESTIGATING, replace(CONSOLE, pane=1))
-    assert "enter shows its log" in pane_text("console_narrator", INVESTIGATING, replace(CONSOLE, pane=METRICS_PANE))
+    assert "enter to see its log" in pane_text("console_narrator", INVESTIGATING, replace(CONSOLE, pane=METRICS_PANE))
 
 
 def test_narrator_says_enter_submits_selected_diagnosis() -> None:

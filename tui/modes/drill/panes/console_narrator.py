@@ -159,13 +159,15 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
     if view.diagnosis:
         return f"Press m to mitigate. Make the smallest change that removes the root cause. {_reminder(view)}", "text"
     if len(view.pins) >= PINS_MIN:
-        text = "Press tab to check CHANGES and PROCESSES, then d to diagnose the root cause."
+        text = "Press tab to check CHANGES and PROCESSES, then press d to diagnose."
     elif is_focused(ui, "log") and view.pins:
         text = f"Pin {PINS_MIN} to {PINS_MAX} lines with e, then press d to diagnose. Press / to search all batches."
     elif is_focused(ui, "log"):
-        text = "Select a line (↑ ↓) that shows the cause or impact, and press e to pin it. Enter searches for its ID."
+        text = (
+            "Select a line (↑ ↓) that shows the cause or impact, then press e to pin it or enter to search for its ID."
+        )
     elif is_focused(ui, "batch_metrics"):
-        text = "↑ and ↓ mark deviations from the baseline. Select an event below the charts; enter shows its log lines."
+        text = "↑ and ↓ mark deviations from the baseline. Select an event and press enter to see its log lines."
     elif ui.of(DrillState).has_seen_metrics:
         text = "Press tab to check LOG, CHANGES and PROCESSES, or / to search. Press e to pin evidence."
     else:

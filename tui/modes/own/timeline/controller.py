@@ -81,7 +81,7 @@ class OwnTimelineController(DebuggerController):
         faults = {getattr(each.event, "id", None) for each in row.events}
         lost = next((lost for lost in self._view.branch.trace.losses if lost.fault in faults), None)
         if lost is None:
-            self.show_notice("no effect found: no traced message was dropped because of this event")
+            self.show_notice("no effect found: this event did not drop any traced messages")
         else:
             self.go_to(lost.step, lost.number)
 

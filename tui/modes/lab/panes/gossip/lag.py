@@ -221,7 +221,7 @@ def _render_footer(
     """
     rows: list[Row] = []
     if footer_height > 1 and max(nodes_per_cell) > 1:
-        rows.append(((f"Each cell: worst of {nodes_per_cell[0]}×{nodes_per_cell[1]} pairs.", "dim"),))
+        rows.append(((f"Each cell: max lag of {nodes_per_cell[0]}×{nodes_per_cell[1]} pairs.", "dim"),))
     remaining_rows = footer_height - len(rows)
     if remaining_rows > 0:
         text, style = _describe_largest_lag(view, table, width)
