@@ -70,7 +70,8 @@ def anchor_selection(ui: UiState, drill: DrillView) -> UiState:
     entry = None
     if state.selected_line:
         found = log.matches(drill, ui).entries
-        entry = next((entry for entry in found if entry.reference == state.selected_line), None)
+        index = log.find_line(found, state.selected_line)
+        entry = None if index is None else found[index]
     elif is_searching_all_batches(ui) and is_focused(ui, "log") and ui.prompt is None:
         entry = next(reversed(log.matches(drill, ui).entries), None)
     if entry is not None:

@@ -33,13 +33,14 @@ from tui.tools.bench.report import Progress, Report, Summary, Target, summarise,
 SEED = 1
 SIZE = {"columns": 170, "rows": 48}  # a laptop's browser window
 KEY_INTERVAL_S = (0.05, 0.35)  # five keys a second on average, as in fast typing
+SCROLLED_LINES = 4
 KEY_TIMEOUT_S = 5.0
 START_TIMEOUT_S = 120.0
 BATCH_TIMEOUT_S = 120.0
 # Every responder searches for a different spelling, so that none benefits from another's cached result.
 PHRASES = ("info", "infO", "inFo", "inFO", "iNfo", "iNfO", "iNFo", "iNFO")
 LATENCY_P99_MS = 200.0  # the performance target
-_SELECTED_LINE = re.compile(r"e pin (\S+)")
+_SELECTED_LINE = re.compile(r"log: \d[\d ]*\d lines.* e pin (\S+)")  # in a log of at least ten lines
 
 
 class TeamResults(NamedTuple):
@@ -103,16 +104,19 @@ class _Responder:
             for length in range(1, len(self._phrase) + 1):
                 await self._press_for(self._phrase[length - 1], f" /{self._phrase[:length]}")
             await self._press_for("enter", f"matching {self._phrase}")
-            for _ in range(4):
-                await self._select_previous_line()
             await self._press_for("z", "all panes")
             await self._press_for("z", "╭─ METRICS")
             for key, title in (("d", "╭─ ROOT CAUSE"), ("m", "╭─ MITIGATIONS"), ("t", "╭─ TEAM ─")):
                 await self._press_for(key, title)
                 await self._press_for("escape", "╭─ METRICS")
             await self._press("escape", lambda: not self.shows("matching"))
+            for _ in range(SCROLLED_LINES):
+                await self._select_previous_line()
+            if not self.has_ended:  # follow the newest batch again, which may have no visible effect to time
+                await self._socket.send_json({"type": "key", "key": "escape"})
 
     async def _select_previous_line(self) -> None:
+        """Press up, unless the log is so short that the selection may be at its start."""
         if before := self._find_selected_line():
             await self._press("up", lambda: self._find_selected_line() != before)
 

@@ -69,17 +69,18 @@ def entries(view: DrillView, ui: UiState) -> tuple[LogEntry, ...]:
     selected = ui.of(DrillState).selected_entry
     if selected is None:
         return found
-    index = _find_line(found, selected)
+    index = find_line(found, selected.reference)
     if index is None:
         index = bisect(found, selected.at_s, key=lambda entry: entry.at_s)
         return (*found[:index], selected, *found[index:])
     return (*found[:index], selected, *found[index + 1 :]) if view.is_superseded(selected) else found
 
 
-def _find_line(shown: Sequence[LogEntry], wanted: LogEntry) -> int | None:
-    """Return the index of the line that has the same reference as `wanted`, or None."""
-    same_number = (index for index, entry in enumerate(shown) if entry.line.number == wanted.line.number)
-    return next((index for index in same_number if shown[index].reference == wanted.reference), None)
+def find_line(shown: Sequence[LogEntry], reference: str) -> int | None:
+    """Return the index of the line with a reference, or None. The search starts at the end, near most selections."""
+    number = int(reference.rpartition(":")[2])  # compared first, because formatting a reference is slow
+    same_number = (index for index in reversed(range(len(shown))) if shown[index].line.number == number)
+    return next((index for index in same_number if shown[index].reference == reference), None)
 
 
 def _filter_batch(view: DrillView, ui: UiState) -> SearchResult:
@@ -114,12 +115,9 @@ def _observation(view: DrillView, number: int) -> BatchObservation:
 
 def selected_index(shown: Sequence[LogEntry], ui: UiState) -> int:
     """Return the index of the selected line (by default the newest), or -1 if there are no lines."""
-    if reference := ui.of(DrillState).selected_line:
-        number = int(reference.rpartition(":")[2])  # compared first, because formatting a reference is slow
-        for index, entry in enumerate(shown):
-            if entry.line.number == number and entry.reference == reference:
-                return index
-    return len(shown) - 1
+    reference = ui.of(DrillState).selected_line
+    index = find_line(shown, reference) if reference else None
+    return len(shown) - 1 if index is None else index
 
 
 def selected_entry(view: DrillView, ui: UiState) -> LogEntry | None:
