@@ -49,7 +49,7 @@ from scenarios.records import OracleResult, Records, RunParams
 from scenarios.spec.model import CUSTOM_FAMILY, IncidentSpec, OriginalReport, parse_spec, resolve_settings
 from scenarios.spec.parts import suggest_slug
 
-_HERE = Path(__file__).parent
+_SCENARIOS_DIR = Path(__file__).parent
 _RESERVED_SLUGS = ("lab",)  # identifies the lab drill
 _SPEC_CACHE_SIZE = 256
 
@@ -92,6 +92,7 @@ class CatalogEntry(msgspec.Struct, frozen=True):
     """One row of the incident list.
 
     Attributes:
+        row: The incident's number, slug, family and original report.
         spec: The incident spec; None if the incident is unimplemented or its spec is invalid.
         error: The validation error of an invalid spec.
         pack: The directory of an incident that is not built in.
@@ -130,10 +131,10 @@ class SpecScan(msgspec.Struct, frozen=True):
 def list_entries(scan: SpecScan | None = None) -> list[CatalogEntry]:
     """Return an entry for every row of `seed.toml`, implemented or not, followed by the incidents of packs."""
     scan = scan or scan_specs()
-    return [_entry(row, scan) for row in load_report_rows()] + list(scan.packs)
+    return [_build_entry(row, scan) for row in load_report_rows()] + list(scan.packs)
 
 
-def _entry(row: ReportRow, scan: SpecScan) -> CatalogEntry:
+def _build_entry(row: ReportRow, scan: SpecScan) -> CatalogEntry:
     return CatalogEntry(
         row,
         next((spec for spec in scan.specs if spec.slug == row.slug), None),
@@ -142,7 +143,7 @@ def _entry(row: ReportRow, scan: SpecScan) -> CatalogEntry:
 
 
 def errors_of_unlisted(scan: SpecScan) -> list[str]:
-    """Return the errors that belong to no entry of `list_entries`."""
+    """Return the errors that the incident list cannot show, because they belong to none of its entries."""
     reported = {_directory_name(row.slug) for row in load_report_rows()}
     return [error for folder, error in scan.errors.items() if folder not in reported] + list(scan.pack_errors)
 
@@ -157,14 +158,15 @@ def find_entry(slug: str) -> CatalogEntry:
         suggestion = did_you_mean(slug, [*rows_by_slug, *packs])
         message = f"unknown incident {slug!r}{suggestion} (run `faultline incidents` for a list)"
         raise UnknownIncident("; ".join([message, *missing_directory_errors(REGISTRY.search_path())]))
-    return _entry(
-        rows_by_slug[slug], _read_files(file for file in _spec_files() if file.parent.name == _directory_name(slug))
+    return _build_entry(
+        rows_by_slug[slug],
+        _read_spec_files(file for file in _builtin_spec_files() if file.parent.name == _directory_name(slug)),
     )
 
 
 def load_specs() -> list[IncidentSpec]:
     """Return the built-in specs, ordered by incident number. Raise `UsageError` if any is invalid."""
-    scan = _read_files(_spec_files())
+    scan = _read_spec_files(_builtin_spec_files())
     for error in scan.errors.values():
         raise UsageError(error)
     return list(scan.specs)
@@ -173,21 +175,21 @@ def load_specs() -> list[IncidentSpec]:
 def scan_specs() -> SpecScan:
     """Read all specs, ordered by incident number, and collect the errors of invalid ones instead of raising."""
     packs, pack_errors = scan_packs()
-    return msgspec.structs.replace(_read_files(_spec_files()), packs=packs, pack_errors=pack_errors)
+    return msgspec.structs.replace(_read_spec_files(_builtin_spec_files()), packs=packs, pack_errors=pack_errors)
 
 
-def _read_files(files: Iterable[Path]) -> SpecScan:
+def _read_spec_files(files: Iterable[Path]) -> SpecScan:
     specs: list[IncidentSpec] = []
     errors: dict[str, str] = {}
     for file in files:
         try:
             specs.append(_read_spec(file))
         except UsageError as error:
-            errors[file.parent.name] = _first_error(error)
+            errors[file.parent.name] = _summarize_errors(error)
     return SpecScan(tuple(sorted(specs, key=lambda spec: spec.scenario.n)), errors)
 
 
-def _first_error(error: UsageError) -> str:
+def _summarize_errors(error: UsageError) -> str:
     first, *more = str(error).splitlines()
     return first + (f" (and {len(more)} more)" if more else "")
 
@@ -233,22 +235,22 @@ def load_incident(slug: str) -> Incident:
     return Incident(spec, play, oracle)
 
 
-def _import_incident_module(name: str, required: tuple[str, ...]) -> ModuleType:
+def _import_incident_module(name: str, required_names: tuple[str, ...]) -> ModuleType:
     """Import a module of an incident. Raise `UsageError` if the import fails or a required name is missing."""
-    file = _HERE.parent.joinpath(*name.split(".")).with_suffix(".py")
+    file = _SCENARIOS_DIR.parent.joinpath(*name.split(".")).with_suffix(".py")
     try:
         module = importlib.import_module(name)
     except EnvironmentFailed:
         raise
     except (Exception, SystemExit) as error:  # the incident's own code runs here, and may raise anything
-        raise UsageError(_import_error(file, error)) from error
-    for attribute in required:
+        raise UsageError(_describe_import_error(file, error)) from error
+    for attribute in required_names:
         if not hasattr(module, attribute):
             raise UsageError(f"{_display_path(file)}: does not define `{attribute}`")
     return module
 
 
-def _import_error(file: Path, error: BaseException) -> str:
+def _describe_import_error(file: Path, error: BaseException) -> str:
     """Describe a failed import in one line, at the innermost location inside the incident's folder."""
     from traceback import extract_tb
 
@@ -268,11 +270,11 @@ def incident_file(slug: str, name: str) -> Path:
     """Return the path of a file in an incident's directory. The file need not exist."""
     if (pack := pack_directory(slug)) is not None:
         return pack / name
-    return _HERE.joinpath(*_package_name(slug).split(".")[1:], name)
+    return _SCENARIOS_DIR.joinpath(*_package_name(slug).split(".")[1:], name)
 
 
-def _spec_files() -> Iterator[Path]:
-    return (file for file in sorted(_HERE.glob(f"*/*/{SPEC_FILE}")) if file.is_file())
+def _builtin_spec_files() -> Iterator[Path]:
+    return (file for file in sorted(_SCENARIOS_DIR.glob(f"*/*/{SPEC_FILE}")) if file.is_file())
 
 
 def _directory_name(slug: str) -> str:
@@ -282,14 +284,18 @@ def _directory_name(slug: str) -> str:
 
 
 def _package_name(slug: str) -> str:
-    folder = next((file.parent for file in _spec_files() if file.parent.name == _directory_name(slug)), None)
+    folder = next((file.parent for file in _builtin_spec_files() if file.parent.name == _directory_name(slug)), None)
     if folder is None:
         raise UnknownIncident(f"unknown incident {slug!r} (run `faultline incidents` for a list)")
     return f"scenarios.{folder.parent.name}.{folder.name}"
 
 
 def _display_path(file: Path) -> str:
-    return file.relative_to(_HERE.parent).as_posix() if file.is_relative_to(_HERE) else display_path(file)
+    return (
+        file.relative_to(_SCENARIOS_DIR.parent).as_posix()
+        if file.is_relative_to(_SCENARIOS_DIR)
+        else display_path(file)
+    )
 
 
 # ---- packs
@@ -322,7 +328,7 @@ def register_pack(directory: Path) -> str:
         return builtin
     entry = _read_pack(directory)
     slug = entry.row.slug
-    if error := entry.error or _slug_error(entry, REGISTRY.named):
+    if error := entry.error or _slug_conflict_error(entry, REGISTRY.named):
         raise UsageError(error)
     REGISTRY.named[slug] = directory
     return slug
@@ -330,7 +336,7 @@ def register_pack(directory: Path) -> str:
 
 def builtin_slug(directory: Path) -> str | None:
     """Return the slug of the built-in incident in `directory`, or None if it is any other directory."""
-    if directory.parent.parent != _HERE.resolve():
+    if directory.parent.parent != _SCENARIOS_DIR.resolve():
         return None
     return next((row.slug for row in load_report_rows() if _directory_name(row.slug) == directory.name), None)
 
@@ -343,7 +349,10 @@ def pack_directory(slug: str) -> Path | None:
 
 
 def command_argument(slug: str) -> str:
-    """Return what to type in a shell to name the incident: its path if the user named it so, and otherwise its slug."""
+    """Return the argument that selects the incident in a shell command.
+
+    That is its path if the user named it by its path, and otherwise its slug.
+    """
     if slug not in REGISTRY.named:
         return slug
     path = display_path(REGISTRY.named[slug])
@@ -364,12 +373,12 @@ def reserved_slug_error(slug: str) -> str:
     return ""
 
 
-def _slug_error(entry: CatalogEntry, taken: dict[str, Path]) -> str:
+def _slug_conflict_error(entry: CatalogEntry, directory_by_slug: dict[str, Path]) -> str:
     assert entry.pack is not None
     slug = entry.row.slug
     reason = reserved_slug_error(slug)
-    if not reason and taken.get(slug, entry.pack) != entry.pack:
-        reason = f"{slug!r} is already used by {display_path(taken[slug])}; choose another"
+    if not reason and directory_by_slug.get(slug, entry.pack) != entry.pack:
+        reason = f"{slug!r} is already used by {display_path(directory_by_slug[slug])}; choose another"
     return f"{display_path(entry.pack / SPEC_FILE)}: scenario.slug: {reason}" if reason else ""
 
 
@@ -387,7 +396,7 @@ def scan_packs() -> tuple[tuple[CatalogEntry, ...], tuple[str, ...]]:
         assert entry.pack is not None
         if REGISTRY.named.get(entry.row.slug, entry.pack) != entry.pack:
             continue
-        if error := _slug_error(entry, taken):
+        if error := _slug_conflict_error(entry, taken):
             errors.append(entry.error or error)
         else:
             taken[entry.row.slug] = entry.pack
@@ -410,7 +419,7 @@ def _read_pack(directory: Path) -> CatalogEntry:
             if len(str(error).splitlines()) > 1
             else ""
         )
-        return CatalogEntry(row, None, _first_error(error) + hint, directory)
+        return CatalogEntry(row, None, _summarize_errors(error) + hint, directory)
     info = msgspec.structs.replace(spec.scenario, n=0)
     row = ReportRow(0, info.slug, info.family, info.mechanism, spec.report)
     return CatalogEntry(row, msgspec.structs.replace(spec, scenario=info), pack=directory)

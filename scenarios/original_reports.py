@@ -35,7 +35,7 @@ class ReportRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     report: OriginalReport = msgspec.field(name="seed")
 
 
-class _File(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class _ReportsFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     incident: tuple[ReportRow, ...]
 
 
@@ -43,6 +43,6 @@ class _File(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 def load_report_rows() -> tuple[ReportRow, ...]:
     """Return all rows, ordered by incident number. Raise `UsageError` if the file is invalid."""
     try:
-        return msgspec.convert(tomllib.loads(FILE.read_text(encoding="utf-8")), _File).incident
+        return msgspec.convert(tomllib.loads(FILE.read_text(encoding="utf-8")), _ReportsFile).incident
     except (tomllib.TOMLDecodeError, msgspec.ValidationError) as error:
         raise UsageError(f"{FILE}: {error}") from error

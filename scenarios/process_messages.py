@@ -27,6 +27,7 @@ class ProcessConfig(msgspec.Struct, frozen=True):
         control_socket: The absolute path of the runner's socket.
         records_dir: The absolute path of the run directory.
         work_dir: The absolute path of the temporary directory for databases and sockets.
+        key_prefix: The prefix for this run's keys and topics, which separates runs that share a server.
     """
 
     name: str
@@ -39,8 +40,8 @@ class ProcessConfig(msgspec.Struct, frozen=True):
     work_dir: str
     backends: dict[str, tuple[str, ...]]  # name -> URLs
     key_prefix: str
-    clock: str = ""  # the shared memory page of the run's clock, if the run can be frozen
-    routes: dict[str, str] = {}  # process -> the socket that reaches it, if that is not its own
+    clock: str = ""  # the path of the run's shared clock file; "" if the run cannot be frozen
+    routes: dict[str, str] = {}  # callee -> the socket of the proxy through which to call it
     scale: float = 1.0  # the run's time scale
 
 
@@ -52,8 +53,9 @@ class Arm(msgspec.Struct, frozen=True, array_like=True, tag="arm"):
     """Arm a failpoint to perform `action` at its `nth` hit.
 
     Attributes:
-        hold: Makes earlier hits wait for the nth, so that the action affects them too. True holds all of them; a
-            number holds only that many.
+        action: The fault to inject, such as "pause" or "delay".
+        hold: Makes tasks that reach the failpoint before the nth hit wait there, so that the action affects them too.
+            True holds all of them; a number holds only that many.
         step: The index of the fault, which `FailpointFired` echoes.
         ms: The duration of a `delay` action.
         field: If set, the action applies only to hits whose value of this field is a key of `hits_left`.

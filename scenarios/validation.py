@@ -49,7 +49,7 @@ def validate_incident(directory: Path, paths_by_slug: Mapping[str, str]) -> Vali
     try:
         text = read_spec_text(directory / SPEC_FILE)
     except UsageError as error:
-        return Validation(display_path(directory), "", False, (_problem_in(file, str(error)),))
+        return Validation(display_path(directory), "", False, (_parse_problem(file, str(error)),))
     checked = msgspec.structs.replace(check_spec(text, file), line_numbers=line_by_key(text))
     spec = checked.spec
     problems = list(checked.problems)
@@ -64,36 +64,37 @@ def validate_incident(directory: Path, paths_by_slug: Mapping[str, str]) -> Vali
     return Validation(display_path(directory), slug, has_drill, tuple(dict.fromkeys(problems)))
 
 
-def _problem_in(file: str, error: str) -> Problem:
+def _parse_problem(file: str, error: str) -> Problem:
     """Split an error of the form `FILE[:LINE]: MESSAGE`."""
     location, _, message = error.partition(f"{SPEC_FILE}:")[2].partition(" ")
     line = location.removesuffix(":")
     return Problem(file, int(line) if line.isdigit() else 0, "", message or error)
 
 
-def _pack_spec_problems(directory: Path, checked: SpecCheck) -> Iterator[Problem]:
+def _pack_spec_problems(directory: Path, spec_check: SpecCheck) -> Iterator[Problem]:
     """Yield the spec errors that apply only to a pack: a reserved slug, and missing process modules."""
-    if checked.spec is None:
+    if spec_check.spec is None:
         return
-    if error := reserved_slug_error(checked.spec.slug):
-        yield checked.locate(f"scenario.slug: {error}")
+    if error := reserved_slug_error(spec_check.spec.slug):
+        yield spec_check.locate(f"scenario.slug: {error}")
     modules = [file.stem for file in directory.glob("*.py") if file.stem not in ("oracle", "workload", "play")]
-    reported = {problem.key for problem in checked.problems}
-    for i, proc in enumerate(checked.spec.processes):
+    reported = {problem.key for problem in spec_check.problems}
+    for i, proc in enumerate(spec_check.spec.processes):
         if module_file(directory, proc.module) is None and not is_builtin_module(proc.module):
-            problem = checked.locate(
+            problem = spec_check.locate(
                 f"proc[{i}].app: unknown module {proc.module!r}{format_choices(proc.module, modules)}"
             )
             if problem.key not in reported:
                 yield problem
 
 
-def _code_problems(directory: Path, checked: SpecCheck) -> Iterator[Problem]:
-    spec = checked.spec
+def _code_problems(directory: Path, spec_check: SpecCheck) -> Iterator[Problem]:
+    """Import the incident's process modules, workload and oracle, and yield an error for each one that fails."""
+    spec = spec_check.spec
     modules = dict.fromkeys(proc.module for proc in spec.processes) if spec is not None else {}
     checks: list[Callable[[], object]] = [
         *(partial(check_process_module, directory, name) for name in modules if module_file(directory, name)),
-        partial(_check_workload, directory, spec, check_cases=not checked.problems),
+        partial(_check_workload, directory, spec, check_cases=not spec_check.problems),
         partial(PackOracle, directory),
     ]
     for check in checks:

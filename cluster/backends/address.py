@@ -20,9 +20,9 @@ import msgspec
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 
-# TLS file options: CA certificate, client certificate and client key. The names are those of `etcdctl` and `redis-cli`;
-# mosquitto uses `cafile`.
-TLS_FILES = {"cacert": "cacert", "cert": "cert", "key": "key", "cafile": "cacert", "ca": "cacert"}
+# Maps each accepted query option to its canonical name: the CA certificate, client certificate or client key. The names
+# are those of `etcdctl` and `redis-cli`; mosquitto uses `cafile`.
+TLS_FILE_OPTIONS = {"cacert": "cacert", "cert": "cert", "key": "key", "cafile": "cacert", "ca": "cacert"}
 _QUOTES = "\"'`“”‘’„«»\u200b\ufeff"
 _URL_SEPARATOR = re.compile(r",\s*(?=[A-Za-z][A-Za-z0-9+.-]*://)")
 _URL = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*)://([^/?#]*)([^?#]*)(?:\?([^#]*))?(#.*)?\Z", re.DOTALL)
@@ -153,9 +153,9 @@ def _suggest_url(url_format: UrlFormat, text: str) -> str:
     return f" (did you mean {url_format.plain_scheme}://{bare}?)" if is_host else ""
 
 
-def _split_credentials(url_format: UrlFormat, server: str) -> tuple[str, str, str]:
+def _split_credentials(url_format: UrlFormat, authority: str) -> tuple[str, str, str]:
     """Split the authority part of a URL into `(user, password, hosts)`."""
-    userinfo, at, hosts = server.rpartition("@")
+    userinfo, at, hosts = authority.rpartition("@")
     if "@" in userinfo and "," in userinfo:
         raise UsageError(
             f"specify the credentials only once, before the first host ({_ENCODING_ADVICE}): expected {url_format}"
@@ -166,10 +166,10 @@ def _split_credentials(url_format: UrlFormat, server: str) -> tuple[str, str, st
     return unquote(user), unquote(password), hosts
 
 
-def _with_host_and_port(url_format: UrlFormat, common: Address, text: str, *, safe_to_quote: bool) -> Address:
-    """Parse `text` as HOST[:PORT], and return a copy of `common` with that host and port.
+def _with_host_and_port(url_format: UrlFormat, shared: Address, text: str, *, safe_to_quote: bool) -> Address:
+    """Parse `text` as HOST[:PORT], and return a copy of `shared` with that host and port.
 
-    `common` holds what the hosts of one URL share: the scheme, credentials, database and options.
+    `shared` holds what the hosts of one URL share: the scheme, credentials, database and options.
     `safe_to_quote` means that `text` cannot be part of a password, so an error message may quote it.
     """
     if text.count(":") > 1 and not text.startswith("["):
@@ -182,13 +182,13 @@ def _with_host_and_port(url_format: UrlFormat, common: Address, text: str, *, sa
         raise UsageError(f"missing host: expected {url_format}")
     port = match[3]
     if port is None:
-        port = str(url_format.tls_port if common.scheme == url_format.tls_scheme else url_format.port)
+        port = str(url_format.tls_port if shared.scheme == url_format.tls_scheme else url_format.port)
     if not port:
         raise UsageError(f"missing port after {host}: expected {url_format}")
     if not (port.isascii() and port.isdecimal() and 0 < int(port) < 65_536):
         hint = f"invalid port {port!r}" if safe_to_quote else f"invalid port after {host} ({_ENCODING_ADVICE})"
         raise UsageError(f"{hint}: expected {url_format}")
-    return msgspec.structs.replace(common, host=host.lower(), port=int(port))
+    return msgspec.structs.replace(shared, host=host.lower(), port=int(port))
 
 
 def _parse_database(url_format: UrlFormat, path: str) -> str:
@@ -234,7 +234,9 @@ def _check_tls_file(url_format: UrlFormat, scheme: str, name: str, value: str) -
     return str(path)
 
 
-ETCD = UrlFormat("etcd", "etcd", "etcds", 2379, 2379, TLS_FILES, scheme_aliases={"http": "etcd", "https": "etcds"})
+ETCD = UrlFormat(
+    "etcd", "etcd", "etcds", 2379, 2379, TLS_FILE_OPTIONS, scheme_aliases={"http": "etcd", "https": "etcds"}
+)
 REDIS = UrlFormat(
     "Redis",
     "redis",
@@ -255,4 +257,4 @@ REDIS = UrlFormat(
     has_databases=True,
     options={name: name for name in ("db", "username", "password", "ssl_cert_reqs", "ssl_check_hostname")},
 )
-MQTT = UrlFormat("MQTT", "mqtt", "mqtts", 1883, 8883, TLS_FILES)
+MQTT = UrlFormat("MQTT", "mqtt", "mqtts", 1883, 8883, TLS_FILE_OPTIONS)

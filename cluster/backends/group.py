@@ -1,5 +1,8 @@
 """The interface between the incident runner and a backend's servers, which keeps the runner independent of their kind.
 
+The runner forks every server from one parent process, the zygote. It can freeze a run, which stops the run's processes
+and its clock.
+
 A *kind* is a type of backend, such as "redis". Each has a module that is listed in `KINDS` and implements the `Kind`
 protocol. The module's `prepare` function returns a `Group`: the servers of that backend in one run.
 
@@ -137,18 +140,18 @@ class Kind(Protocol):
     """The interface of a backend module.
 
     Attributes:
-        PACKAGES: Python packages that must be installed.
-        PRELOADS: Modules to import once, before processes are forked.
-        URLS: The URL format of an external server that can replace the built-in ones, or None if there is none.
-        CHECK: The "module:function" that verifies an external server (see `cluster.backends.probe`).
-        PORTS_EACH: The number of ports that each server needs.
+        REQUIRED_PACKAGES: Python packages that must be installed.
+        PRELOAD_MODULES: Modules to import once, before processes are forked.
+        URL_FORMAT: The URL format of an external server that can replace the built-in ones, or None if there is none.
+        CHECK_FUNCTION: The "module:function" that verifies an external server (see `cluster.backends.probe`).
+        PORTS_PER_SERVER: The number of ports that each server needs.
     """
 
-    PACKAGES: tuple[str, ...]
-    PRELOADS: tuple[str, ...]
-    URLS: UrlFormat | None
-    CHECK: str
-    PORTS_EACH: int
+    REQUIRED_PACKAGES: tuple[str, ...]
+    PRELOAD_MODULES: tuple[str, ...]
+    URL_FORMAT: UrlFormat | None
+    CHECK_FUNCTION: str
+    PORTS_PER_SERVER: int
 
     def prepare(self, spec: GroupSpec, trace: Trace) -> Group: ...
 

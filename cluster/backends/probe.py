@@ -24,8 +24,8 @@ from cluster.backends.reachability import build_tls_context, diagnose_connection
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.processes import launch
 
-CHECK_TIMEOUT_S = 4.0
-PROBE_TIMEOUT_S = 10.0
+CHECK_TIMEOUT_S = 4.0  # for the check of one server
+PROBE_TIMEOUT_S = 10.0  # for the whole subprocess
 
 
 class ProbeRequest(msgspec.Struct, frozen=True):
@@ -55,22 +55,24 @@ def probe_backends(requests: Mapping[str, ProbeRequest]) -> dict[str, ProbeResul
         try:
             stdout, stderr = process.communicate(timeout=PROBE_TIMEOUT_S)
         except subprocess.TimeoutExpired:
-            raise EnvironmentFailed(f"{_all_addresses(requests)}: no response within {PROBE_TIMEOUT_S:g} s") from None
+            raise EnvironmentFailed(
+                f"{_format_endpoints(requests)}: no response within {PROBE_TIMEOUT_S:g} s"
+            ) from None
         finally:
             process.kill()
     if process.returncode:
         last_line = stderr.decode(errors="replace").strip().rpartition("\n")[2]
-        raise EnvironmentFailed(f"{_all_addresses(requests)}: {last_line}")
+        raise EnvironmentFailed(f"{_format_endpoints(requests)}: {last_line}")
     return msgspec.msgpack.decode(stdout, type=dict[str, ProbeResult])
 
 
-def _all_addresses(requests: Mapping[str, ProbeRequest]) -> str:
+def _format_endpoints(requests: Mapping[str, ProbeRequest]) -> str:
     urls = [(_url_format(request), url) for request in requests.values() for url in request.urls]
     return ", ".join(address.endpoint for url_format, url in urls for address in parse_urls(url_format, url))
 
 
 def _url_format(request: ProbeRequest) -> UrlFormat:
-    url_format = load_backend_kind(request.kind).URLS
+    url_format = load_backend_kind(request.kind).URL_FORMAT
     assert url_format is not None, "a backend with an address has a URL format"
     return url_format
 
@@ -82,7 +84,7 @@ async def _check_all(requests: dict[str, ProbeRequest]) -> dict[str, ProbeResult
 async def _check_servers(request: ProbeRequest) -> ProbeResult:
     """Check all servers of one backend concurrently, with the check function of the backend's kind."""
     url_format = _url_format(request)
-    module, _, function = load_backend_kind(request.kind).CHECK.partition(":")
+    module, _, function = load_backend_kind(request.kind).CHECK_FUNCTION.partition(":")
     check = getattr(importlib.import_module(module), function)
 
     async def check_server(url: str) -> ProbeResult:

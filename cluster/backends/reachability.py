@@ -14,7 +14,7 @@ from cluster.backends.address import Address
 
 RESPONSE_TIMEOUT_S = 3.0
 _TLS_REJECTION_WAIT_S = 0.3
-_REASONS = {
+_REASON_BY_ERRNO = {
     errno.ECONNREFUSED: "connection refused",
     errno.EHOSTUNREACH: "no route to host",
     errno.ENETUNREACH: "network unreachable",
@@ -54,10 +54,10 @@ async def diagnose_connection(address: Address, tls: ssl.SSLContext | None = Non
     except ssl.SSLCertVerificationError as error:
         return f"the server's certificate is not trusted: {error.verify_message.rstrip('.')}"
     except ssl.SSLError as error:
-        return _tls_failure_text(error)
+        return _describe_tls_failure(error)
     except OSError as error:
         stage = " during the TLS handshake" if tls and isinstance(error, ConnectionResetError) else ""
-        return f"{_os_error_text(error)}{stage}"
+        return f"{_describe_os_error(error)}{stage}"
 
 
 async def _wait_for_tls_rejection(reader: asyncio.StreamReader) -> str:
@@ -70,19 +70,19 @@ async def _wait_for_tls_rejection(reader: asyncio.StreamReader) -> str:
     return ""
 
 
-def _tls_failure_text(error: ssl.SSLError) -> str:
+def _describe_tls_failure(error: ssl.SSLError) -> str:
     reason = " ".join((error.reason or str(error)).replace("_", " ").lower().split())
     if "alert" in reason and "certificate" in reason:
         return f"the server requires a trusted client certificate: add ?cert=FILE&key=FILE ({reason})"
     return f"TLS handshake failed ({reason})"
 
 
-def _os_error_text(error: OSError) -> str:
+def _describe_os_error(error: OSError) -> str:
     """Describe a connection error. asyncio joins the errors of a host's addresses; use the first known one."""
     if error.errno is None:
-        known = (text for number, text in _REASONS.items() if f"[Errno {number}]" in str(error))
-        return next(known, str(error) or _REASONS[errno.ECONNRESET])
-    return _REASONS.get(error.errno, error.strerror or str(error))
+        known = (text for number, text in _REASON_BY_ERRNO.items() if f"[Errno {number}]" in str(error))
+        return next(known, str(error) or _REASON_BY_ERRNO[errno.ECONNRESET])
+    return _REASON_BY_ERRNO.get(error.errno, error.strerror or str(error))
 
 
 async def uses_tls(address: Address) -> bool:

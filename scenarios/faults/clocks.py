@@ -34,9 +34,10 @@ class ClockFaults:
         self._unconfirmed: dict[str, list[tuple[float, FaultStep, bool]]] = {}
 
     def execute(self, command: Command, create_step: Callable[..., FaultStep], skewable: Container[str]) -> str:
-        """Execute and describe a manual `skew`; return "" for other commands.
+        """Execute a `skew` command from the user and return the response text. Return "" for any other command.
 
-        `skewable` names the processes whose clocks can be skewed. Raise `UsageError` for any other target.
+        `create_step` builds the step for the fault. `skewable` names the processes whose clocks can be skewed. Raise
+        `UsageError` for any other target.
         """
         if not isinstance(command, Skew):
             return ""
@@ -54,48 +55,54 @@ class ClockFaults:
         return f"skew {fault.target} {write_duration(command.skew_us)}"
 
     def heal(self, targets: tuple[str, ...]) -> str:
-        """End the manual skews of `targets`, or all, and describe that; "" if there are none. Spec faults continue."""
+        """End the skews that the user injected into `targets`, or into any process if `targets` is empty.
+
+        Return the response text, or "" if there were none. Skews from the incident spec continue.
+        """
         matching = [step for step in self._manual_steps if not targets or {*targets} & {*step.fault.target.split()}]
         active = [step for step in matching if any(step in steps for steps in self._active_steps.values())]
         self._manual_steps = [step for step in self._manual_steps if step not in matching]
         for step in active:
-            self._end(step)
+            self._end_step(step)
         return f"heal {', '.join(step.fault.target for step in active)}" if active else ""
 
-    def begin(self, step: FaultStep, names: Iterable[str]) -> None:
+    def begin(self, step: FaultStep, processes: Iterable[str]) -> None:
         """Start a skew step on the named processes."""
-        names = tuple(names)
-        self._log.begin(step, names)
-        for name in names:
+        processes = tuple(processes)
+        self._log.begin(step, processes)
+        for name in processes:
             self._active_steps.setdefault(name, []).append(step)
-            self._request(name, step, is_start=True)
+            self._send_offset(name, step, is_start=True)
 
-    def on_skew_applied(self, name: str, skew_ms: float) -> None:
-        """Handle a process's acknowledgement, which confirms every request up to the one with this offset."""
-        pending = self._unconfirmed.get(name, [])
+    def on_skew_applied(self, process: str, skew_ms: float) -> None:
+        """Handle a process's acknowledgement of an offset.
+
+        It also confirms all offsets that were sent before that one.
+        """
+        pending = self._unconfirmed.get(process, [])
         while pending:
             skew, step, is_start = pending.pop(0)
             if not is_start:
-                self._log.confirm_end(step, name, now_ns() // 1_000)
-            elif self._log.confirm_start(step, name, now_ns() // 1_000) and step.duration_ms is not None:
-                self._call_later(step.duration_ms, lambda step=step: self._end(step))  # type: ignore[misc]
+                self._log.confirm_end(step, process, now_ns() // 1_000)
+            elif self._log.confirm_start(step, process, now_ns() // 1_000) and step.duration_ms is not None:
+                self._call_later(step.duration_ms, lambda step=step: self._end_step(step))  # type: ignore[misc]
             if skew == skew_ms:
                 return
 
-    def resync(self, name: str) -> None:
+    def resend_skew(self, process: str) -> None:
         """Resend the active skew to a process that has just connected."""
-        if self._active_steps.get(name):
-            self._send_skew(name, self._skew_ms(name))
+        if self._active_steps.get(process):
+            self._send_skew(process, self._total_skew_ms(process))
 
-    def _end(self, step: FaultStep) -> None:
+    def _end_step(self, step: FaultStep) -> None:
         for name, steps in self._active_steps.items():
             if step in steps:
                 steps.remove(step)
-                self._request(name, step, is_start=False)
+                self._send_offset(name, step, is_start=False)
 
-    def _request(self, name: str, step: FaultStep, *, is_start: bool) -> None:
-        self._unconfirmed.setdefault(name, []).append((self._skew_ms(name), step, is_start))
-        self._send_skew(name, self._skew_ms(name))
+    def _send_offset(self, process: str, step: FaultStep, *, is_start: bool) -> None:
+        self._unconfirmed.setdefault(process, []).append((self._total_skew_ms(process), step, is_start))
+        self._send_skew(process, self._total_skew_ms(process))
 
-    def _skew_ms(self, name: str) -> float:
-        return sum(step.skew_ms for step in self._active_steps[name])
+    def _total_skew_ms(self, process: str) -> float:
+        return sum(step.skew_ms for step in self._active_steps[process])

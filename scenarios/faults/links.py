@@ -57,13 +57,13 @@ class LinkFaults:
         """The current rule of each faulty link."""
         return rules_by_link(self._active.values(), self._resets)
 
-    def resync(self, name: str) -> None:
-        """Resend the current rules if the process that has just connected is a restarted injector."""
+    def resend_rules(self, process: str) -> None:
+        """Resend the current rules to a process that has just connected, if it is an injector that was restarted."""
         for injector in self._injectors:
-            if injector.name == name and self._version:
-                injector.apply(self._version, self._rules_of(injector))
+            if injector.name == process and self._version:
+                injector.apply(self._version, self._rules_for_injector(injector))
 
-    def _rules_of(self, injector: LinkInjector) -> dict[Pair, LinkRule]:
+    def _rules_for_injector(self, injector: LinkInjector) -> dict[Pair, LinkRule]:
         return {pair: rule for pair, rule in self.rules.items() if pair in injector.pairs}
 
     def begin(self, step: FaultStep, pairs: frozenset[Pair]) -> None:
@@ -71,27 +71,27 @@ class LinkFaults:
         if step.fault.do == "reset":
             self._resets.update(pairs)
         if step.has_end:
-            self._active[step] = _active_fault(step, pairs)
+            self._active[step] = _build_active_fault(step, pairs)
         self._log.begin(step, [injector.name for injector in self._injectors if injector.pairs & pairs])
-        self._apply(step, pairs, is_start=True)
+        self._send_rules(step, pairs, is_start=True)
 
-    def _apply(self, step: FaultStep, pairs: frozenset[Pair], *, is_start: bool) -> None:
+    def _send_rules(self, step: FaultStep, pairs: frozenset[Pair], *, is_start: bool) -> None:
         self._version += 1
         affected = [injector for injector in self._injectors if injector.pairs & pairs]
         if not affected:
-            self._confirm(step, "", now_ns() // 1_000, is_start=is_start)
+            self._record_confirmation(step, "", now_ns() // 1_000, is_start=is_start)
         for injector in affected:
             self._unconfirmed.setdefault(injector.name, []).append((self._version, step, is_start))
-            injector.apply(self._version, self._rules_of(injector))
+            injector.apply(self._version, self._rules_for_injector(injector))
 
     def on_rules_applied(self, injector: str, version: int, at_us: int) -> None:
         """Handle an injector's acknowledgement of all rule versions up to `version`."""
         pending = self._unconfirmed.get(injector, [])
         self._unconfirmed[injector] = [entry for entry in pending if entry[0] > version]
         for _, step, starts in (entry for entry in pending if entry[0] <= version):
-            self._confirm(step, injector, at_us, is_start=starts)
+            self._record_confirmation(step, injector, at_us, is_start=starts)
 
-    def _confirm(self, step: FaultStep, injector: str, at_us: int, *, is_start: bool) -> None:
+    def _record_confirmation(self, step: FaultStep, injector: str, at_us: int, *, is_start: bool) -> None:
         if not is_start:
             self._log.confirm_end(step, injector, at_us)
         elif self._log.confirm_start(step, injector, at_us) and step.undone_after_ms is not None:
@@ -104,11 +104,11 @@ class LinkFaults:
         """End a step. Return False if it had already ended."""
         active = self._active.pop(step, None)
         if active is not None:
-            self._apply(step, active.pairs, is_start=False)
+            self._send_rules(step, active.pairs, is_start=False)
         return active is not None
 
 
-def selector_values(fault: Fault) -> tuple[str, ...]:
+def selected_field_values(fault: Fault) -> tuple[str, ...]:
     """Return the request field values for which a fault drops or holds the response.
 
     For `where = { order = ["o1", "o2"] }` in the spec, the result is ("o1", "o2"). Without `where`, it is ("",), which
@@ -117,12 +117,12 @@ def selector_values(fault: Fault) -> tuple[str, ...]:
     return next(iter(fault.where.values()), ("",))
 
 
-def _active_fault(step: FaultStep, pairs: frozenset[Pair]) -> ActiveLinkFault:
+def _build_active_fault(step: FaultStep, pairs: frozenset[Pair]) -> ActiveLinkFault:
     fault = step.fault
     response_fault = None
     if fault.do in RESPONSE_FAULTS:
         hold_ms = step.duration_ms if fault.do == "hold_response" else None
         response_fault = ResponseFault(
-            step.index, next(iter(fault.where), ""), selector_values(fault), fault.hits, fault.method, hold_ms
+            step.index, next(iter(fault.where), ""), selected_field_values(fault), fault.hits, fault.method, hold_ms
         )
     return ActiveLinkFault(step.index, fault.do, pairs, step.delay_ms, step.jitter_ms, fault.percent, response_fault)

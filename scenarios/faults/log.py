@@ -27,9 +27,10 @@ from scenarios.spec.model import condition_holds
 from scenarios.spec.parts import Trigger, duration_ms, parse_trigger
 
 CallLater = Callable[[float, Callable[[], None]], None]  # calls back after a delay in ms, unless the run has ended
-MANUAL_INDEX = -1  # the logged index of every manual step; in memory, their indexes count down from here
+# The index that the log shows for every manual step. In memory, each manual step has its own index below this value.
+MANUAL_INDEX = -1
 _PHASES = ("chosen", "landed", "hit", "ended")
-_RUN_SPECIFIC_FIELDS = ("mono_ns", "who")
+_FIELDS_VARYING_BETWEEN_RUNS = ("mono_ns", "who")
 
 
 class FaultStep(msgspec.Struct, frozen=True, eq=False):
@@ -111,44 +112,48 @@ class FaultLog:
         self._awaiting_end: dict[FaultStep, set[str]] = {}
         self._landed: set[FaultStep] = set()
 
-    def begin(self, step: FaultStep, names: Iterable[str]) -> None:
+    def begin(self, step: FaultStep, targets: Iterable[str]) -> None:
         """Register the targets that must confirm the step's start and, later, its end."""
-        self._targets[step] = tuple(sorted(names))
+        self._targets[step] = tuple(sorted(targets))
         self._awaiting_start[step] = set(self._targets[step])
 
-    def confirm_start(self, step: FaultStep, name: str, at_us: int) -> bool:
+    def confirm_start(self, step: FaultStep, target: str, at_us: int) -> bool:
         """Record that the step is in effect on one target. Return whether that target was the last one outstanding."""
         waiting = self._awaiting_start.get(step, set())
-        waiting.discard(name)
+        waiting.discard(target)
         if waiting or step not in self._awaiting_start:
             return False
         del self._awaiting_start[step]
         self._landed.add(step)
-        self._write(step, "landed", at_us, who=self._targets[step])
+        self._write_line(step, "landed", at_us, who=self._targets[step])
         if step.has_end or step.is_manual:
             self._awaiting_end[step] = set(self._targets[step])
         return True
 
     def has_started(self, step: FaultStep) -> bool:
+        """Return whether all targets have confirmed that the step is in effect."""
         return step in self._landed
 
     def log_hit(self, step: FaultStep, value: str, at_us: int) -> None:
-        """Log one occurrence of a repeating step, such as one dropped response."""
-        self._write(step, "hit", at_us, value=value)
+        """Log one occurrence of a repeating step, such as one dropped response.
 
-    def confirm_end(self, step: FaultStep, name: str, at_us: int) -> None:
+        `value` is the value of the field that the fault's `where` key selects on, such as an order ID, or "".
+        """
+        self._write_line(step, "hit", at_us, value=value)
+
+    def confirm_end(self, step: FaultStep, target: str, at_us: int) -> None:
         """Record that the step has ended on one target, and log its end once it has ended on all."""
         if step in self._awaiting_end:
-            self._awaiting_end[step].discard(name)
+            self._awaiting_end[step].discard(target)
             if not self._awaiting_end[step]:
                 del self._awaiting_end[step]
-                self._write(step, "ended", at_us)
+                self._write_line(step, "ended", at_us)
 
     def close(self, at_us: int) -> None:
         """Log the end of every step that is still active."""
         for step in self._awaiting_end:
             if step.has_end:
-                self._write(step, "ended", at_us)
+                self._write_line(step, "ended", at_us)
         self._awaiting_end.clear()
 
     def log_manual_action(self, fault_type: str, target: str, at_us: int) -> None:
@@ -167,9 +172,9 @@ class FaultLog:
 
     def log_approval(self, step: FaultStep) -> None:
         """Log that the user approved one of the spec's steps when prompted."""
-        self._write(step, "chosen", now_ns() // 1_000)
+        self._write_line(step, "chosen", now_ns() // 1_000)
 
-    def _write(self, step: FaultStep, phase: str, at_us: int, **fields: Any) -> None:
+    def _write_line(self, step: FaultStep, phase: str, at_us: int, **fields: Any) -> None:
         fault = step.fault
         number = max(step.index, MANUAL_INDEX)
         line = {
@@ -186,7 +191,7 @@ class FaultLog:
 def comparable_log(records: Records, scale: float = 1.0) -> list[dict[str, Any]]:
     """Return the fault log sorted by step, without run-specific fields, and with durations divided by `scale`."""
     lines = [
-        {field: value for field, value in line.data.items() if field not in _RUN_SPECIFIC_FIELDS}
+        {field: value for field, value in line.data.items() if field not in _FIELDS_VARYING_BETWEEN_RUNS}
         for line in records.fault_log()
     ]
     for line in lines:

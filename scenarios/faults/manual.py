@@ -20,7 +20,7 @@ from scenarios.record_writer import now_ns
 from scenarios.records import MANUAL_TRIGGER
 from scenarios.spec.faults import Fault, FaultType
 
-VERBS = (
+SUPPORTED_COMMANDS_TEXT = (
     "pause, resume, crash, restart, partition, isolate, latency, loss, drop-response, hold-response, skew, arm, type, "
     "heal and set"
 )
@@ -52,14 +52,14 @@ class ManualFaults:
         self._change_setting = change_setting
 
     def execute(self, command: Command) -> str:
-        """Execute a command and describe it. Raise `UsageError` if an incident run does not support it now."""
+        """Execute a command and return the response text. Raise `UsageError` if the run cannot execute it now."""
         match command:
             case Pause(targets=targets, for_us=for_us):
-                return self._begin("pause", targets, ("up",), for_us)
+                return self._inject_process_fault("pause", targets, ("up",), for_us)
             case Crash(targets=targets, for_us=for_us):
-                return self._begin("kill", targets, ("up", "paused"), for_us)
+                return self._inject_process_fault("kill", targets, ("up", "paused"), for_us)
             case Restart(targets=targets):
-                return self._begin("restart", targets, ("gone",))
+                return self._inject_process_fault("restart", targets, ("gone",))
             case Resume(targets=targets):
                 return self._resume(targets)
             case Thaw():
@@ -69,7 +69,7 @@ class ManualFaults:
             case Heal():
                 return self._heal(command)
             case Arm():
-                return self._arm(command)
+                return self._arm_failpoint(command)
             case SetSetting(setting=setting, value=value):
                 self._change_setting(setting, value)
                 self._timeline.log.log_manual_action("set", f"{setting}={value}", now_ns() // 1_000)
@@ -87,7 +87,8 @@ class ManualFaults:
         if result:
             return result
         raise UsageError(
-            f"{type(command).__name__.lower()} is not available in an incident run; available commands: {VERBS}"
+            f"{type(command).__name__.lower()} is not available in an incident run; available commands: "
+            f"{SUPPORTED_COMMANDS_TEXT}"
         )
 
     def _skewable_processes(self) -> set[str]:
@@ -95,27 +96,30 @@ class ManualFaults:
             name for name, state in self._processes.states.items() if state != "gone" and name in self._app_processes
         }
 
-    def _require_state(self, name: str, states: tuple[str, ...]) -> None:
-        state = self._processes.states.get(name, "")
-        if state not in states:
-            raise UsageError(f"{name} {_STATE_DESCRIPTIONS.get(state, 'has not started')}")
+    def _require_state(self, process: str, allowed_states: tuple[str, ...]) -> None:
+        state = self._processes.states.get(process, "")
+        if state not in allowed_states:
+            raise UsageError(f"{process} {_STATE_DESCRIPTIONS.get(state, 'has not started')}")
 
-    def _begin(self, fault_type: FaultType, targets: tuple[str, ...], states: tuple[str, ...], for_us: int = 0) -> str:
+    def _inject_process_fault(
+        self, fault_type: FaultType, targets: tuple[str, ...], allowed_states: tuple[str, ...], duration_us: int = 0
+    ) -> str:
         for name in targets:
-            self._require_state(name, states)
+            self._require_state(name, allowed_states)
         for name in targets:
             step = self._timeline.create_manual_step(
-                Fault(do=fault_type, target=name, on=MANUAL_TRIGGER), duration_ms=for_us / 1_000 if for_us else None
+                Fault(do=fault_type, target=name, on=MANUAL_TRIGGER),
+                duration_ms=duration_us / 1_000 if duration_us else None,
             )
             self._processes.begin(step, (name,))
         return f"{fault_type} {' '.join(targets)}"
 
     def record_external_stop(self, name: str, at_us: int) -> None:
-        """Record a SIGSTOP from outside faultline as a manual pause, since it modifies the run just the same."""
+        """Record a SIGSTOP from outside faultline as a manual pause, because it also modifies the run."""
         self._processes.begin(
             self._timeline.create_manual_step(Fault(do="pause", target=name, on=MANUAL_TRIGGER)),
             (name,),
-            self_inflicted=True,
+            is_already_signaled=True,
         )
         self._processes.on_stopped(name, at_us)
 
@@ -146,7 +150,7 @@ class ManualFaults:
             raise UsageError("nothing to heal: no process is paused and no manual fault is active")
         return "; ".join(filter(None, results))
 
-    def _arm(self, command: Arm) -> str:
+    def _arm_failpoint(self, command: Arm) -> str:
         name = command.process
         if self._processes.states.get(name, "gone") == "gone":
             raise UsageError(f"cannot arm a failpoint: {name} is not running")

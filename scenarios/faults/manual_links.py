@@ -42,10 +42,10 @@ class _LinkFaultRequest(msgspec.Struct, frozen=True):
     fault_type: FaultType
     target: str
     pairs: frozenset[Pair]
-    for_us: int  # the duration, or 0 for no time limit
+    duration_us: int  # 0 for no time limit
     delay_us: int = 0
     jitter_us: int = 0
-    chance: float = 0.0  # the probability that a message is lost, from 0 to 1
+    loss_probability: float = 0.0  # per message, from 0 to 1
     hits: int = 1  # how many RPC responses to drop or hold
     where: dict[str, tuple[str, ...]] = {}  # request field -> the values whose responses are dropped or held
 
@@ -75,7 +75,7 @@ class ManualLinkFaults:
         self._stream_links = stream_links
         self._active: list[tuple[FaultStep, frozenset[Pair]]] = []
 
-    def _breakable_links_hint(self) -> str:
+    def _format_supported_links(self) -> str:
         """List the first few links of this run that support faults, as a suffix for an error message."""
         links = sorted({tuple(sorted(pair)) for pair in self._link_faults.pairs})
         listed = [" | ".join(link) for link in links[:LINKS_LISTED_MAX]]
@@ -84,21 +84,24 @@ class ManualLinkFaults:
         )
 
     def execute(self, command: Command) -> str:
-        """Execute and describe a link command; return "" for other commands. Raise `UsageError` if unsupported."""
-        request = self._request_of(command)
+        """Execute a link fault command and return the response text. Return "" for any other command.
+
+        Raise `UsageError` if the links do not support the fault.
+        """
+        request = self._build_request(command)
         if request is None:
             return ""
         described = f"{fault_name(request.fault_type).replace('_', '-')} {request.target}"
         if request.pairs.isdisjoint(self._link_faults.pairs):
-            raise UsageError(f"{described}: faults cannot be injected on these links{self._breakable_links_hint()}")
-        if request.chance and request.pairs & self._link_faults.pairs & self._stream_links:
+            raise UsageError(f"{described}: faults cannot be injected on these links{self._format_supported_links()}")
+        if request.loss_probability and request.pairs & self._link_faults.pairs & self._stream_links:
             raise UsageError(f"{described}: loss is not supported on a TCP connection; use 'partition' or 'latency'")
-        step = self._step(request)
+        step = self._build_step(request)
         self._active.append((step, request.pairs))
         self._link_faults.begin(step, request.pairs)
         return described
 
-    def _request_of(self, command: Command) -> _LinkFaultRequest | None:
+    def _build_request(self, command: Command) -> _LinkFaultRequest | None:
         match command:
             case Partition(sides=sides, one_way=one_way, for_us=for_us):
                 joined = (" > " if one_way else " | ").join(" ".join(side) for side in sides)
@@ -106,22 +109,24 @@ class ManualLinkFaults:
                     "cut", joined, crossing_pairs(LinkTarget(sides, one_way), self._resolve_target), for_us
                 )
             case Isolate(targets=targets, for_us=for_us):
-                return _LinkFaultRequest("cut", f"{' '.join(targets)} | all others", self._links_of(targets), for_us)
+                return _LinkFaultRequest(
+                    "cut", f"{' '.join(targets)} | all others", self._links_touching(targets), for_us
+                )
             case Latency(links=links, for_us=for_us, delay_us=delay_us, jitter_us=jitter_us):
                 return _LinkFaultRequest(
                     "slow", _format_links(links), self._links_between(links), for_us, delay_us, jitter_us
                 )
             case DropResponse(caller=caller, callee=callee):
-                return self._response_request(command, "drop_response", caller, callee)
+                return self._build_response_fault_request(command, "drop_response", caller, callee)
             case HoldResponse(caller=caller, callee=callee, hold_us=hold_us):
-                return self._response_request(command, "hold_response", caller, callee, hold_us)
+                return self._build_response_fault_request(command, "hold_response", caller, callee, hold_us)
             case RandomLinkFault(verb="loss", links=links, for_us=for_us, chance=chance):
                 return _LinkFaultRequest(
-                    "loss", _format_links(links), self._links_between(links), for_us, chance=chance
+                    "loss", _format_links(links), self._links_between(links), for_us, loss_probability=chance
                 )
         return None
 
-    def _response_request(
+    def _build_response_fault_request(
         self, command: DropResponse | HoldResponse, fault_type: FaultType, caller: str, callee: str, hold_us: int = 0
     ) -> _LinkFaultRequest:
         if (caller, callee) not in self._rpc_links:
@@ -138,30 +143,33 @@ class ManualLinkFaults:
 
     def _links_between(self, links: Links) -> frozenset[Pair]:
         if not links.target:
-            return self._links_of(links.source)
+            return self._links_touching(links.source)
         return crossing_pairs(LinkTarget((links.source, links.target), one_way=True), self._resolve_target)
 
-    def _links_of(self, targets: Iterable[str]) -> frozenset[Pair]:
+    def _links_touching(self, targets: Iterable[str]) -> frozenset[Pair]:
         """Return every link from or to the named processes."""
         names = {name for target in targets for name in self._resolve_target(target)}
         return frozenset(pair for pair in self._link_faults.pairs if names & {*pair})
 
-    def _step(self, request: _LinkFaultRequest) -> FaultStep:
+    def _build_step(self, request: _LinkFaultRequest) -> FaultStep:
         fault = Fault(
             do=request.fault_type,
             target=request.target,
             on=MANUAL_TRIGGER,
-            percent=request.chance * 100,
+            percent=request.loss_probability * 100,
             hits=request.hits,
             where=request.where,
         )
-        ms = request.for_us / 1_000 if request.for_us else None
+        ms = request.duration_us / 1_000 if request.duration_us else None
         return self._create_step(
             fault, duration_ms=ms, delay_ms=request.delay_us / 1_000, jitter_ms=request.jitter_us / 1_000
         )
 
     def heal(self, targets: tuple[str, ...]) -> str:
-        """End the manual faults on links of `targets`, or all, and describe that; "" if there are none."""
+        """End the manual faults on the links of `targets`, or on all links if `targets` is empty.
+
+        Return the response text, or "" if there were no such faults.
+        """
         names = {name for target in targets for name in self._resolve_target(target)}
         matching = [step for step, pairs in self._active if not names or any(names & {*pair} for pair in pairs)]
         healed = [step for step in matching if self._link_faults.end(step)]

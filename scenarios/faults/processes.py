@@ -21,7 +21,7 @@ from typing import Literal
 from scenarios.faults.log import CallLater, FaultLog, FaultStep
 from scenarios.record_writer import now_ns
 
-State = Literal["up", "paused", "gone"]
+ProcessState = Literal["up", "paused", "gone"]
 _SIGNALS = {"pause": signal.SIGSTOP, "kill": signal.SIGKILL, "term": signal.SIGTERM}
 _EXIT_FAULTS = ("kill", "term")
 
@@ -49,23 +49,23 @@ class ProcessFaults:
         self._send_signal = send_signal
         self._restart = restart
         self._call_later = call_later
-        self.states: dict[str, State] = {}  # every process that the kernel has reported on
+        self.states: dict[str, ProcessState] = {}  # every process that the kernel has reported on
         self._requested: dict[str, list[FaultStep]] = {}  # process -> steps that the kernel has not yet confirmed
         self._pauses: dict[str, list[FaultStep]] = {}  # process -> active pauses
         self._resuming: set[str] = set()  # SIGCONT sent but not yet confirmed
         self._healed: set[str] = set()  # those of `_resuming` that the user resumed from a pause of the spec
         self._keeping_down: dict[str, list[FaultStep]] = {}  # process -> kill steps that end when it restarts
 
-    def begin(self, step: FaultStep, names: Iterable[str], *, self_inflicted: bool = False) -> None:
-        """Start a step on the processes `names`.
+    def begin(self, step: FaultStep, processes: Iterable[str], *, is_already_signaled: bool = False) -> None:
+        """Start a step on the given processes.
 
-        Set `self_inflicted` if the signal comes from elsewhere, such as a failpoint. No signal is sent then.
+        Set `is_already_signaled` if the signal comes from elsewhere, such as a failpoint. No signal is sent then.
         """
-        names = tuple(names)
-        self._log.begin(step, names)
-        for name in names:
+        processes = tuple(processes)
+        self._log.begin(step, processes)
+        for name in processes:
             self._requested.setdefault(name, []).append(step)
-            if self_inflicted:
+            if is_already_signaled:
                 continue
             if step.fault.do == "restart":
                 if not self._restart(name):
@@ -73,23 +73,23 @@ class ProcessFaults:
             elif step.fault.do == "pause" and self._pauses.get(name) and name not in self._resuming:
                 self.on_stopped(name, now_ns() // 1_000)  # the kernel reports nothing for an already stopped process
             elif step.fault.do in _EXIT_FAULTS and self.states.get(name) == "gone":
-                self._take_requested(name, step.fault.do)
-                self._process_ended(step, name, now_ns() // 1_000)  # nor for one that has already exited
+                self._pop_unconfirmed_steps(name, step.fault.do)
+                self._confirm_exit_step(step, name, now_ns() // 1_000)  # nor for one that has already exited
             else:
                 self._send_signal(name, _SIGNALS[step.fault.do])
 
     def on_stopped(self, name: str, at_us: int) -> bool:
         """Record that a process stopped. Return whether a step requested it."""
         self.states[name] = "paused"
-        requested = self._take_requested(name, "pause")
+        requested = self._pop_unconfirmed_steps(name, "pause")
         for step in requested:
             self._pauses.setdefault(name, []).append(step)
             self._log.confirm_start(step, name, at_us)
             if step.duration_ms is not None:
-                self._call_later(step.duration_ms, lambda step=step: self._release(step, name))  # type: ignore[misc]
+                self._call_later(step.duration_ms, lambda step=step: self._end_pause_step(step, name))  # type: ignore[misc]
         return bool(requested)
 
-    def _release(self, step: FaultStep, name: str) -> None:
+    def _end_pause_step(self, step: FaultStep, name: str) -> None:
         """End one pause step, and resume the process unless another step still pauses it."""
         held = self._pauses.get(name, [])
         if step not in held:
@@ -101,7 +101,10 @@ class ProcessFaults:
             self._log.confirm_end(step, name, now_ns() // 1_000)
 
     def heal(self, name: str) -> None:
-        """Resume a process at the user's request. Log a manual `heal` unless the user also caused the pause."""
+        """Resume a paused process at the user's request.
+
+        If the pause came from the incident spec, log a manual `heal`, because the user has changed the run.
+        """
         if not any(step.is_manual for step in self._pauses.get(name, ())):
             self._healed.add(name)
         self._send_sigcont(name)
@@ -115,9 +118,9 @@ class ProcessFaults:
         self.states[name] = "up"
         if name in self._healed:
             self._log.log_manual_action("heal", name, at_us)
-        self._end_pauses(name, at_us)
+        self._confirm_pauses_ended(name, at_us)
 
-    def _end_pauses(self, name: str, at_us: int) -> None:
+    def _confirm_pauses_ended(self, name: str, at_us: int) -> None:
         self._resuming.discard(name)
         self._healed.discard(name)
         for step in self._pauses.pop(name, []):
@@ -126,13 +129,13 @@ class ProcessFaults:
     def on_exited(self, name: str, status: int, at_us: int) -> bool:
         """Record that a process exited. Return whether a step requested it."""
         requested = [
-            *(self._take_requested(name, "kill") if status == -signal.SIGKILL else []),
-            *self._take_requested(name, "term"),
+            *(self._pop_unconfirmed_steps(name, "kill") if status == -signal.SIGKILL else []),
+            *self._pop_unconfirmed_steps(name, "term"),
         ]
         self.states[name] = "gone"
         for step in requested:
-            self._process_ended(step, name, at_us)
-        self._end_pauses(name, at_us)  # an exit also ends all pauses
+            self._confirm_exit_step(step, name, at_us)
+        self._confirm_pauses_ended(name, at_us)  # an exit also ends all pauses
         return bool(requested)
 
     @property
@@ -140,11 +143,11 @@ class ProcessFaults:
         """The processes with a requested pause that the kernel has not confirmed yet."""
         return frozenset(name for name, due in self._requested.items() if any(step.fault.do == "pause" for step in due))
 
-    def exit_pending(self, name: str) -> bool:
+    def is_exit_pending(self, name: str) -> bool:
         """Return whether a step has requested the process's exit and the kernel has not confirmed it yet."""
         return any(step.fault.do in _EXIT_FAULTS for step in self._requested.get(name, ()))
 
-    def _process_ended(self, step: FaultStep, name: str, at_us: int) -> None:
+    def _confirm_exit_step(self, step: FaultStep, name: str, at_us: int) -> None:
         """Log that a kill or term step took effect, and schedule the restart if the step has a duration."""
         self._log.confirm_start(step, name, at_us)
         if step.duration_ms is not None or step.is_manual:
@@ -168,11 +171,11 @@ class ProcessFaults:
         self.states[name] = "up"
         for step in self._keeping_down.pop(name, []):
             self._log.confirm_end(step, name, at_us)
-        for step in self._take_requested(name, "restart"):
+        for step in self._pop_unconfirmed_steps(name, "restart"):
             self._log.confirm_start(step, name, at_us)
         self._requested.pop(name, None)  # these were meant for the previous incarnation
 
-    def _take_requested(self, name: str, fault_type: str) -> list[FaultStep]:
+    def _pop_unconfirmed_steps(self, name: str, fault_type: str) -> list[FaultStep]:
         """Remove and return the process's unconfirmed steps of this fault type."""
         due = self._requested.get(name, [])
         self._requested[name] = [step for step in due if step.fault.do != fault_type]

@@ -28,7 +28,7 @@ import msgspec
 
 from cluster.core.errors import UsageError
 from scenarios.faults.clocks import ClockFaults
-from scenarios.faults.links import LinkFaults, LinkInjector, selector_values
+from scenarios.faults.links import LinkFaults, LinkInjector, selected_field_values
 from scenarios.faults.log import MANUAL_INDEX, FaultLog, FaultStep, build_steps
 from scenarios.faults.processes import ProcessFaults
 from scenarios.process_messages import Arm
@@ -42,16 +42,19 @@ TIMER_TOLERANCE_MS = 0.5  # how early a timer may fire without being rescheduled
 VACANT_ROLE_RETRY_MS = 20.0  # the retry interval for a step whose target role is vacant
 
 
-def _resolve_to_itself(word: str) -> tuple[str, ...]:
-    return (word,)
+def _resolve_to_itself(target: str) -> tuple[str, ...]:
+    return (target,)
 
 
 def _do_nothing(process: str, message: object) -> None:
-    """Ignore a request. This is the default for `Actuators.skew` and `Actuators.arm`."""
+    """Ignore a request. This is the default for `Actuators.send_skew` and `Actuators.arm_failpoint`."""
 
 
-def _trigger_of_step(step: FaultStep) -> tuple[object, ...]:
-    """Return a key that is equal for steps that start together. Failpoint delays count as starting at time 0."""
+def _start_group_key(step: FaultStep) -> tuple[object, ...]:
+    """Return a key that is equal for steps that start together.
+
+    A `delay` fault at a failpoint gets the same key as the steps at time 0.
+    """
     if step.fault.do == "delay":
         return (0.0, None, 1, 0.0)
     return (step.at_ms, step.trigger, step.fault.nth, step.after_ms)
@@ -65,16 +68,16 @@ class Actuators(msgspec.Struct, frozen=True):
         restart: Starts a process again. Returns False if it is still running.
         injectors: The proxies and built-in clusters that apply link faults.
         resolve_target: Resolves a name or role (`kv.leader`) to its processes. Raises `UsageError` if there are none.
-        skew: Sends a process its wall clock offset in milliseconds.
-        arm: Arms a failpoint in a process.
+        send_skew: Sends a process its wall clock offset in milliseconds.
+        arm_failpoint: Arms a failpoint in a process.
     """
 
     send_signal: Callable[[str, signal.Signals], None]
     restart: Callable[[str], bool]
     injectors: tuple[LinkInjector, ...] = ()
     resolve_target: Callable[[str], tuple[str, ...]] = _resolve_to_itself
-    skew: Callable[[str, float], None] = _do_nothing
-    arm: Callable[[str, Arm], None] = _do_nothing
+    send_skew: Callable[[str, float], None] = _do_nothing
+    arm_failpoint: Callable[[str, Arm], None] = _do_nothing
 
 
 class Timeline:
@@ -99,10 +102,10 @@ class Timeline:
         self._steps = build_steps(faults, settings, scale)
         self._by_index = {step.index: step for step in self._steps}
         self._resolve_target = actuators.resolve_target
-        self.arm_process = actuators.arm
+        self.arm_process = actuators.arm_failpoint
         self.log = FaultLog(file)
         self.processes = ProcessFaults(self.log, actuators.send_signal, actuators.restart, self.call_later)
-        self.clocks = ClockFaults(self.log, actuators.skew, self.call_later)
+        self.clocks = ClockFaults(self.log, actuators.send_skew, self.call_later)
         self.links = LinkFaults(self.log, actuators.injectors, self.call_later)
         self._event_counts: Counter[tuple[str, str]] = Counter()  # by (event, process), across restarts
         self._hits: Counter[tuple[int, str]] = Counter()  # by (step index, `where` value)
@@ -142,31 +145,31 @@ class Timeline:
             duration_ms=duration_ms,
         )
         self._steps = (*self._steps, step)
-        arm = self._arm(step)
+        arm = self._build_arm_message(step)
         assert arm is not None
         return arm
 
     # ---- starting steps
 
-    def set_up(self) -> None:
+    def start_initial_steps(self) -> None:
         """Start the steps that must be in effect, or decided, before the workload starts."""
         for step in self._steps:
-            if step.at_ms == 0 or (step.fault.do == "delay" and self._needs_decision(step)):
-                self._begin(step)
+            if step.at_ms == 0 or (step.fault.do == "delay" and self._needs_approval(step)):
+                self._start_or_prompt(step)
 
-    def start(self) -> None:
+    def start_timers(self) -> None:
         """Start the timers of the timed steps. Call this when the workload starts."""
         for step in self._steps:
             if step.at_ms:
-                self.call_later(step.at_ms, lambda step=step: self._begin(step))  # type: ignore[misc]
+                self.call_later(step.at_ms, lambda step=step: self._start_or_prompt(step))  # type: ignore[misc]
 
     @property
-    def pending(self) -> set[str]:
+    def pending_steps(self) -> set[str]:
         """The timed or triggered steps that have not taken effect yet, as `fault[INDEX]`. The run waits for them."""
         return {f"fault[{step.index}]" for step in self._scheduled if not self.log.has_started(step)}
 
     @property
-    def pending_at_start(self) -> set[str]:
+    def pending_initial_steps(self) -> set[str]:
         """The steps at time 0 that have not taken effect yet. The workload must not start before they do."""
         return {
             f"fault[{step.index}]" for step in self._scheduled if step.at_ms == 0 and not self.log.has_started(step)
@@ -175,18 +178,18 @@ class Timeline:
     def arm_messages(self, process: str) -> list[Arm]:
         """Return the `Arm` messages for a starting process. After a restart, only the remaining hits are armed."""
         arms = (
-            self._arm(step)
+            self._build_arm_message(step)
             for step in self._steps
             if step.trigger and step.trigger.kind == "failpoint" and step.trigger.process == process
         )
         return [arm for arm in arms if arm is not None]
 
-    def _arm(self, step: FaultStep) -> Arm | None:
+    def _build_arm_message(self, step: FaultStep) -> Arm | None:
         """Build the `Arm` message for the remaining hits of a failpoint step, or None if there is nothing to arm."""
         assert step.trigger is not None
         fault = step.fault
         nth = step.fault.nth
-        if fault.do == "delay" and self._needs_decision(step):
+        if fault.do == "delay" and self._needs_approval(step):
             return None
         for field, values in fault.where.items():
             left = {value: fault.hits - self._hits[step.index, value] for value in values}
@@ -195,7 +198,7 @@ class Timeline:
                 return None
             return Arm(step.trigger.event, fault.do, 1, fault.hold, step.index, step.duration_ms or 0.0, field, left)
         nth -= self._event_counts[step.trigger.event, step.trigger.process]
-        fault_type = "pause" if self._needs_decision(step) else fault.do
+        fault_type = "pause" if self._needs_approval(step) else fault.do
         if nth <= 0:
             return None
         return Arm(step.trigger.event, fault_type, nth, fault.hold, step.index, step.duration_ms or 0.0)
@@ -208,7 +211,7 @@ class Timeline:
             if trigger is None or trigger.kind != "trace" or (trigger.event, trigger.process) != (event, process):
                 continue
             if step.fault.nth == self._event_counts[event, process]:
-                self._begin_after(step, step.after_ms)
+                self._schedule_step(step, step.after_ms)
 
     def on_failpoint(self, process: str, index: int, value: str) -> None:
         """Handle a process's report that it has reached the armed failpoint of step `index`.
@@ -217,26 +220,26 @@ class Timeline:
         """
         step = self._by_index[index]
         self._hits[index, value] += 1
-        if self.prompt_operator is not None and self._needs_decision(step):
+        if self.prompt_operator is not None and self._needs_approval(step):
             self.prompt_operator((step,), process)
         elif step.fault.do == "delay":
             self.log.log_hit(step, value, now_ns() // 1_000)
         else:
-            self.processes.begin(step, (process,), self_inflicted=True)
+            self.processes.begin(step, (process,), is_already_signaled=True)
 
-    def _begin_after(self, step: FaultStep, ms: float) -> None:
+    def _schedule_step(self, step: FaultStep, delay_ms: float) -> None:
         self._scheduled.append(step)
-        if ms:
-            self.call_later(ms, lambda: self._begin(step))
+        if delay_ms:
+            self.call_later(delay_ms, lambda: self._start_or_prompt(step))
         else:
-            self._begin(step)
+            self._start_or_prompt(step)
 
-    def _begin(self, step: FaultStep) -> None:
+    def _start_or_prompt(self, step: FaultStep) -> None:
         """Start a step that is due, or first ask the user about it and the steps that start with it."""
         if self._closed or step in self._prompted:
             return
-        if self.prompt_operator is not None and self._needs_decision(step):
-            together = tuple(other for other in self._steps if _trigger_of_step(other) == _trigger_of_step(step))
+        if self.prompt_operator is not None and self._needs_approval(step):
+            together = tuple(other for other in self._steps if _start_group_key(other) == _start_group_key(step))
             self._prompted.update(together)
             self.prompt_operator(together, "")
         else:
@@ -247,7 +250,7 @@ class Timeline:
         self._approved.add(step)
         if step.fault.do == "delay":
             assert step.trigger is not None
-            arm = self._arm(step)
+            arm = self._build_arm_message(step)
             assert arm is not None
             self.arm_process(step.trigger.process, arm)
         elif process:
@@ -255,7 +258,7 @@ class Timeline:
         else:
             self._start_or_retry(step)
 
-    def _needs_decision(self, step: FaultStep) -> bool:
+    def _needs_approval(self, step: FaultStep) -> bool:
         """Return whether the user must approve the step first."""
         return self.prompt_operator is not None and not step.is_manual and step not in self._approved
 
@@ -266,11 +269,11 @@ class Timeline:
 
     def _start_or_retry(self, step: FaultStep) -> None:
         try:
-            self._dispatch(step)
+            self._pass_to_handler(step)
         except UsageError:  # the target role is vacant: retry until it is filled or the run ends
             self.call_later(VACANT_ROLE_RETRY_MS, lambda: self._start_or_retry(step))
 
-    def _dispatch(self, step: FaultStep) -> None:
+    def _pass_to_handler(self, step: FaultStep) -> None:
         if step.fault.do == "skew":
             self.clocks.begin(step, self._resolve_target(step.fault.target))
             return
@@ -296,7 +299,7 @@ class Timeline:
         self.log.log_hit(step, value, now_ns() // 1_000)
         self._hits[index, value] += 1
         if step.fault.on == MANUAL_TRIGGER and all(
-            self._hits[index, selected] >= step.fault.hits for selected in selector_values(step.fault)
+            self._hits[index, selected] >= step.fault.hits for selected in selected_field_values(step.fault)
         ):
             self.links.end(step)  # all requested hits have occurred
 
@@ -309,9 +312,9 @@ class Timeline:
             timer.cancel()
         self.log.close(now_ns() // 1_000)
 
-    def call_later(self, ms: float, callback: Callable[[], None]) -> None:
-        """Call `callback` after `ms` milliseconds on the run's clock, unless the timeline is closed first."""
-        due_ns = now_ns() + round(ms * 1e6)
+    def call_later(self, delay_ms: float, callback: Callable[[], None]) -> None:
+        """Call `callback` after `delay_ms` milliseconds on the run's clock, unless the timeline is closed first."""
+        due_ns = now_ns() + round(delay_ms * 1e6)
 
         def on_timer() -> None:
             self._timers.discard(timer)
@@ -322,5 +325,5 @@ class Timeline:
                 callback()
 
         if not self._closed:
-            timer = asyncio.get_running_loop().call_later(ms / 1_000, on_timer)
+            timer = asyncio.get_running_loop().call_later(delay_ms / 1_000, on_timer)
             self._timers.add(timer)

@@ -47,12 +47,16 @@ class OracleFailed(FaultlineError):
 
 
 def _output_to_stderr() -> AbstractContextManager[object]:
-    """Keep a pack's `print` calls out of JSON output. Only the dashboard uses other threads, and it captures output."""
+    """Redirect standard output to standard error, so that a pack's `print` calls cannot corrupt JSON output.
+
+    The redirection applies to the whole process. That is safe: only the dashboard has other threads, and it captures
+    all output anyway.
+    """
     return redirect_stdout(sys.stderr) if threading.current_thread() is threading.main_thread() else nullcontext()
 
 
-def _code_error(error: BaseException, directory: Path, file: Path, action: str) -> PackCodeError:
-    return PackCodeError(*(error_location(error, directory) or (file, 0)), f"{action}: {error_summary(error)}")
+def _build_code_error(error: BaseException, directory: Path, fallback_file: Path, action: str) -> PackCodeError:
+    return PackCodeError(*(error_location(error, directory) or (fallback_file, 0)), f"{action}: {error_summary(error)}")
 
 
 def import_pack_module(directory: Path, name: str) -> ModuleType:
@@ -66,10 +70,10 @@ def import_pack_module(directory: Path, name: str) -> ModuleType:
     except KeyboardInterrupt:
         raise
     except BaseException as error:  # the pack's own code runs here, and may raise anything
-        raise _code_error(error, directory, file, "import failed") from error
+        raise _build_code_error(error, directory, file, "import failed") from error
 
 
-class _Function:
+class _RequiredFunction:
     """A function that a module of a pack must define, under one of `names` and with these `parameters`.
 
     `prefix` is "def" or "async def". The constructor raises `PackCodeError` if the module has no such function.
@@ -84,13 +88,13 @@ class _Function:
         self.call: Callable[..., Any] = function
         is_local = inspect.isfunction(function) and function.__code__.co_filename == str(self.file)
         self.line = function.__code__.co_firstlineno if is_local else 0
-        if not _accepts(function, parameters) or (
+        if not _accepts_parameters(function, parameters) or (
             inspect.isfunction(function) and inspect.iscoroutinefunction(function) != prefix.startswith("async")
         ):
             raise PackCodeError(self.file, self.line, f"expected {expected}")
 
 
-def _accepts(function: Callable[..., Any], parameters: tuple[str, ...]) -> bool:
+def _accepts_parameters(function: Callable[..., Any], parameters: tuple[str, ...]) -> bool:
     try:
         inspect.signature(function).bind(*parameters)
     except (TypeError, ValueError):
@@ -100,7 +104,7 @@ def _accepts(function: Callable[..., Any], parameters: tuple[str, ...]) -> bool:
 
 def check_process_module(directory: Path, name: str) -> None:
     """Import the module of a process. Raise `PackCodeError` unless it defines `async def main(process)`."""
-    _Function(import_pack_module(directory, name), ("main",), ("process",), "async def")
+    _RequiredFunction(import_pack_module(directory, name), ("main",), ("process",), "async def")
 
 
 def is_builtin_module(name: str) -> bool:
@@ -127,7 +131,7 @@ class PackWorkload:
     def __init__(self, directory: Path, spec: IncidentSpec | None, *, check_cases: bool = True) -> None:
         self.METAMORPHIC: tuple[MetamorphicCase, ...] = ()
         self._directory = directory
-        self._function: _Function | None = None
+        self._function: _RequiredFunction | None = None
         is_used = spec is not None and any("$workload" in proc.args.values() for proc in spec.processes)
         name = next((name for name in WORKLOAD_MODULES if module_file(directory, name) is not None), None)
         if name is None:
@@ -136,8 +140,8 @@ class PackWorkload:
             return
         module = import_pack_module(directory, name)
         if is_used or "workload" in vars(module):
-            self._function = _Function(module, ("workload",), ("rng",), "def")
-        self.METAMORPHIC = _metamorphic_cases(module, spec if check_cases else None)
+            self._function = _RequiredFunction(module, ("workload",), ("rng",), "def")
+        self.METAMORPHIC = _load_metamorphic_cases(module, spec if check_cases else None)
 
     def workload(self, rng: random.Random) -> list[dict[str, Any]]:
         """Generate the workload. Raise `PackCodeError` if the pack's function fails or its result is not JSON."""
@@ -148,7 +152,7 @@ class PackWorkload:
             with _output_to_stderr():
                 items = function.call(rng)
         except (Exception, SystemExit) as error:
-            raise _code_error(error, self._directory, function.file, "workload() failed") from error
+            raise _build_code_error(error, self._directory, function.file, "workload() failed") from error
         try:
             json.dumps(items)
             msgspec.msgpack.encode(items)
@@ -158,7 +162,7 @@ class PackWorkload:
             raise PackCodeError(function.file, function.line, reason) from None
 
 
-def _metamorphic_cases(module: ModuleType, spec: IncidentSpec | None) -> tuple[MetamorphicCase, ...]:
+def _load_metamorphic_cases(module: ModuleType, spec: IncidentSpec | None) -> tuple[MetamorphicCase, ...]:
     file = Path(module.__file__ or "")
     lines = file.read_bytes().splitlines()
     line = next((number for number, text in enumerate(lines, 1) if text.startswith(b"METAMORPHIC")), 0)
@@ -181,7 +185,7 @@ class PackOracle:
     def __init__(self, directory: Path) -> None:
         self._directory = directory
         module = import_pack_module(directory, "oracle")
-        self._function = _Function(module, _ORACLE_FUNCTIONS, ("records", "params"), "def")
+        self._function = _RequiredFunction(module, _ORACLE_FUNCTIONS, ("records", "params"), "def")
 
     def judge(self, records: Records, params: RunParams) -> OracleResult:
         """Check a run's records. Raise `OracleFailed` if the pack's function fails or its result is invalid."""
@@ -190,15 +194,17 @@ class PackOracle:
             with _output_to_stderr():
                 result = function.call(records, params)
         except (Exception, SystemExit) as error:
-            raise OracleFailed(str(_code_error(error, self._directory, function.file, "the oracle failed"))) from error
+            raise OracleFailed(
+                str(_build_code_error(error, self._directory, function.file, "the oracle failed"))
+            ) from error
         try:
-            return _validated(result)
+            return _validate_oracle_result(result)
         except (TypeError, msgspec.ValidationError) as error:
             reason = f"the oracle returned an invalid result: {error}"
             raise OracleFailed(str(PackCodeError(function.file, function.line, reason))) from None
 
 
-def _validated(result: object) -> OracleResult:
+def _validate_oracle_result(result: object) -> OracleResult:
     """Check the types of an oracle's result, which its constructor does not. A condition may be any truth value."""
     if not isinstance(result, OracleResult):
         raise TypeError(f"expected an OracleResult, not {type(result).__name__}")

@@ -1,4 +1,4 @@
-"""Finds the incident directories that a path or a configured directory refers to."""
+"""Finds incidents on disk. An incident is a directory that contains a spec file, `incident.toml`."""
 
 from __future__ import annotations
 
@@ -41,14 +41,16 @@ def incident_directory(text: str) -> Path:
 
 def find_incidents(directory: Path) -> list[Path]:
     """Return the directory if it is an incident, or else the incidents one or two levels below it."""
-    return _find(directory, depth=2)
+    return _find_within_depth(directory, depth=2)
 
 
-def _find(directory: Path, depth: int) -> list[Path]:
+def _find_within_depth(directory: Path, depth: int) -> list[Path]:
     if os.path.isfile(directory / SPEC_FILE):
         return [Path(os.path.realpath(directory))]
     try:
         names = sorted(os.listdir(directory)) if depth else []
     except OSError:
         return []
-    return [found for name in names if not name.startswith(".") for found in _find(directory / name, depth - 1)]
+    return [
+        found for name in names if not name.startswith(".") for found in _find_within_depth(directory / name, depth - 1)
+    ]

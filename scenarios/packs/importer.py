@@ -20,15 +20,15 @@ from importlib.util import spec_from_file_location
 from pathlib import Path
 from types import CodeType, ModuleType
 
-_PARENT = "scenarios"
+_PARENT_PACKAGE = "scenarios"
 _FAULTLINE_PACKAGES = ("cluster", "scenarios", "tui")
-_directories: dict[str, Path] = {}  # by package name
+_directory_by_package: dict[str, Path] = {}
 
 
 def package_for(directory: Path) -> str:
     """Make a pack importable, and return the name of its package. No code of the pack runs yet."""
-    package = f"{_PARENT}.pack_{hashlib.sha256(os.fsencode(directory)).hexdigest()[:12]}"
-    _directories[package] = directory
+    package = f"{_PARENT_PACKAGE}.pack_{hashlib.sha256(os.fsencode(directory)).hexdigest()[:12]}"
+    _directory_by_package[package] = directory
     if _FINDER not in sys.meta_path:
         sys.meta_path.insert(0, _FINDER)
     return package
@@ -36,7 +36,7 @@ def package_for(directory: Path) -> str:
 
 def directory_of(module: str) -> Path | None:
     """Return the directory of the pack that a module belongs to, or None for any other module."""
-    return _directories.get(".".join(module.split(".")[:2]))
+    return _directory_by_package.get(".".join(module.split(".")[:2]))
 
 
 def module_file(directory: Path, module: str) -> Path | None:
@@ -48,7 +48,7 @@ def module_file(directory: Path, module: str) -> Path | None:
     return next((file for file in (base / "__init__.py", Path(f"{base}.py")) if os.path.isfile(file)), None)
 
 
-def _is_sibling(directory: Path, name: str) -> bool:
+def _is_pack_module(directory: Path, name: str) -> bool:
     """Return whether an absolute import of the top-level module `name` refers to the pack."""
     if name in _FAULTLINE_PACKAGES:
         return False
@@ -68,10 +68,10 @@ class _PackLoader(SourceFileLoader):
         return self.source_to_code(self.get_data(self.path), self.path)
 
     def exec_module(self, module: ModuleType) -> None:
-        vars(module)["__builtins__"] = {**vars(builtins), "__import__": self._import}
+        vars(module)["__builtins__"] = {**vars(builtins), "__import__": self._import_pack_first}
         super().exec_module(module)
 
-    def _import(
+    def _import_pack_first(
         self,
         name: str,
         globals: Mapping[str, object] | None = None,
@@ -81,7 +81,7 @@ class _PackLoader(SourceFileLoader):
     ) -> ModuleType:
         top = name.partition(".")[0]
         # C extensions, such as `datetime`, call the hook of the current frame with a list. They never mean a sibling.
-        if level or isinstance(fromlist, list) or not _is_sibling(_directories[self._package], top):
+        if level or isinstance(fromlist, list) or not _is_pack_module(_directory_by_package[self._package], top):
             return builtins.__import__(name, globals, locals, fromlist or (), level)
         module = builtins.__import__(f"{self._package}.{name}", globals, locals, fromlist or ())
         return module if fromlist else sys.modules[f"{self._package}.{top}"]
@@ -93,9 +93,9 @@ class _PackFinder:
     def find_spec(self, name: str, path: Sequence[str] | None, target: object = None) -> ModuleSpec | None:
         parts = name.split(".")
         package = ".".join(parts[:2])
-        if package not in _directories:
+        if package not in _directory_by_package:
             return None
-        directory = _directories[package]
+        directory = _directory_by_package[package]
         file = module_file(directory, ".".join(parts[2:] or ["__init__"]))
         if file is not None:
             return spec_from_file_location(name, file, loader=_PackLoader(name, file, package))

@@ -12,7 +12,7 @@ from cluster.core.errors import UsageError
 
 TEMPLATE = Path(__file__).parents[1] / "template"
 _TEMPLATE_SLUG = "my-incident"
-# File name -> description.
+# The template's files, each with the description that `faultline new` prints.
 FILES = {
     "incident.toml": "processes, settings, faults and the drill",
     "checkout.py": "a client process",

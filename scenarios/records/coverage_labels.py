@@ -13,19 +13,19 @@ from pathlib import Path
 
 @cache
 def load_labels() -> dict[str, dict[str, str]]:
-    """Return the label of each released key, by incident slug."""
+    """Return the displayed label of each stored key, by incident slug."""
     import tomllib  # incident processes import this package, and read no TOML
 
     return tomllib.loads(Path(__file__).with_suffix(".toml").read_text(encoding="utf-8"))
 
 
-def by_key(slug: str, conditions: Mapping[str, bool]) -> dict[str, bool]:
+def labels_to_keys(slug: str, conditions: Mapping[str, bool]) -> dict[str, bool]:
     """Replace an oracle's labels by the keys that are stored."""
     keys = {label: key for key, label in load_labels().get(slug, {}).items()}
     return {keys.get(label, label): met for label, met in conditions.items()}
 
 
-def by_label(slug: str, coverage: Mapping[str, bool]) -> dict[str, bool]:
+def keys_to_labels(slug: str, coverage: Mapping[str, bool]) -> dict[str, bool]:
     """Replace stored keys by the labels that people read."""
     labels = load_labels().get(slug, {})
     return {labels.get(key, key): met for key, met in coverage.items()}

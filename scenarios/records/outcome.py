@@ -12,7 +12,7 @@ from typing import Literal
 import msgspec
 from msgspec.structs import force_setattr
 
-from scenarios.records.coverage_labels import by_label
+from scenarios.records.coverage_labels import keys_to_labels
 
 EVIDENCE_MAX = 50
 Status = Literal["PASS", "FAIL", "VACUOUS", "ERROR"]
@@ -51,11 +51,14 @@ class Evidence(msgspec.Struct, frozen=True):
 
     def __post_init__(self) -> None:
         if self.subjects is None:
-            force_setattr(self, "subjects", _legacy_subjects(self.text))
+            force_setattr(self, "subjects", _parse_subjects_from_text(self.text))
 
 
-def _legacy_subjects(text: str) -> tuple[str, ...]:
-    """Return the words before the first colon, each followed by its parts: `hold:sku3.u1: …` concerns `sku3.u1`."""
+def _parse_subjects_from_text(text: str) -> tuple[str, ...]:
+    """Derive a violation's subjects from the start of its text, for an oracle that does not list them.
+
+    Each word before the first ": " is a subject, and so are its parts: `hold:sku3.u1: …` also yields `sku3.u1`.
+    """
     words = text.partition(": ")[0].split()
     return tuple(dict.fromkeys(part for word in words for part in (word, *word.replace("@", ":").split(":"))))
 
@@ -107,7 +110,7 @@ class Outcome(msgspec.Struct, frozen=True):
 
     Attributes:
         settings: The settings at the start of the run.
-        coverage: Whether each of the oracle's conditions was met, by stored key.
+        coverage: Whether each of the oracle's conditions was met, by its key (see `coverage_labels`).
         error: The reason for an ERROR verdict; otherwise empty.
         manual_action_log: The user's manual actions during the run.
         write_error: Why `verdict.json` could not be written. The verdict is valid, but cannot be verified later.
@@ -132,7 +135,7 @@ class Outcome(msgspec.Struct, frozen=True):
 
     def conditions(self) -> dict[str, bool]:
         """Return `coverage` with the labels that people read instead of the stored keys."""
-        return by_label(self.slug, self.coverage)
+        return keys_to_labels(self.slug, self.coverage)
 
     def problems(self) -> tuple[str, ...]:
         """Return messages for the run's error, a failure to store the verdict, and unexpected exits.

@@ -34,8 +34,9 @@ from scenarios.record_writer import GENESIS_HASH, LINE_BYTES_MAX, digest
 from scenarios.records.outcome import Evidence, fault_name
 from scenarios.records.version import check_version
 
-# (phase, is a delay) of the log lines that show a fault took effect. A failpoint delay logs only hits.
-_IN_EFFECT = (("landed", False), ("hit", True))
+# The fault log lines that show that a fault took effect, as (phase, whether the fault is a failpoint delay). A
+# failpoint delay logs only "hit" lines, and any other fault logs "landed".
+_IN_EFFECT_LOG_LINES = (("landed", False), ("hit", True))
 MANUAL_TRIGGER = "hand"  # the trigger (`on`) of a manually injected fault
 SIGKILL_STATUS = -9  # the exit status after SIGKILL
 IN_PROGRESS = 409  # the response status for "still in progress"; the client retries
@@ -138,12 +139,13 @@ class Records:
 
     def fault_log(self) -> list[Line]:
         """Return the lines of `faults.jsonl`, which `scenarios.faults.log` describes."""
-        return list(self._lines("faults.jsonl"))
+        return list(self._read_lines("faults.jsonl"))
 
     def fault_injected(self, kind: str = "") -> bool:
         """Return whether a fault of this type, such as "latency", took effect. By default, any type counts."""
         return any(
-            kind in ("", line["do"], fault_name(line["do"])) and (line["phase"], line["do"] == "delay") in _IN_EFFECT
+            kind in ("", line["do"], fault_name(line["do"]))
+            and (line["phase"], line["do"] == "delay") in _IN_EFFECT_LOG_LINES
             for line in self.fault_log()
         )
 
@@ -153,37 +155,37 @@ class Records:
             line
             for line in self.fault_log()
             if line["phase"] == "chosen"
-            or (line["on"] == MANUAL_TRIGGER and (line["phase"], line["do"] == "delay") in _IN_EFFECT)
+            or (line["on"] == MANUAL_TRIGGER and (line["phase"], line["do"] == "delay") in _IN_EFFECT_LOG_LINES)
         )
         return tuple(f"{line['do']} {line['target']}" for line in done)
 
     def supervisor_log(self) -> list[Line]:
         """Return the starts, stops, continues and exits of all processes."""
-        return list(self._lines("supervisor.jsonl"))
+        return list(self._read_lines("supervisor.jsonl"))
 
     def all_clients_finished(self) -> bool:
         """Return whether all clients finished before the run reached its time limit."""
-        return any(line.get("done") for line in self._endings())
+        return any(line.get("done") for line in self._read_ending_phase_lines())
 
     def ended_ns(self) -> int:
         """Return when the runner ended the run, or 0 if that was not recorded."""
-        return max((line["mono_ns"] for line in self._endings()), default=0)
+        return max((line["mono_ns"] for line in self._read_ending_phase_lines()), default=0)
 
     def workload_span_ns(self) -> tuple[int, int] | None:
         """Return the start and end of the workload, or None if either was not recorded."""
-        began = [line["mono_ns"] for line in self._lines("phases.jsonl") if line["phase"] == "running"]
+        began = [line["mono_ns"] for line in self._read_lines("phases.jsonl") if line["phase"] == "running"]
         return (began[0], self.ended_ns()) if began and self.ended_ns() else None
 
-    def _endings(self) -> list[Line]:
-        return [line for line in self._lines("phases.jsonl") if line["phase"] == "ending"]
+    def _read_ending_phase_lines(self) -> list[Line]:
+        return [line for line in self._read_lines("phases.jsonl") if line["phase"] == "ending"]
 
     def history(self, process: str) -> list[Line]:
         """Return a client's requests and responses."""
-        return list(self._lines(f"history/{process}.jsonl"))
+        return list(self._read_lines(f"history/{process}.jsonl"))
 
     def trace(self, process: str, event: str = "") -> list[Line]:
         """Return a process's trace, optionally only one kind of event."""
-        return [line for line in self._lines(f"trace/{process}.jsonl") if event in ("", line["event"])]
+        return [line for line in self._read_lines(f"trace/{process}.jsonl") if event in ("", line["event"])]
 
     def ledger(self, name: str) -> list[Line]:
         """Return a ledger's lines after verifying its hash chain.
@@ -197,7 +199,7 @@ class Records:
             raise RecordsDamaged(f"ledger/{name}.jsonl", "file is missing")
         lines = []
         before = GENESIS_HASH
-        for number, (raw, line) in enumerate(self._raw_lines(f"ledger/{name}.jsonl")):
+        for number, (raw, line) in enumerate(self._read_lines_with_bytes(f"ledger/{name}.jsonl")):
             if line["seq"] != number or line["prev_sha"] != before:
                 raise RecordsDamaged(line.where, "hash chain mismatch: this line or the previous one was modified")
             before = digest(raw)
@@ -214,7 +216,7 @@ class Records:
 
     def process_records(self, folder: str, process: str) -> list[Line]:
         """Return all records of one process in `folder`, without verifying a hash chain."""
-        return list(self._lines(f"{folder}/{process}.jsonl"))
+        return list(self._read_lines(f"{folder}/{process}.jsonl"))
 
     def pauses(self, process: str) -> list[Pause]:
         """Return the periods in which a process was stopped, as observed by its parent."""
@@ -231,8 +233,8 @@ class Records:
     def sent_after_pause(self, process: str) -> list[Line]:
         """Return the requests that a process sent after it resumed from its first pause.
 
-        The bound is the stop time, which the parent recorded while the process could not run. The resume time is not
-        a safe bound, because the process may run before its parent is notified.
+        Requests are compared with the time at which the pause began. The recorded end of the pause can be too late,
+        because the process may run before its parent is notified.
         """
         stops = [pause.from_ns for pause in self.pauses(process) if pause.until_ns is not None]
         return [
@@ -265,7 +267,7 @@ class Records:
         return events[-1] if events else None
 
     def unacknowledged_before_exit(self, server: str, client: str, kind: str) -> list[Line]:
-        """Return the effects that a server recorded just before an exit, and whose responses never reached the client.
+        """Return the ledger lines that `server` wrote just before an exit, and for which `client` got no response.
 
         For each exit, only the last ledger line counts, and only if it is of this `kind`.
         """
@@ -279,23 +281,23 @@ class Records:
 
     def _read_json(self, name: str, kind: type[T]) -> T:
         try:
-            return msgspec.json.decode(self._read(name), type=kind)
+            return msgspec.json.decode(self._read_bytes(name), type=kind)
         except FileNotFoundError:
             raise RecordsDamaged(name, "file is missing") from None
         except UNDECODABLE as error:
             raise RecordsDamaged(name, str(error)) from None
 
-    def _lines(self, name: str) -> Iterator[Line]:
-        return (line for _, line in self._raw_lines(name))
+    def _read_lines(self, name: str) -> Iterator[Line]:
+        return (line for _, line in self._read_lines_with_bytes(name))
 
-    def _raw_lines(self, name: str) -> Iterator[tuple[bytes, Line]]:
-        content = self._read(name) if (self._root / name).exists() else b""
+    def _read_lines_with_bytes(self, name: str) -> Iterator[tuple[bytes, Line]]:
+        content = self._read_bytes(name) if (self._root / name).exists() else b""
         if content and not content.endswith(b"\n"):
             raise RecordsDamaged(name, "file is truncated in the middle of a line")
         for number, raw in enumerate(content.splitlines(), 1):
             yield raw, Line(f"{name}:{number}", _decode_record(raw, f"{name}:{number}"))
 
-    def _read(self, name: str) -> bytes:
+    def _read_bytes(self, name: str) -> bytes:
         """Read a file of the run. Raise `RecordsDamaged` if it is not a regular file or exceeds a limit."""
         try:
             content = read_file(self._root / name, RUN_FILE_BYTES_MAX)
@@ -341,7 +343,10 @@ def classify_intents(intent_ids: Iterable[str], history: Iterable[Line], timeout
 
 
 def first_dump_ns(dumps: Iterable[Line]) -> int:
-    """Return when the earliest disk dump (`kit/storedump.py`) began. Later writes may be missing from the dumps."""
+    """Return when the earliest dump of a store node's disk began. Later writes may be missing from the dumps.
+
+    `dumps` are the records that `scenarios.kit.storedump` writes.
+    """
     return min((line.get("from_ns") or line["mono_ns"] for line in dumps), default=0)
 
 

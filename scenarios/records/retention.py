@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-KEPT_MAX = 200
+KEPT_MAX = 200  # run directories
 KEPT_BYTES_MAX = 1024**3
 _RUN_DIR_NAME = re.compile(r"\d{8}-\d{6}\.\d{3}-[a-z0-9-]+-(broken|canonical)(-changed)?\Z")
 
@@ -36,19 +36,19 @@ def in_use(run_dir: Path) -> Iterator[None]:
 
 
 def prune(runs_dir: Path, kept_max: int = KEPT_MAX, kept_bytes_max: int = KEPT_BYTES_MAX) -> list[Path]:
-    """Delete the run directories beyond the newest `kept_max` or `kept_bytes_max`, and return their paths."""
+    """Delete the oldest run directories until both limits are met, and return their paths."""
     count = 0
     size = 0
     removed = []
-    for run_dir in sorted(_run_dirs(runs_dir), key=lambda path: path.name, reverse=True):
+    for run_dir in sorted(_list_run_dirs(runs_dir), key=lambda path: path.name, reverse=True):
         count = count + 1
-        size = size + _size(run_dir)
-        if (count > kept_max or size > kept_bytes_max) and _remove(run_dir):
+        size = size + _total_size_bytes(run_dir)
+        if (count > kept_max or size > kept_bytes_max) and _remove_if_unused(run_dir):
             removed.append(run_dir)
     return removed
 
 
-def _run_dirs(runs_dir: Path) -> list[Path]:
+def _list_run_dirs(runs_dir: Path) -> list[Path]:
     return [
         path
         for path in runs_dir.iterdir()
@@ -56,7 +56,7 @@ def _run_dirs(runs_dir: Path) -> list[Path]:
     ]
 
 
-def _size(run_dir: Path) -> int:
+def _total_size_bytes(run_dir: Path) -> int:
     """Return the total size of the files in bytes, ignoring files that another process deletes meanwhile."""
     total = 0
     for folder, _, files in os.walk(run_dir):
@@ -68,7 +68,7 @@ def _size(run_dir: Path) -> int:
     return total
 
 
-def _remove(run_dir: Path) -> bool:
+def _remove_if_unused(run_dir: Path) -> bool:
     """Delete a run directory. Return False if it is in use or cannot be deleted."""
     try:
         descriptor = os.open(run_dir, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)

@@ -5,6 +5,7 @@
 - A substitute program (`--backend kv=etcd`) is an installed server binary that the run starts itself. It supports
   nearly all faults, except the loss of single messages between its members.
 
+The time scale is a factor by which a run multiplies all of the incident's durations.
 A run with a fault that could never be injected, or with an unusable server, is rejected with the reason.
 """
 
@@ -24,11 +25,11 @@ from scenarios.spec.faults import LINK_FAULTS, Fault
 from scenarios.spec.links import crossing_pairs, parse_link_target
 from scenarios.spec.model import BUILTIN_CLUSTER_KINDS, IncidentSpec, condition_holds
 
-Urls = Mapping[str, tuple[str, ...]]
+UrlsByBackend = Mapping[str, tuple[str, ...]]
 
 
 def probe_external_servers(
-    spec: IncidentSpec, urls: Urls, settings_per_run: Iterable[Mapping[str, str]], scale: float
+    spec: IncidentSpec, urls: UrlsByBackend, settings_per_run: Iterable[Mapping[str, str]], scale: float
 ) -> float:
     """Check the servers for runs with these settings, and return the time scale that the runs must use.
 
@@ -49,7 +50,7 @@ def probe_external_servers(
     }
     check_packages(used, urls)
     probes = {
-        name: ProbeRequest(backend.kind, urls[name], _servers_needed(backend))
+        name: ProbeRequest(backend.kind, urls[name], _min_usable_servers(backend))
         for name, backend in used.items()
         if not substitute_program(backend, urls[name])
     }
@@ -70,7 +71,7 @@ def probe_external_servers(
     )
 
 
-def _servers_needed(backend: Backend) -> int:
+def _min_usable_servers(backend: Backend) -> int:
     """Return how many servers must respond: one for etcd, all for Redis with replicas, and otherwise a majority."""
     if backend.kind == "etcd":
         return 1
@@ -83,7 +84,7 @@ def _scale_for_leases(backend: Backend, settings: Mapping[str, str], scale: floa
     return scale * max(1_000 * math.ceil(requested_ms / 1_000), min_ttl_ms) / requested_ms if requested_ms else scale
 
 
-def check_servers_can_freeze(spec: IncidentSpec, settings: Mapping[str, str], urls: Urls) -> None:
+def check_servers_can_freeze(spec: IncidentSpec, settings: Mapping[str, str], urls: UrlsByBackend) -> None:
     """Raise `UsageError` for servers that a manual run cannot freeze: their leases and TTLs would keep expiring.
 
     A manual run stops its processes and its clock while the user decides on each fault (`scenarios.run.freeze`).
@@ -96,7 +97,7 @@ def check_servers_can_freeze(spec: IncidentSpec, settings: Mapping[str, str], ur
             )
 
 
-def check_external_servers(spec: IncidentSpec, settings: Mapping[str, str], urls: Urls) -> None:
+def check_external_servers(spec: IncidentSpec, settings: Mapping[str, str], urls: UrlsByBackend) -> None:
     """Raise `UsageError` if a run with these settings needs something that the given servers do not support."""
     for name, given in urls.items():
         program = substitute_program(spec.backends[name], given)
@@ -104,40 +105,42 @@ def check_external_servers(spec: IncidentSpec, settings: Mapping[str, str], urls
             required = (
                 "the built-in Raft cluster"
                 if program
-                else f"servers that faultline starts itself{_substitute_hint(spec, settings, name)}"
+                else f"servers that faultline starts itself{_suggest_substitute(spec, settings, name)}"
             )
             raise UsageError(f"--backend {name}: {feature} requires {required}")
 
 
-def _unsupported_features(spec: IncidentSpec, values: Mapping[str, str], name: str, program: str) -> Iterator[str]:
-    """Yield each feature of the run that the servers of backend `name` lack, as the subject of "… requires …".
+def _unsupported_features(
+    spec: IncidentSpec, settings: Mapping[str, str], backend_name: str, program: str
+) -> Iterator[str]:
+    """Yield a phrase for each feature that the run needs and that the backend's given servers do not support.
 
     `program` is the substitute program, or "" for external servers.
     """
-    backend = spec.backends[name]
-    if settings := [*backend.policy, *(timer for timer in backend.timers_ms if timer != "lease")]:
-        yield f"{spec.slug} configures {', '.join(settings)}, which"
+    backend = spec.backends[backend_name]
+    if options := [*backend.policy, *(timer for timer in backend.timers_ms if timer != "lease")]:
+        yield f"{spec.slug} configures {', '.join(options)}, which"
     for setting in backend.builtin_only:
-        if condition_holds(setting, values):
+        if condition_holds(setting, settings):
             yield setting
     for i, fault in enumerate(spec.faults):
         # The members of a substitute program communicate over byte streams, which cannot drop single messages.
         possible = program and not (fault.do == "loss" and backend.kind in BUILTIN_CLUSTER_KINDS)
-        if not possible and _targets_servers(fault, name, server_names(name, backend)):
+        if not possible and _targets_servers(fault, backend_name, server_names(backend_name, backend)):
             yield f"fault[{i}] of {spec.slug} ({standard_value(fault.do)})"
 
 
-def _substitute_hint(spec: IncidentSpec, settings: Mapping[str, str], name: str) -> str:
+def _suggest_substitute(spec: IncidentSpec, settings: Mapping[str, str], backend_name: str) -> str:
     """Suggest the substitute programs that would support this run."""
     programs = [
         program
-        for program in INSTALLED_PROGRAMS.get(spec.backends[name].kind, ())
-        if not why_unusable(spec, settings, {name: (program,)})
+        for program in INSTALLED_PROGRAMS.get(spec.backends[backend_name].kind, ())
+        if not why_unusable(spec, settings, {backend_name: (program,)})
     ]
-    return "".join(f" (try --backend {name}={program})" for program in programs)
+    return "".join(f" (try --backend {backend_name}={program})" for program in programs)
 
 
-def why_unusable(spec: IncidentSpec, settings: Mapping[str, str], urls: Urls) -> str:
+def why_unusable(spec: IncidentSpec, settings: Mapping[str, str], urls: UrlsByBackend) -> str:
     """Return why the given servers cannot support a run with these settings, or "" if they can."""
     try:
         check_external_servers(spec, settings, urls)
@@ -146,11 +149,11 @@ def why_unusable(spec: IncidentSpec, settings: Mapping[str, str], urls: Urls) ->
     return ""
 
 
-def _targets_servers(fault: Fault, name: str, servers: tuple[str, ...]) -> bool:
+def _targets_servers(fault: Fault, backend_name: str, servers: tuple[str, ...]) -> bool:
     """Return whether the fault targets one of the servers, or a link between two of them."""
 
     def resolve_target(word: str) -> tuple[str, ...]:
-        return servers if word.partition(".")[0] == name else (word,)
+        return servers if word.partition(".")[0] == backend_name else (word,)
 
     if fault.do not in LINK_FAULTS:
         return not {*resolve_target(fault.target)}.isdisjoint(servers)

@@ -35,7 +35,7 @@ from scenarios.run.servers import Servers
 from scenarios.watch.messages import AS_PLANNED, FREEZE, NO_FAULT, RESUME
 
 ANSWER_TIMEOUT_S = 600.0
-_NON_ANSWER_VERBS = ("set", "type", "heal", "resume")  # allowed during a question, and leave it open
+_COMMANDS_KEEPING_QUESTION_OPEN = ("set", "type", "heal", "resume")  # allowed during a question, but not an answer
 
 
 class FreezeOptions(msgspec.Struct, frozen=True):
@@ -106,7 +106,7 @@ class RunFreezer:
         return time.monotonic_ns() - self._frozen_since_ns if self._frozen_since_ns else 0
 
     @property
-    def has_question(self) -> bool:
+    def has_open_question(self) -> bool:
         """Whether a question is open."""
         return bool(self._steps)
 
@@ -117,9 +117,9 @@ class RunFreezer:
         process after another (`in_turn` in the spec) is asked about once, and its later steps reuse that answer.
         """
         first = not self._steps
-        decided = self._series_decisions.get(_fault_identity(steps[0]))
+        decided = self._series_decisions.get(_in_turn_series_key(steps[0]))
         if decided is not None and not process and decided[0] != steps[0].fault.target:
-            self._decide(steps, decided[1])
+            self._approve_or_skip(steps, decided[1])
             return
         self._steps += [(step, process) for step in steps]
         if process:
@@ -136,9 +136,12 @@ class RunFreezer:
         ]
         self._record_phase("stands", asks=pending_faults)
 
-    def handles(self, text: str) -> bool:
-        """Return whether to pass a command line to `answer`: a question is open, or it is `FREEZE` or `RESUME`."""
-        return self.has_question or text in (FREEZE, RESUME)
+    def handles_command(self, text: str) -> bool:
+        """Return whether a command line must go to `answer`.
+
+        That applies to `FREEZE` and `RESUME`, and to every command while a question is open.
+        """
+        return self.has_open_question or text in (FREEZE, RESUME)
 
     def _set_frozen(self, *, frozen: bool) -> str:
         """Freeze or resume on an operator's request. This decides no fault and is not recorded."""
@@ -161,10 +164,10 @@ class RunFreezer:
         self._clock_writer.set_speed(0, now_us())  # stop the clock before any process
         states = self._timeline.processes.states.items()
         self._processes.freeze(
-            [name for name, state in states if state == "up" and name not in self._servers.never_frozen]
+            [name for name, state in states if state == "up" and name not in self._servers.running_during_freeze]
         )
         self._servers_stopped.clear()
-        self._tasks.create_task(self._stop_servers())
+        self._tasks.create_task(self._freeze_servers())
         self._answer_timeout = asyncio.get_running_loop().call_later(ANSWER_TIMEOUT_S, self._handle_answer_timeout)
 
     def _handle_answer_timeout(self) -> None:
@@ -173,7 +176,7 @@ class RunFreezer:
         else:
             self.answer(NO_FAULT)
 
-    async def _stop_servers(self) -> None:
+    async def _freeze_servers(self) -> None:
         await self._servers.freeze()
         self._servers_stopped.set()
 
@@ -194,22 +197,22 @@ class RunFreezer:
             return self._set_frozen(frozen=text == FREEZE)
         response = text
         for step, _ in self._steps:
-            self._series_decisions[_fault_identity(step)] = (step.fault.target, text == AS_PLANNED)
+            self._series_decisions[_in_turn_series_key(step)] = (step.fault.target, text == AS_PLANNED)
         if text == AS_PLANNED:
             for step, process in self._steps:
-                self._decide((step,), True, process)
+                self._approve_or_skip((step,), True, process)
         else:
             response = self._execute(text) if text != NO_FAULT else text
-            if text.split(" ", 1)[0] in _NON_ANSWER_VERBS:
+            if text.split(" ", 1)[0] in _COMMANDS_KEEPING_QUESTION_OPEN:
                 return response
-            self._decide(tuple(step for step, _ in self._steps), False)
+            self._approve_or_skip(tuple(step for step, _ in self._steps), False)
         self._steps = []
         if self._answer_timeout is not None:
             self._answer_timeout.cancel()
         self._tasks.create_task(self._resume_after_answer(text))
         return response
 
-    def _decide(self, steps: tuple[FaultStep, ...], inject: bool, process: str = "") -> None:
+    def _approve_or_skip(self, steps: tuple[FaultStep, ...], inject: bool, process: str = "") -> None:
         """Approve the steps if `inject` is true, and skip them otherwise."""
         if not inject:
             self._timeline.skip_steps(steps)
@@ -221,18 +224,21 @@ class RunFreezer:
     async def _resume_after_answer(self, text: str) -> None:
         await self._resume(lambda: self._record_phase("goes on", answer=text))
 
-    async def _resume(self, record_phase: Callable[[], None] = lambda: None) -> None:
-        """Resume the servers, the clock and the processes. `record_phase` runs just before the processes resume."""
+    async def _resume(self, before_processes_resume: Callable[[], None] = lambda: None) -> None:
+        """Resume the servers, the clock and the processes.
+
+        `before_processes_resume` runs just before the processes resume.
+        """
         await self._processes.wait_until_frozen()
         if self._frozen_since_ns:
             await self._servers_stopped.wait()
             await self._servers.resume()
             self._frozen_since_ns = 0
             self._clock_writer.set_speed(REAL_TIME_SPEED, now_us())
-        record_phase()
+        before_processes_resume()
         self._processes.resume(self._timeline.processes.pending_pauses)
 
 
-def _fault_identity(step: FaultStep) -> tuple[str, str, str]:
+def _in_turn_series_key(step: FaultStep) -> tuple[str, str, str]:
     """Return a key that is equal for all steps of a fault that affects several processes one after another."""
     return (step.fault.do, step.fault.on, step.fault.reason)

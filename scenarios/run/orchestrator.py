@@ -49,8 +49,8 @@ from scenarios.spec.model import IncidentSpec, with_live_setting
 from scenarios.spec.processes import ProcessSpec, resolve_arguments
 from scenarios.watch.messages import GO
 
-READY_DEADLINE_S = 30.0
-_KIT_ENTRY = "scenarios.kit.process:run"
+READY_TIMEOUT_S = 30.0
+_PROCESS_ENTRY_POINT = "scenarios.kit.process:run"
 
 
 class RunEnvironment(msgspec.Struct, frozen=True):
@@ -76,7 +76,8 @@ class Orchestrator:
 
     Args:
         workload: The input generated from the seed, which replaces `$workload` in process arguments.
-        supervisor, faults, phases: The run's files `supervisor.jsonl`, `faults.jsonl` and `phases.jsonl`.
+        supervisor_file, faults_file, phases_file: The files `supervisor_file.jsonl`, `faults_file.jsonl` and
+        `phases_file.jsonl`.
         failpoints: The failpoints that an operator may arm.
         freeze_options: Enables freezing. None for a run that cannot be frozen.
         waits_for_go: Whether to delay the workload until an attached UI sends the command `GO`.
@@ -88,9 +89,9 @@ class Orchestrator:
         params: RunParams,
         workload: Any,
         environment: RunEnvironment,
-        supervisor: LineFile,
-        faults: LineFile,
-        phases: LineFile,
+        supervisor_file: LineFile,
+        faults_file: LineFile,
+        phases_file: LineFile,
         failpoints: tuple[str, ...] = (),
         freeze_options: FreezeOptions | None = None,
         *,
@@ -116,9 +117,9 @@ class Orchestrator:
         self._processes = Processes(
             environment.work_dir,
             environment.records_dir / "log",
-            supervisor,
+            supervisor_file,
             self._handle_message,
-            self._receive_report,
+            self._defer_report,
             self._fail,
         )
         injectors: tuple[LinkInjector, ...] = (
@@ -133,7 +134,7 @@ class Orchestrator:
             lambda name, ms: self._processes.send(name, control.SetSkew(ms)),
             self._processes.send,
         )
-        self._timeline = Timeline(spec.faults, params.settings, params.scale, faults, actuators)
+        self._timeline = Timeline(spec.faults, params.settings, params.scale, faults_file, actuators)
         self._restarts = ServerRestarts(
             environment.servers.restart_delays_ms(params.scale), self._restart, self._timeline.call_later
         )
@@ -147,13 +148,13 @@ class Orchestrator:
         self._manual_faults = ManualFaults(
             self._timeline, links, {proc.name for proc in spec.processes}, self._processes.send, self._change_setting
         )
-        self._phases = phases
+        self._phases = phases_file
         self.freezer = RunFreezer(
             freeze_options,
             self._timeline,
             self._processes,
             environment.servers,
-            self._execute_manual,
+            self._execute_fault_command,
             self._record_phase,
         )
         self._failpoints = failpoints
@@ -204,10 +205,10 @@ class Orchestrator:
         if task is not None:
             task.cancel()
 
-    def _record_phase(self, phase: str, **more: object) -> None:
+    def _record_phase(self, phase: str, **fields: object) -> None:
         """Record a phase change. A write error fails the run instead of raising, so that the shutdown completes."""
         try:
-            self._phases.write({"mono_ns": now_ns(), "phase": phase, **more})
+            self._phases.write({"mono_ns": now_ns(), "phase": phase, **fields})
         except EnvironmentFailed as error:
             self._fail(str(error))
 
@@ -226,37 +227,37 @@ class Orchestrator:
         self.freezer.begin(tasks)
         self._record_phase("servers")
         for name in self._environment.proxies.names:  # first, because one server may be a client of another
-            self._start_process(name, PROXY_APP, self._environment.proxies.args(name))
+            self._start_process(name, PROXY_APP, self._environment.proxies.process_args(name))
         await self._wait_until_empty(lambda: self._started - self._ready, "did not become ready")
-        await self._open_servers(tasks)
+        await self._start_all_servers(tasks)
         self._record_phase("processes")
         first = [proc for proc in self._spec.processes if not proc.start_on]
         # Start clients last, because they connect immediately.
         for group in ([proc for proc in first if not proc.client], [proc for proc in first if proc.client]):
             for proc in group:
-                self._start(proc)
+                self._start_app_process(proc)
             await self._wait_until_empty(lambda: self._started - self._ready, "did not become ready")
-        wanted = {f"{arm.failpoint}@{name}" for name in sorted(self._started) for arm in self._arm(name)}
+        wanted = {f"{arm.failpoint}@{name}" for name in sorted(self._started) for arm in self._arm_failpoints(name)}
         await self._wait_until_empty(lambda: wanted - self._armed, "could not be armed")
         await self._wait_for_go()
-        self._timeline.set_up()
-        await self._wait_while(lambda: self.freezer.has_question)
-        await self._wait_until_empty(lambda: self._timeline.pending_at_start, "did not take effect")
+        self._timeline.start_initial_steps()
+        await self._wait_while(lambda: self.freezer.has_open_question)
+        await self._wait_until_empty(lambda: self._timeline.pending_initial_steps, "did not take effect")
         self._workload_started = True
         self._record_phase("running")
-        self._timeline.start()
+        self._timeline.start_timers()
         for name in sorted(self._started):
             self._processes.send(name, control.StartWorkload())
         await self._wait_for_workload()
 
-    def _arm(self, name: str) -> list[control.Arm]:
+    def _arm_failpoints(self, process: str) -> list[control.Arm]:
         """Send a process its failpoint faults, and return the messages sent."""
-        arms = self._timeline.arm_messages(name)
+        arms = self._timeline.arm_messages(process)
         for arm in arms:
-            self._processes.send(name, arm)
+            self._processes.send(process, arm)
         return arms
 
-    async def _open_servers(self, tasks: asyncio.TaskGroup) -> None:
+    async def _start_all_servers(self, tasks: asyncio.TaskGroup) -> None:
         """Start all backend servers, and wait until they respond to requests."""
         servers = self._environment.servers
         for injector in servers.injectors:
@@ -264,7 +265,7 @@ class Orchestrator:
         await servers.open()
         tasks.create_task(servers.watch())
         for name in servers.names:
-            self._launch(name)
+            self._start_server(name)
             tasks.create_task(self._wait_for_server(name))
         await self._wait_until_empty(lambda: {*servers.names} - self._ready, "did not respond")
 
@@ -273,13 +274,15 @@ class Orchestrator:
         self._ready.add(name)
         self._state_changed.set()
 
-    def _launch(self, name: str) -> None:
-        """Start the backend server `name`."""
+    def _start_server(self, name: str) -> None:
+        """Start one server of a backend, such as `kv1`."""
         servers = self._environment.servers
-        launch = servers.launch(name, self._environment.proxies.urls(name, {**servers.urls, **servers.peers}))
+        launch = servers.launch_request(
+            name, self._environment.proxies.proxied_urls(name, {**servers.urls, **servers.peers})
+        )
         self._processes.start(name, launch.entry, launch.payload)
 
-    def _start(self, proc: ProcessSpec) -> None:
+    def _start_app_process(self, proc: ProcessSpec) -> None:
         """Start one of the incident spec's application processes."""
         self._start_process(
             proc.name, proc.module, resolve_arguments(proc, self._settings, self._workload, self._params.scale)
@@ -297,25 +300,25 @@ class Orchestrator:
             control_socket=self._processes.control_path,
             records_dir=str(environment.records_dir),
             work_dir=str(environment.work_dir),
-            backends=environment.proxies.urls(name, environment.servers.urls),
+            backends=environment.proxies.proxied_urls(name, environment.servers.urls),
             key_prefix=f"faultline:{environment.records_dir.name}:",
-            routes=environment.proxies.routes(name),
+            routes=environment.proxies.rpc_routes(name),
             clock=self.freezer.clock,
             scale=self._params.scale,
         )
         self._started.add(name)
-        self._processes.start(name, _KIT_ENTRY, msgspec.msgpack.encode(start))
+        self._processes.start(name, _PROCESS_ENTRY_POINT, msgspec.msgpack.encode(start))
 
     def _restart(self, name: str) -> bool:
         """Start a process again with its data on disk. Return False if it is still running."""
         if self._processes.is_running(name):
             return False
         if name in self._environment.servers.names:
-            self._launch(name)
+            self._start_server(name)
         elif name in self._environment.proxies.names:
-            self._start_process(name, PROXY_APP, self._environment.proxies.args(name))
+            self._start_process(name, PROXY_APP, self._environment.proxies.process_args(name))
         else:
-            self._start(next(proc for proc in self._spec.processes if proc.name == name))
+            self._start_app_process(next(proc for proc in self._spec.processes if proc.name == name))
         return True
 
     def _on_rules_applied(self, injector: str, version: int) -> None:
@@ -332,12 +335,12 @@ class Orchestrator:
             self._awaiting_go = False
             self._state_changed.set()
             return "workload started"
-        if self.freezer.handles(text):
+        if self.freezer.handles_command(text):
             self._state_changed.set()
             return self.freezer.answer(text)
-        return self._execute_manual(text)
+        return self._execute_fault_command(text)
 
-    def _execute_manual(self, text: str) -> str:
+    def _execute_fault_command(self, text: str) -> str:
         live_settings = {setting.name: setting.values for setting in self._spec.settings if setting.is_live}
         editors = tuple(proc.name for proc in self._spec.processes if proc.editor)
         return self._manual_faults.execute(
@@ -350,7 +353,9 @@ class Orchestrator:
         )
 
     def _resolve_target(self, target: str) -> tuple[str, ...]:
-        return self._environment.proxies.groups.get(target) or self._environment.servers.resolve(target)
+        return self._environment.proxies.servers_by_backend.get(target) or self._environment.servers.resolve_target(
+            target
+        )
 
     def _change_setting(self, setting: str, value: str) -> None:
         settings = with_live_setting(self._spec, self._settings, setting, value)
@@ -369,7 +374,7 @@ class Orchestrator:
 
     async def _wait_until_empty(self, pending: Callable[[], set[str]], problem: str) -> None:
         """Wait until `pending()` returns no names. On timeout, fail the run with the error "NAMES `problem`"."""
-        timeout_s = READY_DEADLINE_S * max(1.0, self._params.scale)  # election timeouts grow with the scale
+        timeout_s = READY_TIMEOUT_S * max(1.0, self._params.scale)  # election timeouts grow with the scale
         try:
             async with asyncio.timeout(timeout_s):
                 while pending() and not self._failure:
@@ -401,7 +406,7 @@ class Orchestrator:
         """
         ends_ns = now_ns() + round(self._spec.scenario.duration_s * self._params.scale * 1e9)
         while (
-            (self._unfinished_clients() & self._started or self._timeline.pending)
+            (self._unfinished_clients() & self._started or self._timeline.pending_steps)
             and not self._failure
             and (left_ns := ends_ns - now_ns()) > 0
         ):
@@ -420,14 +425,14 @@ class Orchestrator:
         match message:
             case control.Hello(name=name):
                 self._send_changed_settings(name)
-                self._timeline.clocks.resync(name)
-                self._timeline.links.resync(name)
+                self._timeline.clocks.resend_skew(name)
+                self._timeline.links.resend_rules(name)
             case control.SkewApplied(name=name, skew_ms=skew_ms):
                 self._timeline.clocks.on_skew_applied(name, skew_ms)
             case control.Ready(name=name):
                 self._ready.add(name)
                 if self._workload_started:  # started late, or for the second time
-                    self._arm(name)
+                    self._arm_failpoints(name)
                     self._processes.send(name, control.StartWorkload())
             case control.Armed(name=name, failpoint=failpoint):
                 self._armed.add(f"{failpoint}@{name}")
@@ -445,15 +450,15 @@ class Orchestrator:
                 self._fail(reason)
         self._state_changed.set()
 
-    def _handle_trace_event(self, event: str, name: str) -> None:
-        self._timeline.on_trace_event(event, name)
+    def _handle_trace_event(self, event: str, process: str) -> None:
+        self._timeline.on_trace_event(event, process)
         if self._ending:
             return  # processes still send trace events while they shut down
         for proc in self._spec.processes:
-            if proc.start_on == f"trace:{event}@{name}" and proc.name not in self._started:
-                self._start(proc)
+            if proc.start_on == f"trace:{event}@{process}" and proc.name not in self._started:
+                self._start_app_process(proc)
 
-    def _receive_report(self, report: Report) -> None:
+    def _defer_report(self, report: Report) -> None:
         # A trace event sent before the process stopped or exited may be read in this same loop iteration. Handle it
         # first, because it may trigger the fault that explains this report.
         asyncio.get_running_loop().call_soon(self._handle_report, report)
@@ -469,7 +474,7 @@ class Orchestrator:
             case Continued(name=name, at_us=at_us):
                 faults.on_continued(name, at_us)
             case Started(name=name, at_us=at_us):
-                self._restarts.started(name)
+                self._restarts.on_started(name)
                 faults.on_started(name, at_us)
             case Exited(name=name, status=status, at_us=at_us) if not self._ending:
                 self._ready.discard(name)
@@ -480,7 +485,7 @@ class Orchestrator:
                 ):
                     self._unexpected_exits.append(self._processes.unexpected_exit(report))
                     self._fail(f"{name} {self._processes.describe_exit(name, status)}")
-            case Exited(name=name) if not (faults.exit_pending(name) or 0 < self._ended_ns < report.at_us * 1_000):
+            case Exited(name=name) if not (faults.is_exit_pending(name) or 0 < self._ended_ns < report.at_us * 1_000):
                 # The exit happened during the run but was reported after it. List it without changing the verdict.
                 self._unexpected_exits.append(self._processes.unexpected_exit(report))
             case Refused(name=name, reason=reason):

@@ -34,7 +34,7 @@ from scenarios.records.outcome import UnexpectedExit
 
 _EXIT_GRACE_S = 1.0
 _ZYGOTE_EXIT_TIMEOUT_S = 2.0
-_LAST_LINE_BYTES = 4_096
+_LOG_TAIL_BYTES = 4_096
 
 
 class Processes:
@@ -113,12 +113,12 @@ class Processes:
         )
 
     def describe_exit(self, name: str, status: int) -> str:
-        """Describe an unexpected exit as the rest of a sentence that begins with the process name."""
+        """Describe an unexpected exit, given its exit status. The caller puts the process name before the text."""
         if status < 0:
             return f"was killed by {signal_name(-status)}, which was not an injected fault"
         log_path = self.log_path(name)
         try:
-            lines = log_path.read_bytes()[-_LAST_LINE_BYTES:].decode("utf-8", "replace").split("\n")
+            lines = log_path.read_bytes()[-_LOG_TAIL_BYTES:].decode("utf-8", "replace").split("\n")
             fallback = (
                 "its log is empty" if shutil.disk_usage(log_path).free else f"no space left in {self._log_dir.parent}"
             )
@@ -193,11 +193,12 @@ class Processes:
         self.zygote_exit_reason = result.zygote.description
         return result.zygote.code == 0 and not result.survivors
 
-    def register(self, name: str, connection: _Connection) -> None:
+    def register_connection(self, name: str, connection: _Connection) -> None:
         """Associate a control connection with the process that sent `Hello` on it."""
         self._connections[name] = connection
 
     def handle_message(self, name: str, message: ProcessMessage) -> None:
+        """Pass a message from the process `name` to `on_message`."""
         self._may_stop_itself.discard(name)  # a process that sends again is past its failpoint
         self._on_message(message)
 
@@ -207,9 +208,9 @@ class Processes:
             self._record_report(report)
         else:
             # A process announces that it will stop itself, but that message may be read in this same loop iteration.
-            asyncio.get_running_loop().call_soon(self._filter_report, report)
+            asyncio.get_running_loop().call_soon(self._record_unless_caused_by_freeze, report)
 
-    def _filter_report(self, report: Report) -> None:
+    def _record_unless_caused_by_freeze(self, report: Report) -> None:
         """Drop the reports that a freeze caused. Record the others, with timestamps converted to the run's clock."""
         name = report.name
         if isinstance(report, Stopped | Exited):
@@ -234,19 +235,19 @@ class Processes:
     def _record_report(self, report: Report) -> None:
         match report:
             case Started(name=name, pid=pid, at_us=at_us):
-                self._write(at_us, "started", name, pid=pid)
+                self._write_supervisor_event(at_us, "started", name, pid=pid)
             case Stopped(name=name, at_us=at_us):
-                self._write(at_us, "stopped", name)
+                self._write_supervisor_event(at_us, "stopped", name)
             case Continued(name=name, at_us=at_us):
-                self._write(at_us, "continued", name)
+                self._write_supervisor_event(at_us, "continued", name)
             case Exited(name=name, pid=pid, status=status, at_us=at_us):
                 self._connections.pop(name, None)
-                self._write(at_us, "exited", name, pid=pid, status=status)
+                self._write_supervisor_event(at_us, "exited", name, pid=pid, status=status)
             case Refused():
                 pass  # no process exists; the orchestrator reports the reason
         self._on_report(report)
 
-    def _write(self, at_us: int, event: str, name: str, **fields: int) -> None:
+    def _write_supervisor_event(self, at_us: int, event: str, name: str, **fields: int) -> None:
         self._supervisor_log.write({"mono_ns": at_us * 1_000, "event": event, "process": name, **fields})
 
 
@@ -261,5 +262,5 @@ class _Connection(FramedConnection[ProcessMessage]):
     def received(self, message: ProcessMessage) -> None:
         if isinstance(message, Hello):
             self._name = message.name
-            self._processes.register(message.name, self)
+            self._processes.register_connection(message.name, self)
         self._processes.handle_message(self._name, message)

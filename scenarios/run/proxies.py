@@ -31,8 +31,8 @@ from scenarios.records import RunParams
 from scenarios.spec.links import Link, LinkProxy, LinkRule, Pair, backend_of, plan_proxies, proxies_between_members
 from scenarios.spec.parts import duration_ms
 
-PROXY_APP = "kit.proxy"
-Groups = Mapping[str, tuple[str, ...]]  # backend name -> one name or one URL for each of its servers
+PROXY_APP = "kit.proxy"  # the module that a proxy process runs, relative to `scenarios`
+ServersByBackend = Mapping[str, tuple[str, ...]]  # backend name -> the name or the URL of each server
 
 
 class Proxy(msgspec.Struct, frozen=True):
@@ -50,18 +50,18 @@ class Proxy(msgspec.Struct, frozen=True):
 
 
 class Proxies:
-    """The proxies of a run, by name. `groups` holds the server names of each backend."""
+    """The proxies of a run, by name. `servers_by_backend` holds the server names of each backend."""
 
-    def __init__(self, proxies: Iterable[Proxy], groups: Groups) -> None:
+    def __init__(self, proxies: Iterable[Proxy], servers_by_backend: ServersByBackend) -> None:
         self._proxies = {proxy.link_proxy.name: proxy for proxy in proxies}
-        self._groups = groups
+        self._groups = servers_by_backend
 
     @property
     def names(self) -> tuple[str, ...]:
         return tuple(self._proxies)
 
     @property
-    def groups(self) -> dict[str, tuple[str, ...]]:
+    def servers_by_backend(self) -> dict[str, tuple[str, ...]]:
         """The server names of each proxied backend. For external servers, their number can differ from the spec."""
         proxied = {proxy.link_proxy.backend for proxy in self._proxies.values()}
         return {name: servers for name, servers in self._groups.items() if name in proxied}
@@ -80,17 +80,18 @@ class Proxies:
             (proxy.link_proxy.src, proxy.link_proxy.dst) for proxy in self._proxies.values() if proxy.args["calls"]
         )
 
-    def args(self, name: str) -> dict[str, Any]:
+    def process_args(self, name: str) -> dict[str, Any]:
         """Return the process arguments of the proxy `name`."""
         return self._proxies[name].args
 
-    def routes(self, process: str) -> dict[str, str]:
-        """Return the socket of each RPC proxy that `process` must use, by the name of the process behind it."""
+    def rpc_routes(self, process: str) -> dict[str, str]:
+        """Map each process that `process` calls through a proxy to the path of that proxy's socket."""
         own = (proxy for proxy in self._proxies.values() if proxy.link_proxy.src == process and not proxy.url)
         return {proxy.link_proxy.dst: proxy.args["listen"] for proxy in own}
 
-    def urls(self, process: str, urls: Groups) -> dict[str, tuple[str, ...]]:
-        """Return the backend URLs for `process`: `urls`, with a proxy's URL wherever its link to a server has one.
+    def proxied_urls(self, process: str, urls: ServersByBackend) -> dict[str, tuple[str, ...]]:
+        """Return the backend URLs that `process` must use: a copy of `proxied_urls` in which proxies replace proxied
+        servers.
 
         For a cluster member, this includes the links to the other members.
         """
@@ -120,37 +121,37 @@ class ProxyInjector:
 def prepare_proxies(
     links: Iterable[Link],
     params: RunParams,
-    groups: Groups,
-    urls: Groups,
+    server_names: ServersByBackend,
+    server_urls: ServersByBackend,
     work_dir: Path,
     stack: ExitStack,
-    peers: Groups | None = None,
+    peer_addresses: ServersByBackend | None = None,
 ) -> Proxies:
     """Plan the proxies for a run's links and allocate their ports.
 
     Args:
-        groups: The server names of each backend.
-        urls: The server URLs of each backend that the run needs.
+        server_names: The server names of each backend.
+        server_urls: The server URLs of each backend that the run needs.
         work_dir: The run's private directory, which holds the Unix sockets.
         stack: Releases the ports when it closes.
-        peers: By backend, the addresses on which its servers listen for each other. Each address gets a proxy. Only
-            backends that cannot inject link faults themselves are listed.
+        peer_addresses: By backend, the addresses on which its servers listen for each other. Each address gets a proxy.
+            Only backends that cannot inject link faults themselves are listed.
 
     Raises:
         UsageError: An external backend has too few servers, or a proxied URL uses TLS or has no port.
     """
-    peers = peers or {}
-    wanted = [link for link in links if backend_of(link.dst, groups) in {"", *urls}]
-    servers = {name: _server_names(name, groups[name], urls[name]) for name in urls}
+    peer_addresses = peer_addresses or {}
+    wanted = [link for link in links if backend_of(link.dst, server_names) in {"", *server_urls}]
+    servers = {name: _name_per_url(name, server_names[name], server_urls[name]) for name in server_urls}
     for link in wanted:
-        if (backend := backend_of(link.dst, groups)) and not backend_of(link.dst, servers):
+        if (backend := backend_of(link.dst, server_names)) and not backend_of(link.dst, servers):
             raise UsageError(
                 f"{backend}: this incident needs server {link.dst}, "
-                f"but the backend has too few servers ({len(urls[backend])} given)"
+                f"but the backend has too few servers ({len(server_urls[backend])} given)"
             )
     link_proxies = (
         *plan_proxies(wanted, servers),
-        *(link_proxy for name in peers for link_proxy in proxies_between_members(name, servers[name])),
+        *(link_proxy for name in peer_addresses for link_proxy in proxies_between_members(name, servers[name])),
     )
     to_servers = [link_proxy for link_proxy in link_proxies if link_proxy.backend]
     allocated = ports.allocate(len(to_servers)) if to_servers else None
@@ -161,20 +162,26 @@ def prepare_proxies(
     )
     return Proxies(
         (
-            _build_proxy(link_proxy, port_by_proxy, peers if link_proxy.cluster_members else urls, params, work_dir)
+            _build_proxy(
+                link_proxy,
+                port_by_proxy,
+                peer_addresses if link_proxy.cluster_members else server_urls,
+                params,
+                work_dir,
+            )
             for link_proxy in link_proxies
         ),
         servers,
     )
 
 
-def _server_names(name: str, servers: tuple[str, ...], urls: tuple[str, ...]) -> tuple[str, ...]:
+def _name_per_url(backend_name: str, spec_names: tuple[str, ...], urls: tuple[str, ...]) -> tuple[str, ...]:
     """Return one server name per URL. An external backend may have more or fewer servers than the incident spec."""
-    return servers if len(servers) == len(urls) else tuple(f"{name}{i}" for i in range(1, len(urls) + 1))
+    return spec_names if len(spec_names) == len(urls) else tuple(f"{backend_name}{i}" for i in range(1, len(urls) + 1))
 
 
 def _build_proxy(
-    link_proxy: LinkProxy, port_by_proxy: Mapping[str, int], urls: Groups, params: RunParams, work_dir: Path
+    link_proxy: LinkProxy, port_by_proxy: Mapping[str, int], urls: ServersByBackend, params: RunParams, work_dir: Path
 ) -> Proxy:
     """Build a proxy's process arguments: for RPC between two processes, or for a byte stream to a server."""
     delay_ms, jitter_ms = (

@@ -37,7 +37,7 @@ class ServerRestarts:
         self._call_later(delay_ms, lambda: self._restart_if_due(name, token))
         return True
 
-    def started(self, name: str) -> None:
+    def on_started(self, name: str) -> None:
         """Note that a server has started. If a restart was still pending, cancel it and reset the backoff."""
         if self._pending.pop(name, None) is not None:
             self._consecutive_exits.pop(name, None)
@@ -47,6 +47,7 @@ class ServerRestarts:
         self._consecutive_exits.pop(name, None)
 
     def _restart_if_due(self, name: str, token: object) -> None:
+        """Restart the server, unless the pending restart that `token` identifies has been cancelled or replaced."""
         if self._pending.get(name) is token:
             del self._pending[name]
             self._restart(name)

@@ -38,7 +38,7 @@ from scenarios.run import proxies
 from scenarios.run.external_servers import check_external_servers, check_servers_can_freeze
 from scenarios.run.freeze import FreezeOptions
 from scenarios.run.orchestrator import Orchestrator, RunEnvironment
-from scenarios.run.servers import check_urls, preloads, prepare_servers
+from scenarios.run.servers import check_urls, modules_to_preload, prepare_servers
 from scenarios.run.traces import Traces
 from scenarios.spec.backends import server_names
 from scenarios.spec.faults import failpoints_of
@@ -52,7 +52,7 @@ from scenarios.watch.server import RunAttachServer
 
 SEED_MAX = 2**32 - 1
 _CHANGED_SUFFIX = "-changed"  # ends the directory name of a run with modified settings, faults or workload
-# The needs of the smallest incident. A server that needs more open files reports that itself.
+# The lowest resource limits with which the smallest incident runs. A server that needs more reports that itself.
 _OPEN_FILES_MIN = 64
 _PROCESSES_MIN = 16
 
@@ -120,9 +120,9 @@ def run(incident: Incident, options: RunOptions, runs_dir: Path, ui: UiProcess |
         return _run_processes(spec, params, workload, urls, records_dir, store_verdict, ui, failpoints, options)
 
 
-def _with_pack_modules(spec: IncidentSpec, pack: Path) -> IncidentSpec:
-    """Return the spec with the importable name of each process module that belongs to the pack."""
-    processes = tuple(msgspec.structs.replace(proc, app=process_module(pack, proc.app)) for proc in spec.processes)
+def _with_pack_modules(spec: IncidentSpec, pack_dir: Path) -> IncidentSpec:
+    """Return the spec with importable module names for the processes of a pack (an incident that is not built in)."""
+    processes = tuple(msgspec.structs.replace(proc, app=process_module(pack_dir, proc.app)) for proc in spec.processes)
     return msgspec.structs.replace(spec, processes=processes)
 
 
@@ -204,7 +204,7 @@ def _run_processes(
         modules = (
             "scenarios.kit.process",
             *dict.fromkeys(f"scenarios.{app}" for app in apps),
-            *preloads(spec.backends),
+            *modules_to_preload(spec.backends),
         )
         zygote_pid, channel = fork_zygote(modules, str(work_dir.path / "log" / "zygote.log"))
         logs = [LineFile(records_dir / f"{name}.jsonl") for name in ("supervisor", "faults", "phases")]

@@ -33,10 +33,10 @@ from scenarios.spec.links import LinkRule, Pair
 from scenarios.spec.model import condition_holds
 
 # Backend name -> its server URLs. In the `--backend` options, a program name may replace the URLs.
-Urls = Mapping[str, tuple[str, ...]]
+UrlsByBackend = Mapping[str, tuple[str, ...]]
 
 
-def check_urls(backends: Mapping[str, Backend], urls: Urls, slug: str) -> dict[str, tuple[str, ...]]:
+def check_urls(backends: Mapping[str, Backend], urls: UrlsByBackend, slug: str) -> dict[str, tuple[str, ...]]:
     """Validate the `--backend` options, and return one normalized URL per server, or a program name, for each backend.
 
     Raise `UsageError` for a malformed URL or an unknown backend. URLs may contain passwords, so errors never quote
@@ -51,7 +51,7 @@ def check_urls(backends: Mapping[str, Backend], urls: Urls, slug: str) -> dict[s
         if program := substitute_program(backend, option_values):
             found[name] = (program,)
             continue
-        form = load_backend_kind(backend.kind).URLS
+        form = load_backend_kind(backend.kind).URL_FORMAT
         if form is None:
             raise UsageError(f"--backend {name}: a backend of kind {backend.kind!r} is built in and cannot be replaced")
         try:
@@ -76,10 +76,15 @@ def substitute_program(backend: Backend, option_values: tuple[str, ...]) -> str:
     return text if text in INSTALLED_PROGRAMS.get(backend.kind, ()) else ""
 
 
-def preloads(backends: Mapping[str, Backend]) -> tuple[str, ...]:
-    """Return the slow imports for the zygote to preload. A backend whose client is not fork-safe lists none."""
+def modules_to_preload(backends: Mapping[str, Backend]) -> tuple[str, ...]:
+    """Return the client modules that are slow to import, so that the zygote imports them once before it forks.
+
+    The zygote is the parent of all processes of a run. A client that does not survive a fork is not included.
+    """
     return tuple(
-        dict.fromkeys(module for backend in backends.values() for module in load_backend_kind(backend.kind).PRELOADS)
+        dict.fromkeys(
+            module for backend in backends.values() for module in load_backend_kind(backend.kind).PRELOAD_MODULES
+        )
     )
 
 
@@ -107,9 +112,11 @@ class PeerLinkInjector:
         self._on_failed = on_failed
 
     def apply(self, version: int, rules: Mapping[Pair, LinkRule]) -> None:
-        self._tasks.create_task(self._apply(version, tuple(rule.fault for _, rule in sorted(rules.items()))))
+        self._tasks.create_task(
+            self._apply_and_confirm(version, tuple(rule.fault for _, rule in sorted(rules.items())))
+        )
 
-    async def _apply(self, version: int, links: tuple[LinkFault, ...]) -> None:
+    async def _apply_and_confirm(self, version: int, links: tuple[LinkFault, ...]) -> None:
         try:
             await self._group.apply(links)
         except EnvironmentFailed as error:
@@ -128,7 +135,11 @@ class Servers:
     """
 
     def __init__(
-        self, groups: dict[str, Group], specs: Mapping[str, Backend], settings: Mapping[str, str], backend_options: Urls
+        self,
+        groups: dict[str, Group],
+        specs: Mapping[str, Backend],
+        settings: Mapping[str, str],
+        backend_options: UrlsByBackend,
     ) -> None:
         self._groups = groups
         self._specs = specs
@@ -136,7 +147,7 @@ class Servers:
         # The backend of each server.
         self._backends = {server: name for name in groups for server in server_names(name, specs[name])}
         self.injectors = tuple(
-            PeerLinkInjector(name, group, self._servers_of(name))
+            PeerLinkInjector(name, group, self._server_names(name))
             for name, group in groups.items()
             if group.injects_link_faults
         )
@@ -152,7 +163,7 @@ class Servers:
         for group in self._groups.values():
             await group.open()
 
-    def launch(self, name: str, urls: Urls) -> Launch:
+    def launch_request(self, name: str, urls: UrlsByBackend) -> Launch:
         """Return the launch parameters of the server `name`. `urls` holds the URLs that it must use, by backend."""
         return self._groups[self._backends[name]].launch(name, urls[self._backends[name]])
 
@@ -197,14 +208,14 @@ class Servers:
         if report.name in self._backends:
             self._groups[self._backends[report.name]].on_process_report(report)
 
-    def resolve(self, target: str) -> tuple[str, ...]:
+    def resolve_target(self, target: str) -> tuple[str, ...]:
         """Resolve a role (`kv.leader`), a backend (`kv`) or a process name to process names.
 
         Raise `UsageError` for an unknown backend or a role that no server has.
         """
         name, dot, role = target.partition(".")
         if not dot:
-            return self._servers_of(target) or (target,)
+            return self._server_names(target) or (target,)
         if name not in self._groups:
             raise UsageError(
                 f"{target}: this run does not manage a backend named {name!r}{did_you_mean(name, self._groups)}"
@@ -212,7 +223,7 @@ class Servers:
         return self._groups[name].resolve(role)
 
     @property
-    def never_frozen(self) -> frozenset[str]:
+    def running_during_freeze(self) -> frozenset[str]:
         """The servers that keep running while the run is frozen."""
         return frozenset(server for server, name in self._backends.items() if self._groups[name].runs_while_frozen)
 
@@ -226,7 +237,7 @@ class Servers:
         for group in self._groups.values():
             await group.resume()
 
-    def _servers_of(self, backend: str) -> tuple[str, ...]:
+    def _server_names(self, backend: str) -> tuple[str, ...]:
         return tuple(server for server, owner in self._backends.items() if owner == backend)
 
     def close(self) -> None:
@@ -237,7 +248,7 @@ class Servers:
 def prepare_servers(
     backends: Mapping[str, Backend],
     params: RunParams,
-    backend_options: Urls,
+    backend_options: UrlsByBackend,
     work_dir: Path,
     trace: Trace,
     stack: ExitStack,
@@ -260,7 +271,7 @@ def prepare_servers(
     programs = {name: substitute_program(backend, backend_options.get(name, ())) for name, backend in needed.items()}
     managed = {name: backend for name, backend in needed.items() if name not in backend_options or programs[name]}
     kinds = {name: load_backend_kind(backend.kind, programs[name]) for name, backend in managed.items()}
-    allocated = ports.allocate(sum(backend.count * kinds[name].PORTS_EACH for name, backend in managed.items()))
+    allocated = ports.allocate(sum(backend.count * kinds[name].PORTS_PER_SERVER for name, backend in managed.items()))
     stack.callback(allocated.close)
     free = iter(allocated.ports)
     groups: dict[str, Group] = {}
@@ -269,7 +280,7 @@ def prepare_servers(
         names = server_names(name, backend)
         spec = GroupSpec(
             names=names,
-            ports=tuple(islice(free, len(names) * kinds[name].PORTS_EACH)),
+            ports=tuple(islice(free, len(names) * kinds[name].PORTS_PER_SERVER)),
             folder=work_dir / name,
             seed=params.seed * 31 + number,
             scale=params.scale,
@@ -288,17 +299,17 @@ def prepare_servers(
     )
 
 
-def check_packages(needed: Mapping[str, Backend], backend_options: Urls) -> None:
+def check_packages(backends: Mapping[str, Backend], backend_options: UrlsByBackend) -> None:
     """Raise `EnvironmentFailed` for the first Python package that a backend needs and that is not installed."""
-    for name, backend in needed.items():
+    for name, backend in backends.items():
         # The built-in Raft cluster needs no package. Other servers need a client library.
         kind = load_backend_kind(backend.kind, substitute_program(backend, backend_options.get(name, ())))
-        for package in kind.PACKAGES if backend.kind != "etcd" or name in backend_options else ():
+        for package in kind.REQUIRED_PACKAGES if backend.kind != "etcd" or name in backend_options else ():
             if importlib.util.find_spec(package) is None:
                 others = (
                     program
                     for program in INSTALLED_PROGRAMS.get(backend.kind, ())
-                    if package not in load_backend_kind(backend.kind, program).PACKAGES
+                    if package not in load_backend_kind(backend.kind, program).REQUIRED_PACKAGES
                 )
                 instead = "".join(f"; or install {program} and pass --backend {name}={program}" for program in others)
                 remedy = extras.install_command("incidents")

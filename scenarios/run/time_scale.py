@@ -5,7 +5,7 @@ delayed by almost as much as the shortest timer, which could change the verdict.
 
 Two measurements determine the scale:
 - Wake-up latency: how late a process wakes up from a short sleep.
-- Core share (`share`): the fraction of one CPU core that a CPU-bound process gets.
+- Core share: the fraction of one CPU core that a CPU-bound process gets.
 
 `share_needed` is the core share that a process of the incident needs at scale 1. At scale 2, half of that is enough.
 """
@@ -17,7 +17,7 @@ import time
 SLEEP_SAMPLES = 50
 _CPU_PROBE_S = 0.03  # CPU time that is spent on measuring the core share
 # Below this core share, the measured wake-up latency understates the delays, so `_SCALE_FOR_LOW_SHARE` is the minimum.
-_SHARE_MIN = 1 / 6
+_LOW_CORE_SHARE = 1 / 6
 _SCALE_FOR_LOW_SHARE = 4
 # Larger scales make runs too long to wait for.
 _SCALE_MAX = 8
@@ -25,10 +25,10 @@ _SCALE_MAX = 8
 
 def measure_wakeup_latency_ms() -> float:
     """Measure the worst wake-up latency of `SLEEP_SAMPLES` short sleeps."""
-    return 1_000 * max(_time_short_sleep_s() - 0.001 for _ in range(SLEEP_SAMPLES))
+    return 1_000 * max(_measure_short_sleep_s() - 0.001 for _ in range(SLEEP_SAMPLES))
 
 
-def _time_short_sleep_s() -> float:
+def _measure_short_sleep_s() -> float:
     started_s = time.perf_counter()
     time.sleep(0.001)
     return time.perf_counter() - started_s
@@ -43,9 +43,9 @@ def measure_core_share() -> float:
     return _CPU_PROBE_S / max(_CPU_PROBE_S, time.perf_counter() - started_s)
 
 
-def scale_for_latency(latency_ms: float) -> int:
+def scale_for_latency(wakeup_latency_ms: float) -> int:
     """Return the smallest scale, up to 16, that makes a 100 ms timer at least five times the wake-up latency."""
-    return next((scale for scale in (1, 2, 4, 8) if latency_ms <= 20.0 * scale), 16)
+    return next((scale for scale in (1, 2, 4, 8) if wakeup_latency_ms <= 20.0 * scale), 16)
 
 
 def measure_scale(share_needed: float = 0.0) -> int:
@@ -77,13 +77,13 @@ def overload_warning(scale: float, share_needed: float = 0.0) -> str:
     return f"high CPU load may have affected this run: retry, or use --scale {needed}" if needed > scale else ""
 
 
-def capped_scale(latency_ms: float, share: float, share_needed: float = 0.0) -> int:
-    """Return the needed scale, capped at 8. It is 1 on a machine with an idle core."""
-    return min(_SCALE_MAX, scale_needed(latency_ms, share, share_needed))
+def capped_scale(wakeup_latency_ms: float, core_share: float, share_needed: float = 0.0) -> int:
+    """Return `scale_needed`, limited to `_SCALE_MAX`. The result is 1 on a machine with an idle core."""
+    return min(_SCALE_MAX, scale_needed(wakeup_latency_ms, core_share, share_needed))
 
 
-def scale_needed(latency_ms: float, share: float, share_needed: float = 0.0) -> int:
+def scale_needed(wakeup_latency_ms: float, core_share: float, share_needed: float = 0.0) -> int:
     """Return the scale, up to 16, that this wake-up latency and core share require."""
-    minimum = 1 if share >= _SHARE_MIN else _SCALE_FOR_LOW_SHARE
-    scale_for_share = next((scale for scale in (1, 2, 4, 8) if share * scale >= share_needed), 16)
-    return max(minimum, scale_for_share, scale_for_latency(latency_ms))
+    minimum = 1 if core_share >= _LOW_CORE_SHARE else _SCALE_FOR_LOW_SHARE
+    scale_for_share = next((scale for scale in (1, 2, 4, 8) if core_share * scale >= share_needed), 16)
+    return max(minimum, scale_for_share, scale_for_latency(wakeup_latency_ms))

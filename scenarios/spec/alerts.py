@@ -10,7 +10,8 @@
     formerly = ["PaidTwice"]            # optional: former names, under which older checkpoints stored the baseline
 
 In the expressions below, S, T and U are record sources, written `FOLDER[/PROCESS]:KIND` as in `[view]`. F and G are
-record fields. S may have conditions: `ledger:refused where left > 0`.
+record fields. S may have conditions: `ledger:refused where left > 0`. A record is one JSON line that a process writes.
+For example, the source `ledger/payd:charged` selects the records of kind `charged` in the ledger of the process `payd`.
 
     count S                             the number of records
     sum F S                             the sum of a field
@@ -45,36 +46,42 @@ from scenarios.spec.view import COMPARISON, Source, parse_source, source_errors
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.:-]{0,39}\Z")
 _PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
 _CONDITION = re.compile(r"([a-z_][a-z0-9_]*) ?(>=|<=|==|!=|>|<|=) ?(\S+)\Z")
-_SOURCE = r"(?P<of>\S+:\S+(?: where [^|]+?)?)"
-_FIELD = r"(?P<field>[a-z_][a-z0-9_]*)"
-_BY = r"(?P<by>[a-z0-9_,]+)"
-_OTHER_SOURCES = r"(?P<other>\S+:\S+)"
+_SOURCE_ARGUMENT = r"(?P<of>\S+:\S+(?: where [^|]+?)?)"
+_FIELD_ARGUMENT = r"(?P<field>[a-z_][a-z0-9_]*)"
+_GROUP_BY_ARGUMENT = r"(?P<by>[a-z0-9_,]+)"
+_OTHER_SOURCES_ARGUMENT = r"(?P<other>\S+:\S+)"
 # Function name -> the syntax of its arguments.
 _FUNCTION_PATTERNS = {
     verb: re.compile(f"{verb} {rest}\\Z")
     for verb, rest in {
-        "count": _SOURCE,
-        "sum": f"{_FIELD} {_SOURCE}",
-        "newest": f"{_FIELD} {_SOURCE}",
-        "most": f"{_SOURCE} by {_BY}",
-        "surplus": f"{_SOURCE} by {_BY}",
-        "distinct": f"{_FIELD} {_SOURCE} by {_BY}",
-        "lacking": f"{_SOURCE} by {_BY} in {_OTHER_SOURCES}(?: after (?P<after>[0-9.]+)s)?",
-        "oldest": f"{_SOURCE} by {_BY} until {_OTHER_SOURCES}",
-        "stale": f"{_FIELD} {_SOURCE}(?: by {_BY})? than {_OTHER_SOURCES}",
-        "silence": _SOURCE,
-        "share": f"{_SOURCE} of {_OTHER_SOURCES}",
+        "count": _SOURCE_ARGUMENT,
+        "sum": f"{_FIELD_ARGUMENT} {_SOURCE_ARGUMENT}",
+        "newest": f"{_FIELD_ARGUMENT} {_SOURCE_ARGUMENT}",
+        "most": f"{_SOURCE_ARGUMENT} by {_GROUP_BY_ARGUMENT}",
+        "surplus": f"{_SOURCE_ARGUMENT} by {_GROUP_BY_ARGUMENT}",
+        "distinct": f"{_FIELD_ARGUMENT} {_SOURCE_ARGUMENT} by {_GROUP_BY_ARGUMENT}",
+        "lacking": (
+            f"{_SOURCE_ARGUMENT} by {_GROUP_BY_ARGUMENT} in {_OTHER_SOURCES_ARGUMENT}(?: after (?P<after>[0-9.]+)s)?"
+        ),
+        "oldest": f"{_SOURCE_ARGUMENT} by {_GROUP_BY_ARGUMENT} until {_OTHER_SOURCES_ARGUMENT}",
+        "stale": f"{_FIELD_ARGUMENT} {_SOURCE_ARGUMENT}(?: by {_GROUP_BY_ARGUMENT})? than {_OTHER_SOURCES_ARGUMENT}",
+        "silence": _SOURCE_ARGUMENT,
+        "share": f"{_SOURCE_ARGUMENT} of {_OTHER_SOURCES_ARGUMENT}",
     }.items()
 }
-_MINUS = re.compile(r" (?:-|−) ")
+_MINUS_OPERATOR = re.compile(r" (?:-|−) ")
 
 
 class Alert(SpecTable, frozen=True, kw_only=True):
-    """One alert rule. The module docstring describes its keys.
+    """One alert rule.
 
     Attributes:
         expression: The metric expression (TOML key "is").
+        when: The comparison that fires the alert, such as "> 0".
+        lasting_s: How long the comparison must hold before the alert fires.
+        against: "baseline" to compare the percent change from a healthy run, or "" to compare the value itself.
         message: The text to show when the alert fires (TOML key "say").
+        formerly: The alert's names in earlier releases.
     """
 
     name: str
@@ -86,7 +93,10 @@ class Alert(SpecTable, frozen=True, kw_only=True):
     formerly: tuple[str, ...] = ()
 
     def baseline(self, stored: Mapping[str, float]) -> float | None:
-        """Return the metric's value in a healthy run, from `stored` by expression or (in older files) by alert name."""
+        """Look up the metric's value in a healthy run. Return None if it was not stored.
+
+        The keys of `stored` are metric expressions. Files from earlier releases use alert names instead.
+        """
         return next((stored[key] for key in (self.expression, *self.formerly, self.name) if key in stored), None)
 
 
@@ -105,7 +115,16 @@ class ConditionedSource(msgspec.Struct, frozen=True):
 
 
 class Term(msgspec.Struct, frozen=True):
-    """One parsed function call of a metric expression, such as `count S`. `of` is S, and `others` are T and U."""
+    """One parsed function call of a metric expression, such as `lacking S by F in T after 2s`.
+
+    Attributes:
+        function: The function's name, such as "lacking".
+        of: The main record source, S.
+        field: The record field whose values the function reads, as in `sum F S`; "" if it reads none.
+        by: The fields by which records are grouped.
+        others: The sources against which S is compared, T and U.
+        after_s: The waiting time of `lacking`.
+    """
 
     function: str
     of: ConditionedSource
@@ -117,7 +136,7 @@ class Term(msgspec.Struct, frozen=True):
 
 def parse_terms(expression: str) -> tuple[Term, ...]:
     """Parse a validated metric expression. Terms after the first are subtracted from it."""
-    return tuple(map(_parse_term, _MINUS.split(expression)))
+    return tuple(map(_parse_term, _MINUS_OPERATOR.split(expression)))
 
 
 def _parse_term(text: str) -> Term:
@@ -171,7 +190,7 @@ def alert_errors(key: str, alert: Alert, processes: tuple[str, ...]) -> Iterator
 
 def expression_errors(key: str, expression: str, processes: tuple[str, ...]) -> Iterator[str]:
     """Yield the validation errors of a metric expression, each starting with `key`."""
-    for text in _MINUS.split(expression):
+    for text in _MINUS_OPERATOR.split(expression):
         yield from _term_errors(key, text, processes)
 
 

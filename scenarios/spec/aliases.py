@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from typing import Any, Final
 
-_SOURCE: Final = {"source": "of"}
+_SOURCE_KEY_ALIAS: Final = {"source": "of"}
 # The released path of a table, without indexes -> standard key -> released key.
 _KEY_ALIASES: Final[dict[str, dict[str, str]]] = {
     "": {"process": "proc", "setting": "toggle", "report": "seed", "errata": "erratum"},
@@ -30,10 +30,10 @@ _KEY_ALIASES: Final[dict[str, dict[str, str]]] = {
     "matrix": {"caption": "says", "metrics": "figures", "footnote": "star"},
     "fault": {"type": "do", "trigger": "on", "duration_ms": "ms", "reason": "why"},
     "verdict": {"rule": "bad", "min_violations": "at_least"},
-    "view.column": _SOURCE,
-    "view.column.stage": {**_SOURCE, "text": "says"},
-    "view.counter": _SOURCE,
-    "view.curve": _SOURCE,
+    "view.column": _SOURCE_KEY_ALIAS,
+    "view.column.stage": {**_SOURCE_KEY_ALIAS, "text": "says"},
+    "view.counter": _SOURCE_KEY_ALIAS,
+    "view.curve": _SOURCE_KEY_ALIAS,
     "demo": {"caption": "say", "correct": "right"},
     "demo.say": {"trigger": "on", "text": "says"},
     "drill": {
@@ -52,11 +52,12 @@ _KEY_ALIASES: Final[dict[str, dict[str, str]]] = {
     "drill.impact": {"expression": "is"},
     "drill.served": {"expression": "is", "fixed": "cured"},
     "drill.service.metric": {"expression": "is"},
-    "drill.evidence": _SOURCE,
-    "drill.detail": _SOURCE,
+    "drill.evidence": _SOURCE_KEY_ALIAS,
+    "drill.detail": _SOURCE_KEY_ALIAS,
     "drill.diagnosis": {"correct": "right"},
 }
 _FAULT_TYPE_ALIASES: Final = {"partition": "cut", "latency": "slow"}
+# released value -> standard value
 _STANDARD_VALUES: Final = {stored: alias for alias, stored in (_FAULT_TYPE_ALIASES | {"fixed": "cured"}).items()}
 # The released path of a key -> standard value -> released value.
 _VALUE_ALIASES: Final[dict[str, dict[str, str]]] = {
@@ -68,7 +69,7 @@ _VALUE_ALIASES: Final[dict[str, dict[str, str]]] = {
         for alias, stored in _FAULT_TYPE_ALIASES.items()
     },
 }
-_INDEX: Final = re.compile(r"\[\d+\]")
+_ARRAY_INDEX: Final = re.compile(r"\[\d+\]")
 
 
 def join_key(table: str, key: str) -> str:
@@ -77,23 +78,23 @@ def join_key(table: str, key: str) -> str:
     return f"{table}.{key}" if table else key
 
 
-def _aliases_of(table: str) -> dict[str, str]:
-    return _KEY_ALIASES.get(re.sub(r"\Abackend\.[^.]+", "backend.*", _INDEX.sub("", table)), {})
+def _key_aliases_for_table(table: str) -> dict[str, str]:
+    return _KEY_ALIASES.get(re.sub(r"\Abackend\.[^.]+", "backend.*", _ARRAY_INDEX.sub("", table)), {})
 
 
 def standard_key(table: str, key: str) -> str:
     """Return the standard name of a released key in the table at the path `table`."""
-    return next((alias for alias, stored in _aliases_of(table).items() if stored == key), key)
+    return next((alias for alias, stored in _key_aliases_for_table(table).items() if stored == key), key)
 
 
 def released_key(table: str, key: str) -> str:
     """Return the released name of a key in the table at the path `table`."""
-    return _aliases_of(table).get(key, key)
+    return _key_aliases_for_table(table).get(key, key)
 
 
 def released_value(path: str, value: str) -> str:
     """Return the released spelling of the value of the key at `path`."""
-    return _VALUE_ALIASES.get(_INDEX.sub("", path), {}).get(value, value)
+    return _VALUE_ALIASES.get(_ARRAY_INDEX.sub("", path), {}).get(value, value)
 
 
 def standard_value(value: str) -> str:
@@ -103,19 +104,20 @@ def standard_value(value: str) -> str:
 
 
 def apply_aliases(document: dict[str, Any]) -> dict[str, str]:
-    """Replace the aliases in a parsed spec, in place. Return the file's name for each key, by its released path.
+    """Replace the aliases in a parsed spec with released names, in place.
 
-    A table that has both names is left alone, so that validation reports it.
+    Return the *spellings*, which map the released path of each key to the name that the file uses for that key. A table
+    that has both names of a key is left alone, so that validation reports it.
     """
     spellings: dict[str, str] = {}
-    _rename_keys(document, "", spellings)
+    _replace_aliases(document, "", spellings)
     return spellings
 
 
-def _rename_keys(value: object, path: str, spellings: dict[str, str]) -> None:
+def _replace_aliases(value: object, path: str, spellings: dict[str, str]) -> None:
     if isinstance(value, list):
         for index, item in enumerate(value):
-            _rename_keys(item, f"{path}[{index}]", spellings)
+            _replace_aliases(item, f"{path}[{index}]", spellings)
     elif isinstance(value, dict):
         for written in list(value):
             key = written if released_key(path, written) in value else released_key(path, written)
@@ -123,11 +125,14 @@ def _rename_keys(value: object, path: str, spellings: dict[str, str]) -> None:
             key_path = join_key(path, key)
             value[key] = released_value(key_path, item) if isinstance(item, str) else item
             spellings[key_path] = join_key("", written)
-            _rename_keys(item, key_path, spellings)
+            _replace_aliases(item, key_path, spellings)
 
 
 def restore_key(path: str, spellings: dict[str, str]) -> str:
-    """Rewrite a released key path with the names that the file uses. A key that it lacks gets its standard name."""
+    """Convert a released key path to the names that the spec file uses, for an error message.
+
+    `spellings` is the result of `apply_aliases`. A key that is not in the file gets its standard name.
+    """
     table = ""
     written = []
     for part in path.split("."):

@@ -18,7 +18,7 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from scenarios.spec.parts import NAME, unknown_setting_error
 
-COUNT_MAX = 9
+COUNT_MAX = 9  # servers per backend
 # The kinds that have a built-in cluster implementation, each with the parser of its `policy` and `timers_ms`.
 BUILTIN_CLUSTERS = {"etcd": build_raft_policy, "ringstore": build_store_policy}
 
@@ -67,10 +67,10 @@ def replicas(name: str, backend: Backend | None) -> tuple[str, ...]:
     return server_names(name, backend)[1:] if backend is not None and backend.replicate else ()
 
 
-def needed_backends(backends: Mapping[str, Backend], values: Mapping[str, str]) -> dict[str, Backend]:
+def needed_backends(backends: Mapping[str, Backend], settings: Mapping[str, str]) -> dict[str, Backend]:
     """Return the backends that a run with these settings needs."""
-    settings = {f"{name}={value}" for name, value in values.items()}
-    return {name: backend for name, backend in backends.items() if backend.when in {"", *settings}}
+    assignments = {f"{name}={value}" for name, value in settings.items()}
+    return {name: backend for name, backend in backends.items() if backend.when in {"", *assignments}}
 
 
 def server_options(backend: Backend, settings: Mapping[str, str]) -> dict[str, Any]:
@@ -96,7 +96,7 @@ def server_count_errors(backends: Mapping[str, Backend]) -> Iterator[str]:
 
 
 def with_valid_server_counts(backends: Mapping[str, Backend]) -> dict[str, Backend]:
-    """Limit each `count` to its valid range, so that validation can continue."""
+    """Return the backends with each `count` clamped to its valid range, so that validation can continue."""
     return {
         name: msgspec.structs.replace(backend, count=min(max(1, backend.count), COUNT_MAX))
         for name, backend in backends.items()
@@ -106,7 +106,10 @@ def with_valid_server_counts(backends: Mapping[str, Backend]) -> dict[str, Backe
 def backend_errors(
     backends: Mapping[str, Backend], allowed_values: Mapping[str, tuple[str, ...]], used_names: set[str]
 ) -> Iterator[str]:
-    """Yield the validation errors of the backends, and add their server names to `used_names`."""
+    """Yield the validation errors of the backends, and add their server names to `used_names`.
+
+    `allowed_values` maps each setting of the incident to its possible values.
+    """
     settings = {f"{name}={value}" for name, values in allowed_values.items() for value in values}
     earlier: dict[str, Backend] = {}
     for name, backend in backends.items():
@@ -149,7 +152,7 @@ def _option_errors(key: str, backend: Backend, allowed_values: Mapping[str, tupl
             yield f"{key}.{part}.{field}: unknown setting {values[field]!r}{suggestion}"
         if unknown or backend.kind not in BUILTIN_CLUSTERS:
             return
-    for settings in _covering_combinations(allowed_values):
+    for settings in _combinations_covering_all_values(allowed_values):
         try:
             BUILTIN_CLUSTERS[backend.kind](server_options(backend, settings), 1.0)
         except UsageError as error:
@@ -158,20 +161,20 @@ def _option_errors(key: str, backend: Backend, allowed_values: Mapping[str, tupl
 
 
 def _registry_errors(
-    key: str, backend: Backend, earlier: Mapping[str, Backend], allowed_values: Mapping[str, tuple[str, ...]]
+    key: str, backend: Backend, earlier_backends: Mapping[str, Backend], allowed_values: Mapping[str, tuple[str, ...]]
 ) -> Iterator[str]:
-    etcds = {name: other for name, other in earlier.items() if other.kind == "etcd"}
+    etcds = {name: other for name, other in earlier_backends.items() if other.kind == "etcd"}
     if backend.registry and (backend.kind != "ringstore" or backend.registry not in etcds):
         yield f"{key}.registry: requires `kind` to be 'ringstore', and must name a previously defined etcd backend"
         return
-    for settings in _covering_combinations(allowed_values):
+    for settings in _combinations_covering_all_values(allowed_values):
         uses_registry = server_options(backend, settings)["policy"].get("seeds") == "registry"
         if uses_registry and backend.registry not in needed_backends(etcds, settings):
             yield f"{key}.registry: must name a backend that is enabled whenever policy.seeds is 'registry'"
             return
 
 
-def _covering_combinations(allowed_values: Mapping[str, tuple[str, ...]]) -> Iterator[dict[str, str]]:
+def _combinations_covering_all_values(allowed_values: Mapping[str, tuple[str, ...]]) -> Iterator[dict[str, str]]:
     """Yield combinations of settings that together use each value of each setting at least once."""
     for i in range(max(map(len, allowed_values.values()), default=0)):
         yield {name: values[i % len(values)] for name, values in allowed_values.items()}

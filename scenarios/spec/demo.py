@@ -48,7 +48,7 @@ from scenarios.spec.view import COMPARISON, View, source_errors
 
 ANSWERS_MAX = 5  # answers to `question`, including the right one
 SCALE_MAX = 16  # the largest value of `scale`
-PLACEHOLDERS = ("number", "bad")
+PLACEHOLDERS = ("number", "bad")  # the names that a caption's text may have in braces
 TRIGGERS = (
     "begin",
     "window",
@@ -63,7 +63,14 @@ _COUNTER_PREFIX = "counter "
 
 
 class HeadlineNumber(SpecTable, frozen=True, kw_only=True):
-    """The `[demo.counter]` table: the number that the demo shows in large digits. See the module docstring."""
+    """The `[demo.counter]` table: the number that the demo shows in large digits.
+
+    Attributes:
+        column: The title of the `[view]` column from which the number is computed.
+        counter: Instead of `column`: the title of the `[view]` counter whose value is shown.
+        show: What to compute from the column: the number of "bad" rows, their "sum", or the "distinct" value count.
+        seconds: Whether the number is a duration in seconds.
+    """
 
     title: str
     column: str = ""
@@ -80,7 +87,14 @@ class Caption(SpecTable, frozen=True, kw_only=True):
 
 
 class DemoSpec(SpecTable, frozen=True, kw_only=True):
-    """The `[demo]` table. The module docstring describes its keys."""
+    """The `[demo]` table.
+
+    Attributes:
+        question: The multiple-choice question that the audience is asked before the run.
+        right: The correct answer.
+        wrong: The incorrect answers.
+        scale: The time scale, a factor by which the run is slowed down.
+    """
 
     headline: str
     question: str
@@ -93,7 +107,7 @@ class DemoSpec(SpecTable, frozen=True, kw_only=True):
 
 def demo_errors(demo: DemoSpec, view: View, processes: tuple[str, ...]) -> Iterator[str]:
     """Yield the validation errors of `[demo]`. `processes` includes the backend servers."""
-    yield from _number_errors(demo.counter, view)
+    yield from _headline_number_errors(demo.counter, view)
     if not 1 <= len(demo.wrong) <= ANSWERS_MAX - 1:
         yield f"demo.wrong: expected 1 to {ANSWERS_MAX - 1} wrong answers, got {len(demo.wrong)}"
     if not 1 <= demo.scale <= SCALE_MAX:
@@ -115,7 +129,7 @@ def counter_comparison(trigger: str) -> str:
     return trigger.removeprefix(_COUNTER_PREFIX) if trigger.startswith(_COUNTER_PREFIX) else ""
 
 
-def _number_errors(number: HeadlineNumber, view: View) -> Iterator[str]:
+def _headline_number_errors(number: HeadlineNumber, view: View) -> Iterator[str]:
     if bool(number.column) == bool(number.counter):
         yield "demo.counter: set either the `column` key or the `counter` key, but not both"
         return

@@ -28,7 +28,13 @@ _TEXT_AND_REASON = re.compile(r"(?P<text>.*?)(?: \((?P<aside>.*)\)|: (?P<reason>
 
 
 class Diagnosis(SpecTable, frozen=True, kw_only=True):
-    """One possible answer to "what is the root cause?"."""
+    """One candidate root cause that a drill offers to the trainee.
+
+    Attributes:
+        right: Whether it is the true root cause.
+        why_not: For a wrong diagnosis, the evidence that rules it out.
+        formerly: Its texts in earlier releases.
+    """
 
     id: str
     text: str
@@ -38,7 +44,7 @@ class Diagnosis(SpecTable, frozen=True, kw_only=True):
 
     @property
     def with_reason(self) -> str:
-        """The diagnosis as an entry of the `wrong` key: its text, followed by `why_not`."""
+        """The text followed by `why_not`, in the format of an entry of `wrong` in `[drill]`."""
         return f"{self.text} ({self.why_not})" if self.why_not else self.text
 
 

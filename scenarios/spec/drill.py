@@ -174,6 +174,7 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
         harmful_actions: Actions that make it worse.
         key_evidence: The observation that identifies the root cause.
         reference: Sources and further reading.
+        right, wrong: The texts of the true root cause and of the wrong answers; the short form of `diagnoses`.
         target_detect_s: The target time to acknowledge the page.
         target_recover_s: The target time to recover.
         trigger: The event that started the incident, as one sentence for the post-mortem.
@@ -209,7 +210,7 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
 
     @property
     def root_cause(self) -> Diagnosis:
-        """Return the right diagnosis."""
+        """The diagnosis that is the true root cause."""
         return next(diagnosis for diagnosis in self.diagnoses if diagnosis.right)
 
     def completed(self) -> DrillSpec:
@@ -223,11 +224,11 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
 
 
 def drill_errors(
-    drill: DrillSpec, processes: tuple[str, ...], assignments: Collection[str] | None = None
+    drill: DrillSpec, processes: tuple[str, ...], valid_assignments: Collection[str] | None = None
 ) -> Iterator[str]:
     """Validate `[drill]`.
 
-    `processes` names the incident's processes and backend servers, and `assignments` every valid `SETTING=VALUE`.
+    `processes` names the incident's processes and backend servers, and `valid_assignments` every valid `SETTING=VALUE`.
     """
     yield from diagnosis_errors(drill.diagnoses, drill.right, drill.wrong)
     yield from duplicate_errors("drill.alert", (alert.name for alert in drill.alert_rules))
@@ -249,16 +250,16 @@ def drill_errors(
     if drill.detail is not None:
         yield from _detail_errors(drill.detail, drill.baseline_variant, processes)
     for i, item in enumerate(drill.action_items):
-        yield from _action_item_errors(f"drill.action_item[{i}]", item, assignments)
+        yield from _action_item_errors(f"drill.action_item[{i}]", item, valid_assignments)
     if not drill.cited_evidence and not drill.evidence:
         yield "drill.cited_evidence: false requires at least one [[drill.evidence]] table"
 
 
-def _action_item_errors(key: str, item: ActionItem, assignments: Collection[str] | None) -> Iterator[str]:
+def _action_item_errors(key: str, item: ActionItem, valid_assignments: Collection[str] | None) -> Iterator[str]:
     yield from _empty_text_errors(f"{key}.text", item.text)
     for setting in item.settings:
-        if assignments is not None and setting not in assignments:
-            yield _unknown_value_error(f"{key}.settings", "setting", setting, sorted(assignments))
+        if valid_assignments is not None and setting not in valid_assignments:
+            yield _unknown_value_error(f"{key}.settings", "setting", setting, sorted(valid_assignments))
 
 
 def _unknown_value_error(key: str, noun: str, value: str, valid: Iterable[str]) -> str:

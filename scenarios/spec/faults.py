@@ -65,8 +65,20 @@ _FIELDS_BY_TYPE: dict[FaultType, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "drop_response": (("where",), ("method", "hits")),
     "hold_response": (("where", "ms"), ("method", "hits")),
 }
-_TYPE_FIELDS = ("ms", "hold", "where", "method", "hits", "in_turn", "delay_ms", "jitter_ms", "percent", "skew_ms")
-_EXPECTED_VALUES = {
+_TYPE_SPECIFIC_FIELDS = (
+    "ms",
+    "hold",
+    "where",
+    "method",
+    "hits",
+    "in_turn",
+    "delay_ms",
+    "jitter_ms",
+    "percent",
+    "skew_ms",
+)
+# Field -> the description of its valid values, for error messages.
+_EXPECTED_VALUE_BY_FIELD = {
     "ms": "a number, a setting whose name ends in _ms, or 'SETTING * NUMBER'",
     "delay_ms": "a number, a setting whose name ends in _ms, or 'SETTING * NUMBER'",
     "percent": "a percentage greater than 0 and at most 100",
@@ -87,6 +99,8 @@ class Fault(SpecTable, frozen=True, kw_only=True):
         after_ms: The delay between a trace event and the fault.
         ms: The time until the fault is undone (resumed, restarted or healed); for `delay` and `hold_response`, the
             length of the delay. Without it, a killed process stays down and a partition stays in place.
+        delay_ms, jitter_ms: The latency that a latency fault adds, and its random variation.
+        percent: The percentage of messages that a `loss` fault drops.
         nth: Which occurrence of the trigger starts the fault, counted across restarts.
         hold: Makes tasks that reach the failpoint before the nth hit wait there, so that the fault affects them too.
             True holds all of them; a number holds only that many, the last ones before the nth hit.
@@ -127,26 +141,26 @@ class SpecNames(msgspec.Struct, frozen=True):
     """The names that a fault may refer to.
 
     Attributes:
-        groups: The servers of each backend.
-        peers: The backends whose links between servers support faults.
+        servers_by_backend: The names of each backend's servers.
+        builtin_clusters: The backends that faultline implements itself. Links between their servers support faults.
         setting_names: The names of all settings.
-        assignments: Every valid `SETTING=VALUE`.
+        valid_assignments: Every valid `SETTING=VALUE`.
         shared_settings: The names of the settings that have the same value in both variants.
-        numbered: The processes of each `[[proc]]` that has a `count`.
+        numbered_processes: Maps the name of each `[[proc]]` with a `count` (`w`) to its processes (`w1`, `w2`, …).
     """
 
     processes: frozenset[str]
-    groups: Mapping[str, tuple[str, ...]]
-    peers: frozenset[str]
+    servers_by_backend: Mapping[str, tuple[str, ...]]
+    builtin_clusters: frozenset[str]
     links: tuple[Link, ...]
     setting_names: frozenset[str]
-    assignments: frozenset[str]
+    valid_assignments: frozenset[str]
     shared_settings: frozenset[str]
-    numbered: Mapping[str, tuple[str, ...]] = {}
+    numbered_processes: Mapping[str, tuple[str, ...]] = {}
 
     @property
     def names(self) -> frozenset[str]:
-        return self.processes | {server for servers in self.groups.values() for server in servers}
+        return self.processes | {server for servers in self.servers_by_backend.values() for server in servers}
 
 
 def failpoints_of(faults: Iterable[Fault]) -> tuple[str, ...]:
@@ -155,18 +169,24 @@ def failpoints_of(faults: Iterable[Fault]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(failpoints))
 
 
-def split_by_target(faults: Iterable[Fault], numbered: Mapping[str, tuple[str, ...]]) -> tuple[Fault, ...]:
-    """Expand each `in_turn` fault of a validated spec into one fault per process."""
+def expand_in_turn_faults(
+    faults: Iterable[Fault], numbered_processes: Mapping[str, tuple[str, ...]]
+) -> tuple[Fault, ...]:
+    """Replace each `in_turn` fault of a validated spec with one fault per process.
+
+    `numbered_processes` maps the name of each `[[proc]]` with a `count` to the names of its processes.
+    """
     return tuple(
         expanded
         for fault in faults
-        for expanded in (_expand_in_turn(fault, numbered[fault.target]) if fault.in_turn else (fault,))
+        for expanded in (_expand_in_turn(fault, numbered_processes[fault.target]) if fault.in_turn else (fault,))
     )
 
 
-def _expand_in_turn(fault: Fault, names: tuple[str, ...]) -> Iterator[Fault]:
+def _expand_in_turn(fault: Fault, processes: tuple[str, ...]) -> Iterator[Fault]:
     return (
-        msgspec.structs.replace(fault, target=name, nth=nth, in_turn=False) for nth, name in enumerate(names, fault.nth)
+        msgspec.structs.replace(fault, target=name, nth=nth, in_turn=False)
+        for nth, name in enumerate(processes, fault.nth)
     )
 
 
@@ -181,15 +201,15 @@ def fault_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     if fault.do == "skew" and fault.target not in known.processes:
         yield f"{key}.target: the target of a skew fault must be a process of this spec, not {fault.target!r}"
     elif fault.in_turn:
-        if fault.target not in known.numbered or not fault.on.startswith("trace:"):
+        if fault.target not in known.numbered_processes or not fault.on.startswith("trace:"):
             yield f"{key}.in_turn: requires a target process with a `count`, and a trigger 'trace:EVENT@PROCESS'"
     elif fault.do in LINK_FAULTS:
         yield from _link_errors(f"{key}.target", fault, known)
-    elif (unknown := _unknown_target(fault.target, known)) is not None:
+    elif (unknown := _unknown_target_error(fault.target, known)) is not None:
         yield f"{key}.target: {unknown}"
     setting_name = fault.when.partition("=")[0]
-    if fault.when and fault.when not in known.assignments:
-        yield unknown_setting_error(f"{key}.when", fault.when, known.assignments)
+    if fault.when and fault.when not in known.valid_assignments:
+        yield unknown_setting_error(f"{key}.when", fault.when, known.valid_assignments)
     elif fault.when and setting_name not in known.shared_settings:
         yield f"{key}.when: {setting_name!r} differs between the variants, but both variants must have the same faults"
 
@@ -198,7 +218,7 @@ def _trigger_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     trigger = find_trigger(fault.on)
     at_failpoint = trigger is not None and trigger.kind == "failpoint"
     # An unknown target has its own error.
-    is_process_fault = fault.do in FAILPOINT_FAULTS and _unknown_target(fault.target, known) is None
+    is_process_fault = fault.do in FAILPOINT_FAULTS and _unknown_target_error(fault.target, known) is None
     if bool(fault.on) == (fault.at_ms is not None):
         yield f"{key}: set either the `trigger` key or the `at_ms` key, but not both"
     elif trigger is not None and trigger.process not in known.processes:
@@ -236,10 +256,13 @@ def _trigger_option_errors(key: str, fault: Fault, *, at_failpoint: bool) -> Ite
 
 def _field_errors(key: str, fault: Fault) -> Iterator[str]:
     needed, allowed = _FIELDS_BY_TYPE[fault.do]
-    for name in _TYPE_FIELDS:
+    for name in _TYPE_SPECIFIC_FIELDS:
         given = getattr(fault, name) != getattr(_FAULT_WITH_DEFAULTS, name)
         if name in needed and not given:
-            yield f"{key}.{name}: required for {standard_value(fault.do)!r} faults; expected {_EXPECTED_VALUES[name]}"
+            yield (
+                f"{key}.{name}: required for {standard_value(fault.do)!r} faults; "
+                f"expected {_EXPECTED_VALUE_BY_FIELD[name]}"
+            )
         elif given and name not in (*needed, *allowed):
             yield f"{key}.{name}: not supported by {standard_value(fault.do)!r} faults; remove it"
     if fault.where and (len(fault.where) != 1 or not all(fault.where.values())):
@@ -258,18 +281,18 @@ def _link_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
         yield f"{key}: expected links in the form 'A B | C D' or 'A > B', not {fault.target!r}"
         return
     for word in (word for group in sides.groups for word in group):
-        if (unknown := _unknown_target(word, known)) is not None:
+        if (unknown := _unknown_target_error(word, known)) is not None:
             yield f"{key}: {unknown}"
             return
-    proxies = plan_proxies(known.links, known.groups)
-    crossing = crossing_pairs(sides, lambda word: known.groups.get(word.partition(".")[0], (word,)))
+    proxies = plan_proxies(known.links, known.servers_by_backend)
+    crossing = crossing_pairs(sides, lambda word: known.servers_by_backend.get(word.partition(".")[0], (word,)))
     rpc_links = {(proxy.src, proxy.dst) for proxy in proxies if proxy.dst in known.processes}
     if fault.do in RESPONSE_FAULTS and parse_one_way_link(fault.target) not in rpc_links:
         yield (
             f"{key}: invalid target {fault.target!r} for a {fault.do!r} fault; "
             "expected 'CLIENT > SERVER', where a [[link]] connects the two processes"
         )
-    elif crossing.isdisjoint(faultable_pairs(known.links, known.groups, known.peers)):
+    elif crossing.isdisjoint(faultable_pairs(known.links, known.servers_by_backend, known.builtin_clusters)):
         yield (
             f"{key}: faults cannot be injected on any link in {fault.target!r}; "
             "add a [[link]] table, or name servers of the same built-in cluster"
@@ -278,12 +301,12 @@ def _link_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
         yield f"{key}: loss is not supported on a TCP connection to a server; use 'partition', 'latency' or 'reset'"
 
 
-def _unknown_target(target: str, known: SpecNames) -> str | None:
+def _unknown_target_error(target: str, known: SpecNames) -> str | None:
     """Return an error message if `target` is unknown, else None. A role (`kv.leader`) must belong to a backend."""
     name, dot, _ = target.partition(".")
-    if name in known.groups or (name in known.names and not dot):
+    if name in known.servers_by_backend or (name in known.names and not dot):
         return None
-    return f"unknown process {target!r}{format_choices(name, (*known.names, *known.groups))}"
+    return f"unknown process {target!r}{format_choices(name, (*known.names, *known.servers_by_backend))}"
 
 
 assert set(_FIELDS_BY_TYPE) == set(get_args(FaultType))

@@ -10,7 +10,7 @@ This module provides pure functions that:
 - combine the active faults into one `LinkRule` per link;
 - plan the proxies that a run needs.
 
-In the functions below, `groups` maps the name of each backend (`kv`) to the names of its servers (`kv1`, `kv2`, …).
+A backend (`kv`) is a service that the incident depends on, and its servers (`kv1`, `kv2`, …) are its processes.
 
 Invariants:
 - `rules_by_link` depends only on the set of active faults, not on their order.
@@ -27,9 +27,9 @@ import msgspec
 from cluster.faults.plan import LinkFault, compose_links
 from scenarios.spec.parts import DurationSpec, SpecTable
 
-Pair = tuple[str, str]  # source, target
+Pair = tuple[str, str]  # a directed link: (source process, destination process)
 _TARGET_NAME = re.compile(r"[a-z][a-z0-9]*(?:\.[a-z]+(?:[+.]\d+)?)?\Z")
-PROXY_PREFIX = "x"
+PROXY_PREFIX = "x"  # proxies are named x1, x2, …
 PROXY_STARTED_EVENT = "proxy.stands"  # a proxy's first trace event, which names its two ends
 
 
@@ -146,17 +146,17 @@ class ActiveLinkFault(msgspec.Struct, frozen=True):
     response_fault: ResponseFault | None = None
 
 
-def rules_by_link(active: Iterable[ActiveLinkFault], resets: Mapping[Pair, int]) -> dict[Pair, LinkRule]:
+def rules_by_link(active_faults: Iterable[ActiveLinkFault], reset_counts: Mapping[Pair, int]) -> dict[Pair, LinkRule]:
     """Return the rule of every link that has an active fault or has ever been reset.
 
-    `resets` holds the number of `reset` faults on each link so far, including those that have ended.
+    `reset_counts` holds the number of `reset` faults on each link so far, including those that have ended.
     """
-    rules = {pair: _reset_rule(pair, count) for pair, count in resets.items()}
-    for step in sorted(active, key=lambda step: step.step):
+    rules = {pair: _build_reset_rule(pair, count) for pair, count in reset_counts.items()}
+    for step in sorted(active_faults, key=lambda step: step.step):
         for pair in step.pairs:
             rule = rules.get(pair) or LinkRule(LinkFault(*pair))
             rules[pair] = LinkRule(
-                fault=compose_links(rule.fault, _link_fault(step, pair)),
+                fault=compose_links(rule.fault, _build_link_fault(step, pair)),
                 response_faults=(*rule.response_faults, *([step.response_fault] if step.response_fault else [])),
                 rejects_connections=rule.rejects_connections or step.fault_type == "reset",
                 resets=rule.resets,
@@ -164,18 +164,18 @@ def rules_by_link(active: Iterable[ActiveLinkFault], resets: Mapping[Pair, int])
     return rules
 
 
-def _reset_rule(pair: Pair, count: int) -> LinkRule:
-    return LinkRule(LinkFault(*pair), resets=count)
+def _build_reset_rule(pair: Pair, reset_count: int) -> LinkRule:
+    return LinkRule(LinkFault(*pair), resets=reset_count)
 
 
-def _link_fault(step: ActiveLinkFault, pair: Pair) -> LinkFault:
+def _build_link_fault(fault: ActiveLinkFault, pair: Pair) -> LinkFault:
     return LinkFault(
         *pair,
-        cut=step.fault_type == "cut",
-        loss=step.percent / 100,
-        delay_us=round(step.delay_ms * 1_000),
-        jitter_us=round(step.jitter_ms * 1_000),
-        lease=step.step + 1,
+        cut=fault.fault_type == "cut",
+        loss=fault.percent / 100,
+        delay_us=round(fault.delay_ms * 1_000),
+        jitter_us=round(fault.jitter_ms * 1_000),
+        lease=fault.step + 1,
     )
 
 
@@ -211,12 +211,14 @@ class LinkProxy(msgspec.Struct, frozen=True):
         return frozenset(pair for caller in self.callers for pair in ((caller, self.dst), (self.dst, caller)))
 
 
-def plan_proxies(links: Iterable[Link], groups: Mapping[str, tuple[str, ...]]) -> tuple[LinkProxy, ...]:
+def plan_proxies(links: Iterable[Link], servers_by_backend: Mapping[str, tuple[str, ...]]) -> tuple[LinkProxy, ...]:
     """Return one proxy for each link and destination server, so that the path to each server can fail separately.
 
     A server gets no proxy to itself.
     """
-    ends = ((link, end) for link in links for end in _destinations(link.dst, groups) if end[2] != link.src)
+    ends = (
+        (link, end) for link in links for end in _expand_destination(link.dst, servers_by_backend) if end[2] != link.src
+    )
     return tuple(
         LinkProxy(f"{PROXY_PREFIX}{i}", link.src, end[2], link, end[0], end[1]) for i, (link, end) in enumerate(ends, 1)
     )
@@ -230,24 +232,29 @@ def proxies_between_members(backend: str, servers: tuple[str, ...]) -> tuple[Lin
     )
 
 
-def backend_of(word: str, groups: Mapping[str, tuple[str, ...]]) -> str:
-    """Return the backend that `word` names or is a server of; "" for a process."""
-    return next((name for name, servers in groups.items() if word == name or word in servers), "")
+def backend_of(name: str, servers_by_backend: Mapping[str, tuple[str, ...]]) -> str:
+    """Return the backend that has this name or has a server with this name. Return "" for any other process."""
+    return next((backend for backend, servers in servers_by_backend.items() if name == backend or name in servers), "")
 
 
-def _destinations(word: str, groups: Mapping[str, tuple[str, ...]]) -> list[tuple[str, int, str]]:
-    """Return (backend, server index, name) for each destination that `word` stands for; a process has no backend."""
-    backend = backend_of(word, groups)
+def _expand_destination(name: str, servers_by_backend: Mapping[str, tuple[str, ...]]) -> list[tuple[str, int, str]]:
+    """Return (backend, server index, process name) for each process that a link's `dst` stands for.
+
+    The backend is "" for an application process.
+    """
+    backend = backend_of(name, servers_by_backend)
     if not backend:
-        return [("", 0, word)]
-    return [(backend, rank, server) for rank, server in enumerate(groups[backend]) if word in (backend, server)]
+        return [("", 0, name)]
+    return [
+        (backend, rank, server) for rank, server in enumerate(servers_by_backend[backend]) if name in (backend, server)
+    ]
 
 
 def faultable_pairs(
-    links: Iterable[Link], groups: Mapping[str, tuple[str, ...]], peers: Iterable[str]
+    links: Iterable[Link], servers_by_backend: Mapping[str, tuple[str, ...]], builtin_clusters: Iterable[str]
 ) -> Iterator[Pair]:
-    """Yield every directed pair whose link supports faults. `peers` are the backends that are built-in clusters."""
-    for proxy in plan_proxies(links, groups):
+    """Yield every directed link that supports faults: those with a proxy, and those inside a built-in cluster."""
+    for proxy in plan_proxies(links, servers_by_backend):
         yield from proxy.pairs
-    for group in peers:
-        yield from ((a, b) for a in groups[group] for b in groups[group] if a != b)
+    for group in builtin_clusters:
+        yield from ((a, b) for a in servers_by_backend[group] for b in servers_by_backend[group] if a != b)

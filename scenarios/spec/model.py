@@ -37,7 +37,7 @@ from scenarios.spec.backends import (
 )
 from scenarios.spec.demo import DemoSpec, demo_errors
 from scenarios.spec.drill import DrillSpec, drill_errors
-from scenarios.spec.faults import Fault, SpecNames, fault_errors, split_by_target
+from scenarios.spec.faults import Fault, SpecNames, expand_in_turn_faults, fault_errors
 from scenarios.spec.links import Link
 from scenarios.spec.matrix import MatrixSpec, matrix_errors
 from scenarios.spec.messages import format_choices
@@ -52,7 +52,7 @@ from scenarios.spec.parts import (
 from scenarios.spec.positions import line_by_key, nearest_line
 from scenarios.spec.processes import (
     ProcessSpec,
-    numbered_processes,
+    expand_process_counts,
     proc_errors,
     process_count_errors,
     with_valid_counts,
@@ -67,7 +67,7 @@ ERRORS_SHOWN_MAX = 100
 BUILTIN_CLUSTER_KINDS = tuple(
     BUILTIN_CLUSTERS
 )  # backend kinds that run as a built-in cluster, unless external servers are given
-_TABLE_REFERENCE = re.compile(r"\b(?:proc|toggle)\[\d+\]")
+_TABLE_REFERENCE = re.compile(r"\b(?:proc|toggle)\[\d+\]")  # a key path inside the text of an error message
 _SETTING_NAME = re.compile(r"[^\s=]+\Z")
 _SLUG = re.compile(r"[a-z0-9]+(-[a-z0-9]+)*\Z")
 
@@ -282,8 +282,8 @@ def parse_spec(text: str, file: str) -> IncidentSpec:
         spec,
         scenario=msgspec.structs.replace(spec.scenario, title=" ".join(spec.scenario.title.split()) or spec.slug),
         drill=spec.drill.completed() if spec.has_drill else spec.drill,
-        processes=numbered_processes(spec.processes),
-        faults=split_by_target(spec.faults, _numbered(spec)),
+        processes=expand_process_counts(spec.processes),
+        faults=expand_in_turn_faults(spec.faults, _numbered_process_names(spec)),
     )
 
 
@@ -312,7 +312,10 @@ def check_spec(text: str, file: str) -> SpecCheck:
 
 
 def _repair_and_validate(document: dict[str, Any], errors: list[str]) -> tuple[IncidentSpec, list[str]]:
-    """Add a document's type errors to `errors`, and then the errors that remain when those are repaired."""
+    """Check a document's types, and then validate a copy in which the invalid values are replaced.
+
+    Return the repaired spec, and `errors` extended by the errors of both passes.
+    """
     schema = SchemaCheck(without_invalid_numbers(document), IncidentSpec, ERRORS_SHOWN_MAX)
     spec = _with_default_values(msgspec.convert(schema.repaired, IncidentSpec))
     reported = {error.partition(": ")[0] for error in errors}
@@ -340,7 +343,7 @@ def _syntax_hint(error: DocumentError, text: str) -> str:
     return column + look_alike_hint(text.split("\n")[error.line - 1])
 
 
-def _time_errors(info: ScenarioInfo) -> Iterator[str]:
+def _scenario_timing_errors(info: ScenarioInfo) -> Iterator[str]:
     if not 0 < info.duration_s <= 600:
         yield f"scenario.duration_s: expected a number greater than 0 and at most 600, not {info.duration_s:g}"
     if not all(0 <= usual_s <= info.duration_s for usual_s in info.typical_durations_s):
@@ -371,7 +374,7 @@ def _validation_errors(spec: IncidentSpec) -> Iterator[str]:
         yield f"scenario.slug: expected at most {SLUG_LENGTH_MAX} characters, not {len(spec.slug)}"
     elif not _SLUG.match(spec.slug):
         yield f"scenario.slug: invalid slug {spec.slug!r}; expected lowercase letters, digits and single hyphens"
-    yield from _time_errors(spec.scenario)
+    yield from _scenario_timing_errors(spec.scenario)
     yield from _verdict_errors(spec.verdict)
     yield from duplicate_errors("toggle", (setting.name for setting in spec.settings))
     for i, setting in enumerate(spec.settings):
@@ -384,7 +387,7 @@ def _validation_errors(spec: IncidentSpec) -> Iterator[str]:
         live_settings,
         has_proxies=bool(spec.links),
     )
-    processes = [proc.name for proc in numbered_processes(spec.processes)]
+    processes = [proc.name for proc in expand_process_counts(spec.processes)]
     for i, link in enumerate(spec.links):
         yield from _link_errors(f"link[{i}]", link, spec, processes)
     yield from duplicate_errors("link", (f"{link.src} > {link.dst}" for link in spec.links))
@@ -394,25 +397,27 @@ def _validation_errors(spec: IncidentSpec) -> Iterator[str]:
         yield from drill_errors(spec.drill, (*processes, *servers), spec.assignments)
     if spec.demo is not None:
         yield from demo_errors(spec.demo, spec.view, (*processes, *servers))
-    known = _known_names(spec)
+    known = _collect_spec_names(spec)
     for i, fault in enumerate(spec.faults):
         yield from fault_errors(f"fault[{i}]", fault, known)
 
 
-def _known_names(spec: IncidentSpec) -> SpecNames:
+def _collect_spec_names(spec: IncidentSpec) -> SpecNames:
     return SpecNames(
-        processes=frozenset(proc.name for proc in numbered_processes(spec.processes)),
-        numbered=_numbered(spec),
-        groups={name: server_names(name, backend) for name, backend in spec.backends.items()},
-        peers=frozenset(name for name, backend in spec.backends.items() if backend.kind in BUILTIN_CLUSTER_KINDS),
+        processes=frozenset(proc.name for proc in expand_process_counts(spec.processes)),
+        numbered_processes=_numbered_process_names(spec),
+        servers_by_backend={name: server_names(name, backend) for name, backend in spec.backends.items()},
+        builtin_clusters=frozenset(
+            name for name, backend in spec.backends.items() if backend.kind in BUILTIN_CLUSTER_KINDS
+        ),
         links=spec.links,
         setting_names=frozenset(setting.name for setting in spec.settings),
-        assignments=spec.assignments,
+        valid_assignments=spec.assignments,
         shared_settings=frozenset(setting.name for setting in spec.settings if setting.broken == setting.fixed),
     )
 
 
-def _numbered(spec: IncidentSpec) -> dict[str, tuple[str, ...]]:
+def _numbered_process_names(spec: IncidentSpec) -> dict[str, tuple[str, ...]]:
     """Return the process names of each `[[proc]]` that has a `count`."""
     return {proc.name: proc.names for proc in spec.processes if proc.count}
 
@@ -441,7 +446,7 @@ def _setting_reference_errors(spec: IncidentSpec) -> Iterator[str]:
     allowed = {setting.name: setting.values for setting in spec.settings}
     if spec.matrix is not None:
         yield from matrix_errors(spec.matrix, allowed)
-    yield from backend_errors(spec.backends, allowed, {proc.name for proc in numbered_processes(spec.processes)})
+    yield from backend_errors(spec.backends, allowed, {proc.name for proc in expand_process_counts(spec.processes)})
     for i, conflict in enumerate(spec.conflicts):
         for setting in (f"{name}={value}" for name, value in conflict.settings.items()):
             if setting not in known:
@@ -469,11 +474,13 @@ def _link_errors(key: str, link: Link, spec: IncidentSpec, processes: Collection
 # ---- applying settings
 
 
-def spec_for_settings(spec: IncidentSpec, values: Mapping[str, str]) -> IncidentSpec:
+def spec_for_settings(spec: IncidentSpec, settings: Mapping[str, str]) -> IncidentSpec:
     """Return the spec without the processes and links that these settings disable."""
-    settings = {"", *(f"{name}={value}" for name, value in values.items())}
-    absent = {proc.name for proc in spec.processes if proc.when not in settings}
-    links = tuple(link for link in spec.links if link.when in settings and absent.isdisjoint((link.src, link.dst)))
+    conditions_met = {"", *(f"{name}={value}" for name, value in settings.items())}
+    absent = {proc.name for proc in spec.processes if proc.when not in conditions_met}
+    links = tuple(
+        link for link in spec.links if link.when in conditions_met and absent.isdisjoint((link.src, link.dst))
+    )
     return msgspec.structs.replace(
         spec, processes=tuple(proc for proc in spec.processes if proc.name not in absent), links=links
     )

@@ -16,11 +16,12 @@ import msgspec
 
 from scenarios.spec.messages import format_choices
 
-# A name is part of a Unix socket's path, which holds about a hundred bytes.
+# The name of a process or backend. It is short because it is part of a Unix socket's path, which holds about a hundred
+# bytes.
 NAME = re.compile(r"[a-z][a-z0-9]{0,11}\Z")
 SLUG_LENGTH_MAX = 100  # a slug is part of file names
 _TRIGGER = re.compile(r"(failpoint|trace):([A-Za-z][\w.-]*)@([a-z0-9]+)\Z")
-_PRODUCT = re.compile(r"(\w+_ms)(?: \* (\d+(?:\.\d+)?))?\Z")
+_SETTING_TIMES_FACTOR = re.compile(r"(\w+_ms)(?: \* (\d+(?:\.\d+)?))?\Z")
 _NUMBER = re.compile(r"\d+(?:\.\d+)?\Z")
 
 DurationSpec = str | float  # a duration in milliseconds; see the module docstring
@@ -31,7 +32,10 @@ class SpecTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Trigger(msgspec.Struct, frozen=True):
-    """A parsed trigger such as `failpoint:pay.before_charge@w1`."""
+    """A parsed trigger. `failpoint:pay.before_charge@w1` has the kind "failpoint", and the process "w1".
+
+    `event` is the name of the failpoint, or of the trace event if the kind is "trace".
+    """
 
     kind: str
     event: str
@@ -65,7 +69,7 @@ def unknown_setting_error(key: str, setting: str, known: Collection[str]) -> str
 def duration_errors(key: str, duration: DurationSpec, settings: Container[str]) -> Iterator[str]:
     """Yield an error if a duration is invalid. An empty duration is valid."""
     if isinstance(duration, str):
-        product = _PRODUCT.match(duration)
+        product = _SETTING_TIMES_FACTOR.match(duration)
         valid = not duration or (product[1] in settings if product else bool(_NUMBER.match(duration)))
     else:
         valid = duration >= 0
@@ -77,15 +81,16 @@ def duration_ms(duration: DurationSpec, settings: Mapping[str, str], scale: floa
     """Evaluate a validated duration such as `ttl_ms * 2.5` with a run's settings and time scale."""
     if not isinstance(duration, str):
         return duration * scale
-    match = _PRODUCT.match(duration)
+    match = _SETTING_TIMES_FACTOR.match(duration)
     if match is None:
         return float(duration or 0) * scale
     return float(settings[match[1]]) * float(match[2] or 1) * scale
 
 
-def duplicate_errors(part: str, names: Iterable[str]) -> Iterator[str]:
+def duplicate_errors(table: str, names: Iterable[str]) -> Iterator[str]:
+    """Yield an error for each name that occurs more than once among the tables of one kind."""
     seen: dict[str, int] = {}
     for i, name in enumerate(names):
         if name in seen:
-            yield f"{part}[{i}].name: the name {name!r} is already used by {part}[{seen[name]}]"
+            yield f"{table}[{i}].name: the name {name!r} is already used by {table}[{seen[name]}]"
         seen.setdefault(name, i)

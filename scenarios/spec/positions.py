@@ -9,8 +9,8 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-_HEADER = re.compile(r"\s*+(\[\[?)([^\[\]#,]++)\]\]?\s*+(?:#|\Z)")
-_KEY = re.compile(r"""\s*+([\w.\-"' ]++)\s*+=""")
+_TABLE_HEADER = re.compile(r"\s*+(\[\[?)([^\[\]#,]++)\]\]?\s*+(?:#|\Z)")
+_KEY_ASSIGNMENT = re.compile(r"""\s*+([\w.\-"' ]++)\s*+=""")
 _TRIPLE_QUOTE = re.compile(r'"""|\'\'\'')
 
 
@@ -21,7 +21,7 @@ def line_by_key(text: str) -> dict[str, int]:
     table = ""
     in_multiline_string = False
     for number, line in enumerate(text.split("\n"), 1):
-        if not in_multiline_string and (header := _HEADER.match(line)):
+        if not in_multiline_string and (header := _TABLE_HEADER.match(line)):
             table = ""
             names = _split_key(header[2])
             for depth, name in enumerate(names, 1):
@@ -32,7 +32,7 @@ def line_by_key(text: str) -> dict[str, int]:
                 if table in last_index:
                     table = f"{table}[{last_index[table]}]"
             found[table] = number
-        elif not in_multiline_string and (key := _KEY.match(line)):
+        elif not in_multiline_string and (key := _KEY_ASSIGNMENT.match(line)):
             path = table
             for name in _split_key(key[1]):
                 path = f"{path}.{name}".removeprefix(".")
@@ -41,8 +41,8 @@ def line_by_key(text: str) -> dict[str, int]:
     return found
 
 
-def _split_key(dotted: str) -> list[str]:
-    return [name.strip().strip("\"'") for name in dotted.split(".")]
+def _split_key(dotted_key: str) -> list[str]:
+    return [name.strip().strip("\"'") for name in dotted_key.split(".")]
 
 
 def nearest_line(path: str, line_numbers: Mapping[str, int]) -> int:

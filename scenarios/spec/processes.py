@@ -12,8 +12,8 @@ from scenarios.spec.links import PROXY_PREFIX
 from scenarios.spec.messages import format_choices
 from scenarios.spec.parts import NAME, SpecTable, find_trigger, unknown_setting_error
 
-COUNT_MAX = 64
-_PROXY = re.compile(rf"{PROXY_PREFIX}\d+\Z")
+COUNT_MAX = 64  # processes per `[[proc]]` table
+_PROXY_NAME = re.compile(rf"{PROXY_PREFIX}\d+\Z")
 
 
 class ProcessSpec(SpecTable, frozen=True):
@@ -53,7 +53,7 @@ class ProcessSpec(SpecTable, frozen=True):
         return tuple(f"{self.name}{number}" for number in range(1, self.count + 1)) or (self.name,)
 
 
-def numbered_processes(procs: Iterable[ProcessSpec]) -> tuple[ProcessSpec, ...]:
+def expand_process_counts(procs: Iterable[ProcessSpec]) -> tuple[ProcessSpec, ...]:
     """Expand each entry with a `count` into individual processes."""
     return tuple(msgspec.structs.replace(proc, name=name, count=0) for proc in procs for name in proc.names)
 
@@ -78,7 +78,7 @@ def process_count_errors(procs: Iterable[ProcessSpec]) -> Iterator[str]:
 
 
 def with_valid_counts(procs: Iterable[ProcessSpec]) -> tuple[ProcessSpec, ...]:
-    """Limit each `count` to its valid range, so that validation can continue."""
+    """Return the tables with each `count` clamped to its valid range, so that validation can continue."""
     return tuple(msgspec.structs.replace(proc, count=min(max(0, proc.count), COUNT_MAX)) for proc in procs)
 
 
@@ -105,7 +105,7 @@ def proc_errors(
                 f"{key}.name: invalid name {proc.names[-1]!r}; "
                 "expected 1 to 12 lowercase letters or digits, starting with a letter"
             )
-        if has_proxies and any(map(_PROXY.match, proc.names)):
+        if has_proxies and any(map(_PROXY_NAME.match, proc.names)):
             yield f"{key}.name: the name {proc.name!r} is reserved for a link proxy"
         for name in proc.names:
             if processes.setdefault(name, i) != i:

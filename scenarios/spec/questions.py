@@ -23,7 +23,7 @@ CAUSES_MAX = 4  # root causes offered, including the right one
 
 
 class Answer(msgspec.Struct, frozen=True):
-    """One option. Its `explanation` is shown after the audience has chosen."""
+    """One option of a multiple-choice question. `right` means correct. `explanation` is shown after the choice."""
 
     text: str
     right: bool
@@ -63,20 +63,23 @@ def build_questions(spec: IncidentSpec) -> Questions:
     diagnoses = sorted(drill.diagnoses, key=lambda diagnosis: not diagnosis.right)[:CAUSES_MAX]
     causes = tuple(Answer(diagnosis.text, diagnosis.right, diagnosis.why_not) for diagnosis in diagnoses)
     fixes = (
-        _answer(next(iter(drill.fixing_actions), "") or _describe_fixed_variant(spec), right=True),
-        *(_answer(text, right=False) for text in (*drill.mitigating_actions[:1], *drill.harmful_actions[:HARMFUL_MAX])),
+        _parse_answer(next(iter(drill.fixing_actions), "") or _describe_fixed_variant(spec), right=True),
+        *(
+            _parse_answer(text, right=False)
+            for text in (*drill.mitigating_actions[:1], *drill.harmful_actions[:HARMFUL_MAX])
+        ),
     )
     questions = Questions(
         objective=spec.report.task,
         alerts=drill.alert_descriptions or tuple(alert.name for alert in drill.alert_rules),
-        causes=_ordered_by_hash(causes),
-        fixes=_ordered_by_hash(fixes),
+        causes=_sort_by_hash(causes),
+        fixes=_sort_by_hash(fixes),
     )
     if spec.demo is None:
         return questions
     outcomes = (Answer(spec.demo.right, right=True), *(Answer(text, right=False) for text in spec.demo.wrong))
     return msgspec.structs.replace(
-        questions, headline=spec.demo.headline, outcome_question=spec.demo.question, outcomes=_ordered_by_hash(outcomes)
+        questions, headline=spec.demo.headline, outcome_question=spec.demo.question, outcomes=_sort_by_hash(outcomes)
     )
 
 
@@ -85,10 +88,10 @@ def _describe_fixed_variant(spec: IncidentSpec) -> str:
     return f"Set {', '.join(changes)}"
 
 
-def _answer(entry: str, *, right: bool) -> Answer:
+def _parse_answer(entry: str, *, right: bool) -> Answer:
     text, explanation = split_reason(entry)
     return Answer(text, right, explanation)
 
 
-def _ordered_by_hash(answers: Iterable[Answer]) -> tuple[Answer, ...]:
+def _sort_by_hash(answers: Iterable[Answer]) -> tuple[Answer, ...]:
     return tuple(sorted(answers, key=lambda answer: crc32(answer.text.encode())))

@@ -17,7 +17,7 @@ from msgspec import inspect as types
 
 from scenarios.spec.aliases import join_key, released_key, released_value, standard_key, standard_value
 
-_INVALID: Any = object()
+_INVALID: Any = object()  # the result of checking a value that cannot be repaired
 _VALUE_CHARS_MAX = 40
 # Schema type -> (the accepted Python types, its description, a placeholder).
 _SCALARS: dict[type[types.Type], tuple[tuple[type, ...], str, object]] = {
@@ -41,25 +41,27 @@ class SchemaCheck:
         self._errors_max = errors_max
         self._replaced: set[str] = set()
         self._uninterpretable: set[str] = set()
-        self.repaired = self._check(document, types.type_info(struct), "")
+        self.repaired = self._check_and_repair(document, types.type_info(struct), "")
 
     def is_side_effect(self, path: str) -> bool:
         """Return whether an error at `path` in the repaired document may have been caused by a repair."""
-        return any(_contains(table, path) for table in self._uninterpretable) or any(
-            _contains(key, path) or key.rpartition(".")[0] == path for key in self._replaced
+        return any(_is_within_path(table, path) for table in self._uninterpretable) or any(
+            _is_within_path(key, path) or key.rpartition(".")[0] == path for key in self._replaced
         )
 
-    def _report(self, path: str, message: str) -> None:
+    def _add_error(self, path: str, message: str) -> None:
         if len(self.errors) < self._errors_max:
             self.errors.append(f"{path}: {message}")
             self._replaced.add(path)
 
-    def _check(self, value: Any, schema_type: types.Type, path: str) -> Any:
+    def _check_and_repair(self, value: Any, schema_type: types.Type, path: str) -> Any:
         """Return the value with its errors repaired, or `_INVALID`."""
         if isinstance(schema_type, types.UnionType):
-            schema_type = next((option for option in schema_type.types if _accepts(option, value)), schema_type)
-        if not _accepts(schema_type, value):
-            return self._reject(value, schema_type, path)
+            schema_type = next(
+                (option for option in schema_type.types if _has_expected_type(option, value)), schema_type
+            )
+        if not _has_expected_type(schema_type, value):
+            return self._report_wrong_type(value, schema_type, path)
         if isinstance(schema_type, types.StructType):
             return self._check_table(value, schema_type, path)
         if isinstance(schema_type, types.DictType):
@@ -76,23 +78,23 @@ class SchemaCheck:
         return value
 
     def _check_item(self, value: Any, schema_type: types.Type, path: str) -> Any:
-        checked = self._check(value, schema_type, path)
-        return _placeholder(schema_type) if checked is _INVALID else checked
+        checked = self._check_and_repair(value, schema_type, path)
+        return _placeholder_value(schema_type) if checked is _INVALID else checked
 
-    def _reject(self, value: Any, schema_type: types.Type, path: str) -> Any:
+    def _report_wrong_type(self, value: Any, schema_type: types.Type, path: str) -> Any:
         """Report a value of the wrong type, and return what it probably means, or `_INVALID`."""
-        message = f"expected {_describe(schema_type)}, not {_format_value(value)}"
+        message = f"expected {_describe_type(schema_type)}, not {_format_value(value)}"
         if isinstance(schema_type, types.LiteralType):
-            guess = _closest(str(value), (standard_value(str(option)) for option in schema_type.values))
-            self._report(path, message + _suggestion(guess))
+            guess = _closest_match(str(value), (standard_value(str(option)) for option in schema_type.values))
+            self._add_error(path, message + _format_suggestion(guess))
             return (
                 released_value(path, guess) if guess and released_value(path, guess) in schema_type.values else _INVALID
             )
         if isinstance(schema_type, types.StrType) and isinstance(value, int | float):
-            self._report(path, f"{message}; put it in quotes")
+            self._add_error(path, f"{message}; put it in quotes")
             return json.dumps(value)
-        self._report(path, message)
-        if isinstance(schema_type, types.VarTupleType) and _accepts(schema_type.item_type, value):
+        self._add_error(path, message)
+        if isinstance(schema_type, types.VarTupleType) and _has_expected_type(schema_type.item_type, value):
             return [self._check_item(value, schema_type.item_type, f"{path}[0]")]
         return _INVALID
 
@@ -100,55 +102,59 @@ class SchemaCheck:
         fields = {field.encode_name: field for field in schema_type.fields}
         repaired = {}
         for key, value in table.items():
-            name = key if key in fields else self._guess_key(key, table, fields, path)
+            name = key if key in fields else self._report_unknown_key(key, table, fields, path)
             if name is not None and name not in repaired:
-                repaired[name] = self._check(value, fields[name].type, join_key(path, name))
+                repaired[name] = self._check_and_repair(value, fields[name].type, join_key(path, name))
         for name, field in fields.items():
             if field.required and name not in repaired:
-                self._report(join_key(path, name), f"missing required key; expected {_describe(field.type)}")
+                self._add_error(join_key(path, name), f"missing required key; expected {_describe_type(field.type)}")
             if repaired.get(name, _INVALID) is not _INVALID:
                 continue
             repaired.pop(name, None)
             if field.required:
-                repaired[name] = _placeholder(field.type)
+                repaired[name] = _placeholder_value(field.type)
                 if isinstance(field.type, types.LiteralType):  # it selects the meaning of the table's other keys
                     self._uninterpretable.add(path)
         return repaired
 
-    def _guess_key(self, key: str, table: dict[str, Any], fields: dict[str, types.Field], path: str) -> str | None:
+    def _report_unknown_key(
+        self, key: str, table: dict[str, Any], fields: dict[str, types.Field], path: str
+    ) -> str | None:
         """Report an unknown key. Return the key that it is a misspelling of, if the table lacks that one."""
         if len(self.errors) >= self._errors_max:
             return None
         if released_key(path, key) in fields:
-            self._report(join_key(path, key), f"`{key}` and `{released_key(path, key)}` are the same key; remove one")
+            self._add_error(
+                join_key(path, key), f"`{key}` and `{released_key(path, key)}` are the same key; remove one"
+            )
             return None
         valid = [standard_key(path, name) for name in fields]
-        guess = _closest(key, [*valid, *fields])
-        self._report(join_key(path, key), f"unknown key{_suggestion(guess)}; valid keys: {', '.join(valid)}")
+        guess = _closest_match(key, [*valid, *fields])
+        self._add_error(join_key(path, key), f"unknown key{_format_suggestion(guess)}; valid keys: {', '.join(valid)}")
         name = released_key(path, guess) if guess else None
-        if name is None or name in table or not _accepts(fields[name].type, table[key]):
+        if name is None or name in table or not _has_expected_type(fields[name].type, table[key]):
             return None
         self._replaced.add(join_key(path, name))
         return name
 
 
-def _contains(outer: str, path: str) -> bool:
-    return path == outer or path.startswith((f"{outer}.", f"{outer}["))
+def _is_within_path(parent_path: str, path: str) -> bool:
+    return path == parent_path or path.startswith((f"{parent_path}.", f"{parent_path}["))
 
 
-def _closest(text: str, known: Iterable[str]) -> str:
+def _closest_match(text: str, known: Iterable[str]) -> str:
     return next(iter(difflib.get_close_matches(text[:_VALUE_CHARS_MAX].lower(), list(known), 1, 0.55)), "")
 
 
-def _suggestion(guess: str) -> str:
+def _format_suggestion(guess: str) -> str:
     return f" (did you mean {guess!r}?)" if guess else ""
 
 
-def _accepts(schema_type: types.Type, value: Any) -> bool:
+def _has_expected_type(schema_type: types.Type, value: Any) -> bool:
     """Return whether a value has the right type, ignoring the contents of tables and arrays."""
     match schema_type:
         case types.UnionType():
-            return any(_accepts(option, value) for option in schema_type.types)
+            return any(_has_expected_type(option, value) for option in schema_type.types)
         case types.StructType() | types.DictType():
             return isinstance(value, dict)
         case types.VarTupleType():
@@ -163,11 +169,11 @@ def _accepts(schema_type: types.Type, value: Any) -> bool:
             return type(value) in _SCALARS[type(schema_type)][0]
 
 
-def _describe(schema_type: types.Type) -> str:
+def _describe_type(schema_type: types.Type) -> str:
     match schema_type:
         case types.UnionType():
             return " or ".join(
-                _describe(option) for option in schema_type.types if not isinstance(option, types.NoneType)
+                _describe_type(option) for option in schema_type.types if not isinstance(option, types.NoneType)
             )
         case types.StructType() | types.DictType():
             return "a table"
@@ -183,18 +189,18 @@ def _describe(schema_type: types.Type) -> str:
             return _SCALARS[type(schema_type)][1]
 
 
-def _placeholder(schema_type: types.Type) -> Any:
+def _placeholder_value(schema_type: types.Type) -> Any:
     match schema_type:
         case types.UnionType():
-            return _placeholder(schema_type.types[0])
+            return _placeholder_value(schema_type.types[0])
         case types.StructType():
-            return {field.encode_name: _placeholder(field.type) for field in schema_type.fields if field.required}
+            return {field.encode_name: _placeholder_value(field.type) for field in schema_type.fields if field.required}
         case types.DictType():
             return {}
         case types.VarTupleType():
             return []
         case types.TupleType():
-            return [*map(_placeholder, schema_type.item_types)]
+            return [*map(_placeholder_value, schema_type.item_types)]
         case types.LiteralType():
             return schema_type.values[0]
         case _:

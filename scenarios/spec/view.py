@@ -39,7 +39,8 @@ such as an order. Each column summarizes the records of one source, written `FOL
     bad = "> 200"
     depth = 15                          # how far the y axis extends below zero
 
-`View` describes the layouts other than a table. A strip is a one-line picture of an array, such as a sketch's counters.
+`View` describes the layouts other than a table. A strip draws an array, such as a sketch's counters, on one line.
+In the functions below, `line` is one decoded record, and `file` is its file, such as `ledger/payd.jsonl`.
 
 Invariants:
 - A view only displays records. Red is a visual hint; the oracle alone decides the verdict.
@@ -61,9 +62,9 @@ from scenarios.spec.messages import format_choices
 
 _SOURCE = re.compile(r"(ledger|history|trace)(?:/([a-z][a-z0-9]{0,11}))?:([\w.-]+)\Z")
 COMPARISON = re.compile(r"(>=|<=|==|!=|>|<) ?(\S.*)\Z")
-_FIELD = re.compile(r"\{(\w+)\}")
-_SHOW = re.compile(r"count\Z|(sum|newest|each|words) (\w+)\Z|repeats( \w+)+\Z|\w+\Z")
-_SOURCE_SYNTAX = (
+_FIELD_PLACEHOLDER = re.compile(r"\{(\w+)\}")
+_SHOW_VALUE = re.compile(r"count\Z|(sum|newest|each|words) (\w+)\Z|repeats( \w+)+\Z|\w+\Z")
+_SOURCE_SYNTAX_ERROR = (
     "expected FOLDER:KIND or FOLDER/PROCESS:KIND, where FOLDER is ledger, history or trace, and PROCESS is in this spec"
 )
 # Record directory -> the field that holds a record's kind.
@@ -79,6 +80,7 @@ class ColumnStage(_ViewTable, frozen=True):
 
     Attributes:
         text: The text to show, with `{field}` placeholders (TOML key "says"). An empty text clears the state.
+        where, row: As in `Column`.
         value: What the column's `bad` and `good` tests compare. The default is the text.
     """
 
@@ -90,15 +92,20 @@ class ColumnStage(_ViewTable, frozen=True):
 
 
 class Column(_ViewTable, frozen=True):
-    """A column of the table, or a counter below it. The module docstring shows the other keys.
+    """A column of the table, or a counter below it.
 
     Attributes:
         of: The record source, such as `ledger/payd:charged`. Empty if the column has stages.
         stage: The states that the column can show, each with its own source.
+        show: How a row's records become one value, such as "count" or "sum FIELD". See the module docstring.
         where: Use only records that have these field values.
         row: The field that identifies the row, if it differs from `view.rows`.
-        until: Sources in the same file whose records clear the cell if they name its current value, as a
-            `lock.released` record clears the lock's holder.
+        until: Sources that clear a cell. For example, a `lock.released` record clears the lock's holder. The record
+            must be in the same file as those of `of`, and must name the cell's current value.
+        bad, good: Comparisons, such as "> 1", that color a value red or green.
+        same_as: The title of another column. A value is green if it equals that column's value, and otherwise red.
+        gauge: If not 0, a bar is drawn beside the number, and is full at this value.
+        strip: Whether the value is a `Strip`.
     """
 
     title: str
@@ -154,6 +161,8 @@ class View(_ViewTable, frozen=True):
     """The incident's own dashboard pane. It is a table unless one of the layout keys is set.
 
     Attributes:
+        rows: The name of the record field that identifies a table row, such as "order".
+        workload: The name of the workload field that holds the row IDs, so that rows appear before their first record.
         racks: Draw the rows, which are servers, rack by rack. The first column gives each server's state.
         ring: Draw the servers as a ring in this order. The first column says why a server is out of the ring, and the
             second counts what it received.
@@ -188,7 +197,10 @@ def rule_display_name(view: View, rule: str) -> str:
 class Window(_ViewTable, frozen=True):
     """The vulnerable window: the period in which a fault injected into `process` causes violations.
 
-    It lasts from a record of the source `opens` to the next record of the source `closes`. `what` describes it.
+    Attributes:
+        opens: The source of the record that starts the period, such as `trace/w1:lock.acquired`.
+        closes: The source of the record that ends it.
+        what: A description of the period, for display.
     """
 
     process: str
@@ -198,7 +210,13 @@ class Window(_ViewTable, frozen=True):
 
 
 class Source(msgspec.Struct, frozen=True):
-    """A parsed source such as `ledger/payd:charged`. An empty `name` matches every process."""
+    """A parsed record source, such as `ledger/payd:charged`.
+
+    Attributes:
+        folder: "ledger", "history" or "trace".
+        name: The process that writes the records, such as "payd"; "" for every process.
+        kind: The kind of record, such as "charged".
+    """
 
     folder: str
     name: str
@@ -225,17 +243,20 @@ def kind_of(file: str, line: dict[str, Any]) -> str:
 
 def concerns_file(column: Column, file: str) -> bool:
     """Return whether a column reads any records from `file`."""
-    return any(parse_source(text).matches_file(file) for text in (*(part.of for part in parts(column)), *column.until))
+    return any(
+        parse_source(text).matches_file(file)
+        for text in (*(part.of for part in stages_or_column(column)), *column.until)
+    )
 
 
-def parts(column: Column) -> tuple[Column | ColumnStage, ...]:
+def stages_or_column(column: Column) -> tuple[Column | ColumnStage, ...]:
     """Return a column's stages, or the column itself if it has none."""
     return column.stage or (column,)
 
 
 def column_part_for(column: Column, file: str, kind: str, line: dict[str, Any]) -> Column | ColumnStage | None:
     """Return the column or the stage of it that matches a record, or None."""
-    for part in parts(column):
+    for part in stages_or_column(column):
         source = parse_source(part.of)
         selected = (source.kind == kind and source.matches_file(file)) or retracts_value(column, kind)
         if selected and meets_conditions(part, line):
@@ -250,23 +271,23 @@ def retracts_value(column: Column, kind: str) -> bool:
 
 def stage_text(stage: ColumnStage, line: dict[str, Any]) -> str:
     """Return the stage's text with the record's fields filled in."""
-    return _FIELD.sub(lambda name: format_value(field(line, name[1])), stage.text)
+    return _FIELD_PLACEHOLDER.sub(lambda name: format_value(field(line, name[1])), stage.text)
 
 
 def stage_value(stage: ColumnStage, line: dict[str, Any]) -> str | None:
     """Return the stage's `value` with the record's fields filled in, or None if it has none."""
-    return _FIELD.sub(lambda name: format_value(field(line, name[1])), stage.value) if stage.value else None
+    return _FIELD_PLACEHOLDER.sub(lambda name: format_value(field(line, name[1])), stage.value) if stage.value else None
 
 
 def field(line: dict[str, Any], name: str) -> Any:
     """Return a field of the record or else of its payload, or None if neither has it."""
-    payload = _payload(line)
+    payload = _record_payload(line)
     if name in line and line[name] is not payload:  # if `value` is the payload, look for `value` inside it
         return line[name]
     return payload.get(name)
 
 
-def _payload(line: dict[str, Any]) -> dict[str, Any]:
+def _record_payload(line: dict[str, Any]) -> dict[str, Any]:
     inner = line.get("value")
     return inner if isinstance(inner, dict) else {}
 
@@ -284,7 +305,7 @@ def meets_conditions(column: Column | ColumnStage | Curve, line: dict[str, Any])
     """
     return all(
         format_value(field(line, name)) == wanted
-        or (name in (payload := _payload(line)) and format_value(payload[name]) == wanted)
+        or (name in (payload := _record_payload(line)) and format_value(payload[name]) == wanted)
         for name, wanted in column.where.items()
     )
 
@@ -341,12 +362,12 @@ def view_errors(view: View, window: Window | None, processes: tuple[str, ...]) -
             yield from source_errors(f"window.{name}", getattr(window, name), processes)
 
 
-def _layout_errors(view: View, known: tuple[str, ...]) -> Iterator[str]:
+def _layout_errors(view: View, processes: tuple[str, ...]) -> Iterator[str]:
     placed = [(f"view.racks.{rack}", name) for rack, names in view.racks.items() for name in names]
     placed += [("view.ring", name) for name in view.ring]
     for key, name in placed:
-        if name not in known:
-            yield f"{key}: unknown process {name!r}{did_you_mean(name, known)}"
+        if name not in processes:
+            yield f"{key}: unknown process {name!r}{did_you_mean(name, processes)}"
     if placed and len(view.column) < (2 if view.ring else 1):
         yield (
             "view: too few columns; `racks` requires a column for the server state, "
@@ -367,7 +388,7 @@ def _curve_errors(key: str, curve: Curve, processes: tuple[str, ...]) -> Iterato
 def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, has_row_field: bool) -> Iterator[str]:
     if bool(column.of) == bool(column.stage):
         yield f"{key}: set either the `source` key or the `stage` key, but not both"
-    for i, part in enumerate(parts(column)):
+    for i, part in enumerate(stages_or_column(column)):
         yield from source_errors(f"{key}.stage[{i}].of" if column.stage else f"{key}.of", part.of, processes)
     for source in column.until:
         yield from source_errors(f"{key}.until", source, processes)
@@ -375,7 +396,7 @@ def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, has_
         yield f"{key}.until: requires `show` to be a field name, not {column.show!r}"
     if not has_row_field:
         yield f"{key}.row: required unless view.rows is set; expected the record field that identifies a row"
-    if not _SHOW.match(column.show):
+    if not _SHOW_VALUE.match(column.show):
         yield (
             f"{key}.show: expected 'count', 'sum FIELD', 'each FIELD', 'words FIELD', 'repeats FIELD …' or a field, "
             f"not {column.show!r}"
@@ -401,7 +422,7 @@ def source_errors(key: str, text: str, processes: tuple[str, ...]) -> Iterator[s
     """Yield an error if `text` is not a valid record source, or names a process that is not in `processes`."""
     match = _SOURCE.match(text)
     if match is None:
-        yield f"{key}: invalid record source {text!r}; {_SOURCE_SYNTAX}"
+        yield f"{key}: invalid record source {text!r}; {_SOURCE_SYNTAX_ERROR}"
     elif match[2] and match[2] not in processes:
         choices = format_choices(match[2], processes)
         yield f"{key}: invalid record source {text!r}: unknown process {match[2]!r}{choices}"

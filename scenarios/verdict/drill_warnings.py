@@ -25,22 +25,25 @@ def unmatched_source_warnings(drill: DrillSpec, outcomes: Iterable[Outcome]) -> 
     recorded: set[str] = set()
     for outcome in outcomes:
         recorded.update(_recorded_sources(Records(Path(outcome.run_dir))))
-    for key, source in dict.fromkeys(_sources_by_key(drill)):
+    for key, source in dict.fromkeys(_sources_with_spec_keys(drill)):
         text = f"{source.folder}/{source.name}:{source.kind}" if source.name else f"{source.folder}:{source.kind}"
         if text not in recorded:
             yield f"{key}: no record in either run matches {text!r}{did_you_mean(text, sorted(recorded))}"
 
 
-def served_warning(drill: DrillSpec, fixed: Outcome, share_min: float) -> str:
-    """Return a warning if the fixed run completed less than `share_min` of the work in `[drill.served]`, or ""."""
-    if drill.served is None or fixed.verdict != "PASS":
+def served_warning(drill: DrillSpec, fixed_run: Outcome, share_min: float) -> str:
+    """Return a warning if a run of the fixed variant did too little work, or else "".
+
+    The run must reach `share_min`, a fraction, of the amount of work that `[drill.served]` declares.
+    """
+    if drill.served is None or fixed_run.verdict != "PASS":
         return ""
-    measured = evaluate_metric(drill.served.expression, Records(Path(fixed.run_dir)))
+    measured = evaluate_metric(drill.served.expression, Records(Path(fixed_run.run_dir)))
     if round(measured / drill.served.fixed, 3) >= share_min:
         return ""
     return (
-        f"drill.served: the fixed run measured {measured:g}, less than {share_min:.0%} of `fixed` "
-        f"({drill.served.fixed:g}), so it does not count as a fix; set `fixed` to the measured value"
+        f"drill.served: the fixed run measured {measured:g}, less than {share_min:.0%} of `fixed_run` "
+        f"({drill.served.fixed:g}), so it does not count as a fix; set `fixed_run` to the measured value"
     )
 
 
@@ -53,7 +56,7 @@ def _recorded_sources(records: Records) -> Iterator[str]:
                 yield f"{folder}:{kind}"
 
 
-def _sources_by_key(drill: DrillSpec) -> Iterator[tuple[str, Source]]:
+def _sources_with_spec_keys(drill: DrillSpec) -> Iterator[tuple[str, Source]]:
     """Yield (spec key, source) for each source that the drill names. A spec key is, for example, `drill.alert[0]`."""
     expressions = {f"drill.alert[{i}]": alert.expression for i, alert in enumerate(drill.alert_rules)}
     if drill.served is not None:

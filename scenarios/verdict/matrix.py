@@ -18,19 +18,24 @@ from scenarios.records.outcome import Outcome, variant_name
 from scenarios.spec.model import IncidentSpec, resolve_settings
 from scenarios.verdict.report import violations_by_rule
 
-_WIDTH = 80
-_GAP = "  "
+_LINE_WIDTH = 80
+_COLUMN_SEPARATOR = "  "
 _NBSP = "\N{NO-BREAK SPACE}"  # joins words that must not be wrapped
-_INCONCLUSIVE = ("VACUOUS", "ERROR")
+_INCONCLUSIVE_VERDICTS = ("VACUOUS", "ERROR")
 
-Settings = tuple[str, ...]  # `SETTING=VALUE` on top of the broken variant
+Settings = tuple[str, ...]  # `SETTING=VALUE` overrides of the broken variant
 
 
 class Row(msgspec.Struct, frozen=True):
-    """The result of one run. `changed` is the run's name: the settings in which it differs from the broken variant."""
+    """The result of one run.
+
+    Attributes:
+        changed: The run's name, which lists the settings in which it differs from the broken variant.
+        rules: The number of violations of each oracle rule, the most frequent first.
+    """
 
     changed: str
-    rules: dict[str, int]  # violations per rule, the most frequent first
+    rules: dict[str, int]
     outcome: Outcome
 
 
@@ -50,9 +55,7 @@ class Cell(msgspec.Struct, frozen=True):
     starred: bool
     verdict: str = ""
     violations: int = 0
-    metrics: dict[str, int | float] = msgspec.field(
-        default_factory=dict, name="figures"
-    )  # the metrics shown in the cell
+    metrics: dict[str, int | float] = msgspec.field(default_factory=dict, name="figures")
 
 
 class Table(msgspec.Struct, frozen=True):
@@ -76,13 +79,13 @@ class Table(msgspec.Struct, frozen=True):
 
 def plan_runs(spec: IncidentSpec) -> dict[Settings, str]:
     """Return the settings of each run besides the two variants, with the reason to skip it ("" if none)."""
-    single = [(change,) for setting in spec.settings for change in _settings_unlike_broken(spec, setting.name)]
+    single = [(change,) for setting in spec.settings for change in _alternative_assignments(spec, setting.name)]
     both = (
-        product(_settings_unlike_broken(spec, spec.matrix.rows), _settings_unlike_broken(spec, spec.matrix.columns))
+        product(_alternative_assignments(spec, spec.matrix.rows), _alternative_assignments(spec, spec.matrix.columns))
         if spec.matrix is not None
         else ()
     )
-    return {settings: _conflict_of(spec, settings) for settings in (*single, *both)}
+    return {settings: _conflict_error(spec, settings) for settings in (*single, *both)}
 
 
 def name_of_run(settings: Settings) -> str:
@@ -90,13 +93,13 @@ def name_of_run(settings: Settings) -> str:
     return " ".join(settings) or "broken"
 
 
-def _settings_unlike_broken(spec: IncidentSpec, name: str) -> list[str]:
-    """Return `NAME=VALUE` for each value that differs from the broken variant's."""
-    setting = next(setting for setting in spec.settings if setting.name == name)
-    return [f"{name}={value}" for value in setting.values if value != setting.broken]
+def _alternative_assignments(spec: IncidentSpec, setting_name: str) -> list[str]:
+    """Return `SETTING=VALUE` for each value of one setting, except its value in the broken variant."""
+    setting = next(setting for setting in spec.settings if setting.name == setting_name)
+    return [f"{setting_name}={value}" for value in setting.values if value != setting.broken]
 
 
-def _conflict_of(spec: IncidentSpec, settings: Settings) -> str:
+def _conflict_error(spec: IncidentSpec, settings: Settings) -> str:
     try:
         resolve_settings(spec, "broken", settings)
     except UsageError as error:
@@ -107,9 +110,9 @@ def _conflict_of(spec: IncidentSpec, settings: Settings) -> str:
 # ---- results
 
 
-def build_row(changed: str, outcome: Outcome) -> Row:
+def build_row(run_name: str, outcome: Outcome) -> Row:
     by_count = sorted(outcome.violations.by_rule.items(), key=lambda counted: -counted[1])
-    return Row(changed, dict(by_count), outcome)
+    return Row(run_name, dict(by_count), outcome)
 
 
 def build_table(spec: IncidentSpec, rows: Sequence[Row]) -> Table | None:
@@ -121,11 +124,11 @@ def build_table(spec: IncidentSpec, rows: Sequence[Row]) -> Table | None:
         spec.matrix.columns,
         " ".join(spec.matrix.caption.split()),
         spec.matrix.footnote,
-        tuple(_cells(spec, rows)),
+        tuple(_build_cells(spec, rows)),
     )
 
 
-def _cells(spec: IncidentSpec, rows: Sequence[Row]) -> Iterator[Cell]:
+def _build_cells(spec: IncidentSpec, rows: Sequence[Row]) -> Iterator[Cell]:
     assert spec.matrix is not None
     crossed = spec.matrix
     outcomes = {row.changed: row.outcome for row in rows}
@@ -152,26 +155,28 @@ def format_matrix(rows: Sequence[Row], skipped: Mapping[str, str], table: Table 
     Runs that change two settings appear only in the table, unless they were inconclusive.
     """
     table_only = {cell.changed for cell in table.cells if " " in cell.changed} if table is not None else set()
-    listed = [row for row in rows if row.changed not in table_only or row.outcome.verdict in _INCONCLUSIVE]
+    listed = [row for row in rows if row.changed not in table_only or row.outcome.verdict in _INCONCLUSIVE_VERDICTS]
     width = max(map(len, (*(variant_name(row.changed) for row in listed), *skipped)))
     lines = ["Broken variant with one setting changed at a time:"]
     lines.append(f"{'run':<{width}} verdict violations")
     for row in listed:
         name = variant_name(row.changed)
         outcome = row.outcome
-        lines += _wrap_hanging(f"{name:<{width}} {outcome.verdict:<7} {outcome.violations.count:>10}  ", _reason(row))
+        lines += _wrap_hanging(
+            f"{name:<{width}} {outcome.verdict:<7} {outcome.violations.count:>10}  ", _explain_failure(row)
+        )
     for settings, reason in skipped.items():
         lines += _wrap_hanging(f"{variant_name(settings):<{width}} ", f"skipped: {reason}")
-    return "\n".join(lines + (_table_lines(table) if table is not None else []))
+    return "\n".join(lines + (_format_table(table) if table is not None else []))
 
 
-def _wrap_hanging(head: str, text: str) -> list[str]:
-    """Wrap `text` with a hanging indent after `head`."""
-    lines = textwrap.wrap(text, _WIDTH, initial_indent=head, subsequent_indent=" " * len(head))
-    return [line.replace(_NBSP, " ") for line in lines] or [head.rstrip()]
+def _wrap_hanging(prefix: str, text: str) -> list[str]:
+    """Wrap `text` with a hanging indent after `prefix`."""
+    lines = textwrap.wrap(text, _LINE_WIDTH, initial_indent=prefix, subsequent_indent=" " * len(prefix))
+    return [line.replace(_NBSP, " ") for line in lines] or [prefix.rstrip()]
 
 
-def _reason(row: Row) -> str:
+def _explain_failure(row: Row) -> str:
     """Explain why a run did not pass: its error, its unmet conditions or the rules that it violated."""
     if row.outcome.verdict == "ERROR":
         return row.outcome.error
@@ -182,11 +187,11 @@ def _reason(row: Row) -> str:
     )
 
 
-def _table_lines(table: Table) -> list[str]:
+def _format_table(table: Table) -> list[str]:
     """Format the cross table, with each cell's metrics below its verdict and a dash for conflicting values."""
     columns = list(dict.fromkeys(cell.column for cell in table.cells))
     rows = [table.cells[i : i + len(columns)] for i in range(0, len(table.cells), len(columns))]
-    blocks = {row[0].row: [_cell_lines(cell) for cell in row] for row in rows}
+    blocks = {row[0].row: [_format_cell(cell) for cell in row] for row in rows}
     first = max(map(len, (table.rows, *blocks)))
     width = [
         max(map(len, (column, *(line for block in blocks.values() for line in block[i]))))
@@ -194,15 +199,19 @@ def _table_lines(table: Table) -> list[str]:
     ]
 
     def line(head: str, texts: Sequence[str]) -> str:
-        return _GAP.join((f"{head:<{first}}", *(f"{text:<{width[i]}}" for i, text in enumerate(texts)))).rstrip()
+        return _COLUMN_SEPARATOR.join(
+            (f"{head:<{first}}", *(f"{text:<{width[i]}}" for i, text in enumerate(texts)))
+        ).rstrip()
 
-    lines = ["", *textwrap.wrap(table.caption, _WIDTH), "", line("", [table.columns]), line(table.rows, columns)]
+    lines = ["", *textwrap.wrap(table.caption, _LINE_WIDTH), "", line("", [table.columns]), line(table.rows, columns)]
     for name, cells in blocks.items():
         lines += [line("" if i else name, texts) for i, texts in enumerate(zip_longest(*cells, fillvalue=""))]
-    return lines + (textwrap.wrap(f"* {table.footnote}", _WIDTH, subsequent_indent=_GAP) if table.footnote else [])
+    return lines + (
+        textwrap.wrap(f"* {table.footnote}", _LINE_WIDTH, subsequent_indent=_COLUMN_SEPARATOR) if table.footnote else []
+    )
 
 
-def _cell_lines(cell: Cell) -> list[str]:
+def _format_cell(cell: Cell) -> list[str]:
     if not cell.verdict:
         return ["–"]
     verdict = f"{cell.verdict} ({cell.violations})" if cell.violations else cell.verdict

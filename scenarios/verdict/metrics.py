@@ -24,7 +24,7 @@ from scenarios.spec.view import KIND_FIELD_BY_FOLDER, Source, evaluate_test, fie
 
 EVALUATION_INTERVAL_NS = 100_000_000
 NS_PER_S = 1_000_000_000
-Value = float | None
+Value = float | None  # a metric's value, or None while it is undefined
 
 
 class SourceRecord(msgspec.Struct, frozen=True):
@@ -64,12 +64,12 @@ class Metric:
         """Return the current value, or None while it is undefined."""
         raise NotImplementedError
 
-    def key(self, record: SourceRecord) -> str:
+    def group_key(self, record: SourceRecord) -> str:
         """Return the record's group: the values of the term's `by` fields."""
         return " ".join(format_value(field(record.line, name)) for name in self.term.by)
 
 
-class _Count(Metric):
+class _RunningTotals(Metric):
     """Computes the functions that need only running totals.
 
     - `count`: the number of records.
@@ -118,7 +118,7 @@ class _GroupCounts(Metric):
         self.counts: Counter[str] = Counter()
 
     def add_primary(self, record: SourceRecord) -> None:
-        self.counts[self.key(record)] += 1
+        self.counts[self.group_key(record)] += 1
 
     def value(self, now_ns: int) -> Value:
         if self.term.function == "most":
@@ -126,7 +126,7 @@ class _GroupCounts(Metric):
         return self.counts.total() - len(self.counts)
 
 
-class _Distinct(Metric):
+class _Disagreements(Metric):
     """Computes `distinct`: the number of groups in which processes disagree on the latest value of a field.
 
     A value is attributed to the process in the record's `by` field, or else to the process that wrote the record.
@@ -138,13 +138,15 @@ class _Distinct(Metric):
 
     def add_primary(self, record: SourceRecord) -> None:
         found = field(record.line, self.term.field)
-        self.newest[self.key(record)][format_value(field(record.line, "by") or record.process)] = format_value(found)
+        self.newest[self.group_key(record)][format_value(field(record.line, "by") or record.process)] = format_value(
+            found
+        )
 
     def value(self, now_ns: int) -> Value:
         return sum(len({*values.values()}) > 1 for values in self.newest.values())
 
 
-class _Outstanding(Metric):
+class _OutstandingKeys(Metric):
     """Tracks the keys, such as order IDs, that occur in the main source but not yet in any of the other sources.
 
     `lacking` counts the keys that have waited at least `after_s`. `oldest` is the longest current wait in seconds.
@@ -156,12 +158,12 @@ class _Outstanding(Metric):
         self.followed: set[str] = set()
 
     def add_primary(self, record: SourceRecord) -> None:
-        if (key := self.key(record)) not in self.followed:
+        if (key := self.group_key(record)) not in self.followed:
             self.since.setdefault(key, record.at_ns)
 
     def add_other(self, record: SourceRecord) -> None:
-        self.followed.add(self.key(record))
-        self.since.pop(self.key(record), None)
+        self.followed.add(self.group_key(record))
+        self.since.pop(self.group_key(record), None)
 
     def value(self, now_ns: int) -> Value:
         if self.term.function == "oldest":
@@ -169,7 +171,7 @@ class _Outstanding(Metric):
         return sum(now_ns - at_ns >= self.term.after_s * NS_PER_S for at_ns in self.since.values())
 
 
-class _Stale(Metric):
+class _StaleReads(Metric):
     """Computes `stale`: the number of reads that returned a lower value than one that had already been written.
 
     Only writes recorded before the read was sent count, because a read need not see a concurrent write.
@@ -189,38 +191,38 @@ class _Stale(Metric):
     def add_primary(self, record: SourceRecord) -> None:
         found = field(record.line, self.term.field)
         known = self.known_at_request.pop((record.process, record.line.get("index")), self.known)
-        self.count += isinstance(found, int | float) and found < known.get(self.key(record), found)
+        self.count += isinstance(found, int | float) and found < known.get(self.group_key(record), found)
 
     def add_other(self, record: SourceRecord) -> None:
         found = field(record.line, self.term.field)
         if isinstance(found, int | float):
-            self.known[self.key(record)] = max(found, self.known.get(self.key(record), found))
+            self.known[self.group_key(record)] = max(found, self.known.get(self.group_key(record), found))
 
     def value(self, now_ns: int) -> Value:
         return self.count
 
 
-_METRIC_TYPES: dict[str, Callable[[Term, int], Metric]] = {
-    "count": _Count,
-    "sum": _Count,
-    "newest": _Count,
-    "silence": _Count,
-    "share": _Count,
+_METRIC_CLASS_BY_FUNCTION: dict[str, Callable[[Term, int], Metric]] = {
+    "count": _RunningTotals,
+    "sum": _RunningTotals,
+    "newest": _RunningTotals,
+    "silence": _RunningTotals,
+    "share": _RunningTotals,
     "most": _GroupCounts,
     "surplus": _GroupCounts,
-    "distinct": _Distinct,
-    "lacking": _Outstanding,
-    "oldest": _Outstanding,
-    "stale": _Stale,
+    "distinct": _Disagreements,
+    "lacking": _OutstandingKeys,
+    "oldest": _OutstandingKeys,
+    "stale": _StaleReads,
 }
 
 
-def matches_source(of: ConditionedSource, record: SourceRecord) -> bool:
+def matches_source(conditioned: ConditionedSource, record: SourceRecord) -> bool:
     """Return whether a record belongs to a source and meets its conditions."""
-    source = of.source
+    source = conditioned.source
     if (source.folder, source.kind) != (record.folder, record.kind) or source.name not in ("", record.process):
         return False
-    return all(evaluate_test(condition.test, field(record.line, condition.field)) for condition in of.where)
+    return all(evaluate_test(condition.test, field(record.line, condition.field)) for condition in conditioned.where)
 
 
 class AlertEvaluator:
@@ -237,7 +239,9 @@ class AlertEvaluator:
         self._began_ns = began_ns
         self._scale = scale
         self._baseline = baseline
-        self._metrics = [_METRIC_TYPES[term.function](term, began_ns) for term in parse_terms(alert.expression)]
+        self._metrics = [
+            _METRIC_CLASS_BY_FUNCTION[term.function](term, began_ns) for term in parse_terms(alert.expression)
+        ]
         self._since_ns = 0
         self.fired: AlertFired | None = None
         self.latest: Value = None  # the value at the last check
@@ -315,7 +319,7 @@ def evaluate_metric(expression: str, records: Records) -> float:
     evaluator = AlertEvaluator(
         Alert(name="", expression=expression, when="", message=""), began_ns, records.params().scale
     )
-    for record in _records_in_order(records, evaluator.sources):
+    for record in _merge_records_by_time(records, evaluator.sources):
         evaluator.add(record)
     return evaluator.metric_value(ended_ns) or 0.0
 
@@ -348,7 +352,7 @@ def replay_alerts(
     began_ns, ended_ns = records.workload_span_ns() or (0, 0)
     scale = records.params().scale
     evaluators = [AlertEvaluator(alert, began_ns, scale, alert.baseline(baselines or {})) for alert in alerts]
-    waiting = _records_in_order(records, [of for evaluator in evaluators for of in evaluator.sources])
+    waiting = _merge_records_by_time(records, [of for evaluator in evaluators for of in evaluator.sources])
     record = next(waiting, None)
     for tick_ns in range(began_ns, ended_ns + EVALUATION_INTERVAL_NS, EVALUATION_INTERVAL_NS):
         while record is not None and record.at_ns <= tick_ns:
@@ -360,7 +364,7 @@ def replay_alerts(
     return evaluators
 
 
-def _records_in_order(records: Records, sources: Iterable[Source]) -> Iterator[SourceRecord]:
+def _merge_records_by_time(records: Records, sources: Iterable[Source]) -> Iterator[SourceRecord]:
     """Merge the files that the sources select, by timestamp. All processes share one clock."""
     files = [(folder, name) for folder in KIND_FIELD_BY_FOLDER for name in records.processes_with_records(folder)]
     selected = [
@@ -369,12 +373,12 @@ def _records_in_order(records: Records, sources: Iterable[Source]) -> Iterator[S
         if any(source.matches_file(f"{folder}/{name}.jsonl") for source in sources)
     ]
     return merge(
-        *(_sorted_records(records, folder, name) for folder, name in selected), key=lambda record: record.at_ns
+        *(_read_sorted_records(records, folder, name) for folder, name in selected), key=lambda record: record.at_ns
     )
 
 
-def _sorted_records(records: Records, folder: str, name: str) -> Iterator[SourceRecord]:
-    found = (read_record(folder, name, line.data) for line in records.process_records(folder, name))
+def _read_sorted_records(records: Records, folder: str, process: str) -> Iterator[SourceRecord]:
+    found = (read_record(folder, process, line.data) for line in records.process_records(folder, process))
     return iter(sorted(found, key=lambda record: record.at_ns))
 
 

@@ -32,9 +32,9 @@ from scenarios.spec.parts import DurationSpec
 from scenarios.spec.view import View, rule_display_name
 from scenarios.verdict.verdicts import LatestVerdict
 
-_EVIDENCE_SHOWN = 3
+_VIOLATIONS_SHOWN_MAX = 3
 _VARIANTS = ("broken", "canonical")
-_MARKS = {True: "✓", False: "✗"}
+_CHECK_MARKS = {True: "✓", False: "✗"}
 
 
 class PairResult(msgspec.Struct, frozen=True):
@@ -73,7 +73,7 @@ class CaseResult(msgspec.Struct, frozen=True):
 
 def compare_pair(spec: IncidentSpec, broken: Outcome, fixed: Outcome) -> PairResult:
     """Compare the runs of both variants. Runs with different faults prove nothing, whatever their verdicts."""
-    same = _faults(broken) == _faults(fixed)
+    same = _read_comparable_faults(broken) == _read_comparable_faults(fixed)
     failed = broken.verdict == "FAIL" and broken.violations.count >= spec.verdict.min_violations
     as_expected = same and failed and fixed.verdict == "PASS"
     reason = ""
@@ -81,11 +81,11 @@ def compare_pair(spec: IncidentSpec, broken: Outcome, fixed: Outcome) -> PairRes
         reason = "the two runs had different faults and cannot be compared: see faults.jsonl in each run directory"
     elif (broken.verdict, fixed.verdict) == ("FAIL", "PASS") and not failed:
         expected = spec.verdict.min_violations
-        reason = f"the broken run had {_violations(broken.violations.count)}; expected at least {expected}"
+        reason = f"the broken run had {_format_violation_count(broken.violations.count)}; expected at least {expected}"
     return PairResult(broken.slug, broken.seed, as_expected, same, broken, fixed, reason)
 
 
-def _faults(outcome: Outcome) -> list[dict[str, Any]]:
+def _read_comparable_faults(outcome: Outcome) -> list[dict[str, Any]]:
     """Return a run's comparable fault log, which is empty if the run never started."""
     return comparable_log(Records(Path(outcome.run_dir)), outcome.scale) if outcome.run_dir else []
 
@@ -99,7 +99,7 @@ def check_case(case: MetamorphicCase, outcome: Outcome) -> CaseResult:
 # ---- text and JSON output
 
 
-def _violations(count: int) -> str:
+def _format_violation_count(count: int) -> str:
     return f"{count} violation{'s' * (count != 1)}"
 
 
@@ -116,22 +116,22 @@ def violations_by_rule(outcome: Outcome) -> list[tuple[str, int]]:
 def format_run(outcome: Outcome) -> str:
     """Format one run's verdict, settings, violations, conditions and metrics for the command line."""
     variant = variant_name(outcome.variant)
-    violations = _violations(outcome.violations.count)
+    violations = _format_violation_count(outcome.violations.count)
     lines = [f"{outcome.slug} · {variant} · {outcome.verdict} · {violations}   ({outcome.duration_s:.1f} s)"]
-    lines += [f"  {_settings(outcome.settings)}   seed {outcome.seed}"]
+    lines += [f"  {_format_settings(outcome.settings)}   seed {outcome.seed}"]
     lines += [f"  manual actions: {', '.join(outcome.format_manual_actions())}"] if outcome.manual_action_log else []
     lines += [f"  ! {problem}" for problem in outcome.problems()]
     lines += [f"  ▲ {alert.name} fired at {alert.at_s:.1f} s: {alert.message}" for alert in outcome.alerts]
     lines += [f"  {count} × {rule}" for rule, count in violations_by_rule(outcome)]
-    for evidence in outcome.violations.evidence[:_EVIDENCE_SHOWN]:
+    for evidence in outcome.violations.evidence[:_VIOLATIONS_SHOWN_MAX]:
         lines.append(f"    {evidence.text}   [{', '.join(evidence.records)}]")
-    if (more := outcome.violations.count - _EVIDENCE_SHOWN) > 0:
+    if (more := outcome.violations.count - _VIOLATIONS_SHOWN_MAX) > 0:
         lines.append(f"    … and {more} more")
-    lines += [f"  {_MARKS[met]} {name}" for name, met in outcome.conditions().items()]
+    lines += [f"  {_CHECK_MARKS[met]} {name}" for name, met in outcome.conditions().items()]
     if outcome.metrics:
         lines.append(f"  metrics: {'  '.join(f'{name} {value:g}' for name, value in outcome.metrics.items())}")
     lines.append(f"  records: {outcome.run_dir}")
-    return _masked("\n".join(lines))
+    return _mask_control_characters("\n".join(lines))
 
 
 def format_pair(pair: PairResult) -> str:
@@ -142,7 +142,7 @@ def format_pair(pair: PairResult) -> str:
         lines.append(f"✗ {pair.reason}")
     else:
         faults_note = ", under the same faults" if pair.same_faults else ""
-        lines.append(f"{_MARKS[pair.as_expected]} broken {verdicts[0]}, fixed {verdicts[1]}{faults_note}")
+        lines.append(f"{_CHECK_MARKS[pair.as_expected]} broken {verdicts[0]}, fixed {verdicts[1]}{faults_note}")
     return "\n".join(lines)
 
 
@@ -150,9 +150,11 @@ def format_cases(cases: Iterable[CaseResult]) -> str:
     """Format the actual and expected verdict of each metamorphic case."""
     lines = []
     for case in cases:
-        expected = case.expect + (f" with at least {_violations(case.min_violations)}" if case.min_violations else "")
-        actual = f"{case.outcome.verdict}, {_violations(case.outcome.violations.count)}"
-        lines.append(f"{_MARKS[case.as_expected]} {case.name}: {actual} (expected {expected})")
+        expected = case.expect + (
+            f" with at least {_format_violation_count(case.min_violations)}" if case.min_violations else ""
+        )
+        actual = f"{case.outcome.verdict}, {_format_violation_count(case.outcome.violations.count)}"
+        lines.append(f"{_CHECK_MARKS[case.as_expected]} {case.name}: {actual} (expected {expected})")
         lines.append(f"    {case.reason}")
     return "\n".join(lines)
 
@@ -168,7 +170,7 @@ def format_incident_list(
         if row.family != family:
             family = row.family
             lines.append(family)
-        latest_verdicts = _format_latest(entry, latest_by_slug.get(row.slug, {}))
+        latest_verdicts = _format_latest_verdicts(entry, latest_by_slug.get(row.slug, {}))
         lines.append(f"  {format_incident_number(row.n)} {row.slug:<26} {row.mechanism:<12} {latest_verdicts}")
         lines.append(f"     {entry.title}")
         if entry.pack is not None and not entry.error:
@@ -180,20 +182,22 @@ def format_incident_list(
             for variant, latest in latest_by_slug.get(row.slug, {}).items()
             if latest.error
         ]
-    return _masked("\n".join(lines))
+    return _mask_control_characters("\n".join(lines))
 
 
-def _format_latest(entry: CatalogEntry, last: Mapping[str, LatestVerdict]) -> str:
+def _format_latest_verdicts(entry: CatalogEntry, latest_by_variant: Mapping[str, LatestVerdict]) -> str:
     if entry.spec is None:
         return "invalid spec" if entry.error else "not implemented"
-    return "  ".join(f"{variant_name(variant)} {_verdict_text(last.get(variant))}" for variant in _VARIANTS)
+    return "  ".join(
+        f"{variant_name(variant)} {_format_verdict(latest_by_variant.get(variant))}" for variant in _VARIANTS
+    )
 
 
-def _verdict_text(last: LatestVerdict | None) -> str:
+def _format_verdict(latest: LatestVerdict | None) -> str:
     """Format a verdict as "FAIL", or as "FAIL, then ERROR" if a newer run ended in an error."""
-    if last is None:
+    if latest is None:
         return "–"
-    return f"{last.verdict}, then ERROR" if last.error and last.verdict != "ERROR" else last.verdict
+    return f"{latest.verdict}, then ERROR" if latest.error and latest.verdict != "ERROR" else latest.verdict
 
 
 def format_report_row(row: ReportRow) -> str:
@@ -206,23 +210,23 @@ def format_report_row(row: ReportRow) -> str:
     return "\n".join([*lines, *_format_report(row.report)])
 
 
-def _report_lines(report: OriginalReport) -> tuple[str, ...]:
+def _format_report_fields(report: OriginalReport) -> tuple[str, ...]:
     parts = {"System": report.situation, "Goal": report.task, "Failure": report.action, "Impact": report.result}
     return tuple(f"{label}: {text}" for label, text in parts.items() if text)
 
 
 def _format_report(report: OriginalReport) -> list[str]:
-    lines = _titled("Original report", map(_paragraph, _report_lines(report)))
+    lines = _with_title("Original report", map(_format_paragraph, _format_report_fields(report)))
     for title, points in (
         ("Failure patterns", report.patterns),
         ("Recommended fix", report.fixes),
         ("Related incidents", report.real_world),
     ):
-        lines += _titled(title, (f"  - {point}" for point in points))
+        lines += _with_title(title, (f"  - {point}" for point in points))
     return lines
 
 
-def _titled(title: str, lines: Iterable[str]) -> list[str]:
+def _with_title(title: str, lines: Iterable[str]) -> list[str]:
     """Return the title and the lines, or nothing if there are no lines."""
     body = [line for line in lines if line.strip()]
     return [title, *body] if body else []
@@ -238,7 +242,7 @@ def format_spec(spec: IncidentSpec) -> str:
         heading = info.slug if info.title == info.slug else f"{info.slug}: {info.title}"
     lines = [heading, f"   {' · '.join(facts)}"]
     if info.summary:
-        lines += ["", _paragraph(info.summary)]
+        lines += ["", _format_paragraph(info.summary)]
     if report := _format_report(spec.report):
         lines += ["", *report]
     lines += ["", "Settings (name, values, broken → fixed)"]
@@ -246,12 +250,12 @@ def format_spec(spec: IncidentSpec) -> str:
         values = "|".join((*setting.values, *(f"({value})" for value in setting.unsupported)))
         lines.append(f"  {setting.name:<20} {values:<28} {setting.broken} → {setting.fixed}")
         if text := setting.help + (" (live: can be changed during a run)" if setting.is_live else ""):
-            lines.append(_paragraph(text, 6))
+            lines.append(_format_paragraph(text, 6))
     for conflict in spec.conflicts:
         together = " with ".join(f"{name}={value}" for name, value in conflict.settings.items())
-        lines.append(_paragraph(f"Cannot combine {together}: {conflict.reason}"))
+        lines.append(_format_paragraph(f"Cannot combine {together}: {conflict.reason}"))
     lines += ["", "Faults"]
-    lines += map(_paragraph, _describe_faults(spec.faults))
+    lines += map(_format_paragraph, _describe_faults(spec.faults))
     if spec.observables:
         lines += [
             "",
@@ -260,15 +264,15 @@ def format_spec(spec: IncidentSpec) -> str:
         ]
     if spec.errata:
         lines += ["", "Corrections to the original report"]
-        lines += [_paragraph(f"- {text}") for text in spec.errata]
+        lines += [_format_paragraph(f"- {text}") for text in spec.errata]
     lines.append("")
     for title, text in (
         ("Key evidence", spec.drill.key_evidence),
         ("Lesson", spec.drill.lesson),
         ("References", spec.drill.reference),
     ):
-        lines += _titled(title, [_paragraph(text)])
-    return _masked("\n".join(lines).rstrip())
+        lines += _with_title(title, [_format_paragraph(text)])
+    return _mask_control_characters("\n".join(lines).rstrip())
 
 
 class Section(NamedTuple):
@@ -313,17 +317,17 @@ def spec_sections(spec: IncidentSpec) -> Sections:
 
 def _report_sections(report: OriginalReport) -> Sections:
     return (
-        Section("report", "ORIGINAL REPORT", _report_lines(report)),
+        Section("report", "ORIGINAL REPORT", _format_report_fields(report)),
         Section("patterns", "FAILURE PATTERNS", report.patterns),
         Section("canonical", "RECOMMENDED FIX", report.fixes),
     )
 
 
 def _describe_faults(faults: Iterable[Fault]) -> tuple[str, ...]:
-    """Describe each fault in one line. The faults expanded from one `in_turn` entry share a line."""
+    """Describe each fault in one line. A fault that affects one process after another (`in_turn`) gets one line."""
     all_series: list[list[Fault]] = []
     for fault in faults:
-        if all_series and _next_in_turn(all_series[-1][-1], fault):
+        if all_series and _continues_series(all_series[-1][-1], fault):
             all_series[-1].append(fault)
         else:
             all_series.append([fault])
@@ -332,28 +336,30 @@ def _describe_faults(faults: Iterable[Fault]) -> tuple[str, ...]:
     )
 
 
-def _next_in_turn(last: Fault, fault: Fault) -> bool:
-    """Return whether `fault` repeats `last` on another process at the next trigger event."""
-    return fault.target != last.target and replace(fault, target=last.target, nth=fault.nth - 1) == last
+def _continues_series(previous: Fault, fault: Fault) -> bool:
+    """Return whether `fault` repeats `previous` on another process, at the next occurrence of the same trigger."""
+    return fault.target != previous.target and replace(fault, target=previous.target, nth=fault.nth - 1) == previous
 
 
-def _describe_fault(fault: Fault, last: Fault) -> str:
+def _describe_fault(fault: Fault, series_end: Fault) -> str:
     """Describe a fault: `pause w1 for 2500 ms, at hit 10 of failpoint:pay.before_charge@w1: REASON`.
 
-    `last` is the final fault of an `in_turn` series, or `fault` itself.
+    `series_end` is the final fault of an `in_turn` series, or `fault` itself.
     """
-    text = f"{fault_name(fault.do)} {fault.target}" + (f" to {last.target} in turn" if last is not fault else "")
+    text = f"{fault_name(fault.do)} {fault.target}" + (
+        f" to {series_end.target} in turn" if series_end is not fault else ""
+    )
     text += f" (+{_format_duration(fault.delay_ms)})" if fault.delay_ms else ""
     text += f" ({fault.percent:g}%)" if fault.percent else ""
     text += "".join(f" where {field} is {', '.join(values)}" for field, values in fault.where.items())
     text += f" for {_format_duration(fault.ms)}" if fault.ms else ""
-    text += f", {_describe_trigger(fault, last)}"
+    text += f", {_describe_trigger(fault, series_end)}"
     return f"{text}{f', only with {fault.when}' if fault.when else ''}{f': {fault.reason}' if fault.reason else ''}"
 
 
-def _describe_trigger(fault: Fault, last: Fault) -> str:
+def _describe_trigger(fault: Fault, series_end: Fault) -> str:
     if fault.at_ms is None:
-        hits = f"hit {fault.nth}" if last is fault else f"hits {fault.nth} to {last.nth}"
+        hits = f"hit {fault.nth}" if series_end is fault else f"hits {fault.nth} to {series_end.nth}"
         return f"{f'{_format_duration(fault.after_ms)} after' if fault.after_ms else 'at'} {hits} of {fault.on}"
     return f"{_format_duration(fault.at_ms)} into the run" if fault.at_ms else "before the run starts"
 
@@ -388,12 +394,12 @@ def incident_list_to_json(
             "built": entry.spec is not None,
             "wrong": entry.error or None,
             "last": {
-                variant: latest.verdict if (latest := _last_of_variant(latest_by_slug, entry, variant)) else None
+                variant: latest.verdict if (latest := _find_latest_verdict(latest_by_slug, entry, variant)) else None
                 for variant in _VARIANTS
             },
             "error": {
                 variant: (latest.error or None)
-                if (latest := _last_of_variant(latest_by_slug, entry, variant))
+                if (latest := _find_latest_verdict(latest_by_slug, entry, variant))
                 else None
                 for variant in _VARIANTS
             },
@@ -402,7 +408,7 @@ def incident_list_to_json(
     ]
 
 
-def _last_of_variant(
+def _find_latest_verdict(
     latest_by_slug: Mapping[str, Mapping[str, LatestVerdict]], entry: CatalogEntry, variant: str
 ) -> LatestVerdict | None:
     return latest_by_slug.get(entry.row.slug, {}).get(variant)
@@ -414,15 +420,15 @@ def report_row_to_json(row: ReportRow) -> dict[str, Any]:
     return document | {"built": False}
 
 
-def _masked(text: str) -> str:
+def _mask_control_characters(text: str) -> str:
     """Replace the control characters that a pack's spec or records may contain."""
     return "\n".join(map(mask_controls, text.split("\n")))
 
 
-def _settings(settings: Mapping[str, str]) -> str:
+def _format_settings(settings: Mapping[str, str]) -> str:
     return " ".join(f"{name}={value}" for name, value in settings.items())
 
 
-def _paragraph(text: str, indent: int = 2) -> str:
+def _format_paragraph(text: str, indent: int = 2) -> str:
     """Indent a paragraph and put it on one line; the caller wraps it to the terminal's width."""
     return f"{' ' * indent}{' '.join(text.split())}"

@@ -1,6 +1,7 @@
 """Computes, stores and verifies the verdict of an incident run, and finds earlier runs by their verdicts.
 
-VACUOUS means that the run is inconclusive. The first matching case applies:
+The incident's oracle checks the run's records for violations. The verdict VACUOUS means that the run is inconclusive.
+The first matching case applies:
 - ERROR: the run failed or its records are damaged.
 - VACUOUS: the run did not exercise the failure.
 - FAIL: there are more violations than the spec allows.
@@ -29,7 +30,7 @@ from scenarios.catalog import Incident, UnknownIncident, load_incident
 from scenarios.packs.code import OracleFailed
 from scenarios.record_writer import write_atomically
 from scenarios.records import OracleResult, Records, RecordsDamaged
-from scenarios.records.coverage_labels import by_key
+from scenarios.records.coverage_labels import labels_to_keys
 from scenarios.records.outcome import EVIDENCE_MAX, AlertFired, Outcome, Status, UnexpectedExit, Violations
 from scenarios.records.retention import in_use
 from scenarios.records.version import check_version
@@ -69,8 +70,8 @@ def compute_verdict(
         error_message = error_message or str(damage)
     except (KeyError, TypeError, ValueError, AttributeError) as error:  # a field is missing or has an unexpected type
         error_message = error_message or f"the oracle cannot read the records: {type(error).__name__}: {error}"
-    coverage = by_key(params.slug, {**oracle_result.coverage, **oracle_result.fixed, **oracle_result.finished})
-    status = _status(oracle_result, incident.spec.verdict.max_violations, error_message)
+    coverage = labels_to_keys(params.slug, {**oracle_result.coverage, **oracle_result.fixed, **oracle_result.finished})
+    status = _choose_verdict(oracle_result, incident.spec.verdict.max_violations, error_message)
     return Outcome(
         slug=params.slug,
         variant=params.variant,
@@ -78,7 +79,7 @@ def compute_verdict(
         seed=params.seed,
         scale=params.scale,
         verdict=status,
-        violations=_violations(oracle_result),
+        violations=_summarize_violations(oracle_result),
         coverage=coverage,
         metrics=oracle_result.metrics,
         duration_s=duration_s,
@@ -90,18 +91,18 @@ def compute_verdict(
     )
 
 
-def _status(oracle_result: OracleResult, allowed: int, error: str) -> Status:
-    """Choose the verdict by the rules in the module docstring. `allowed` is the most violations that still pass."""
+def _choose_verdict(oracle_result: OracleResult, max_violations: int, error: str) -> Status:
+    """Choose the verdict by the rules in the module docstring."""
     if error:
         return "ERROR"
     if not oracle_result.coverage or not all(oracle_result.coverage.values()):
         return "VACUOUS"
-    if len(oracle_result.violations) > allowed:
+    if len(oracle_result.violations) > max_violations:
         return "FAIL"
     return "PASS" if all(oracle_result.fixed.values()) and all(oracle_result.finished.values()) else "VACUOUS"
 
 
-def _violations(oracle_result: OracleResult) -> Violations:
+def _summarize_violations(oracle_result: OracleResult) -> Violations:
     by_rule = dict(Counter(evidence.rule for evidence in oracle_result.violations))
     return Violations(len(oracle_result.violations), by_rule, oracle_result.violations[:EVIDENCE_MAX])
 
@@ -110,11 +111,11 @@ def write_verdict(run_dir: Path, outcome: Outcome) -> None:
     """Write `verdict.json` atomically, with the hashes of the run's record files."""
     write_atomically(
         run_dir / VERDICT_FILE,
-        msgspec.json.format(msgspec.json.encode(VerdictFile(outcome, digests(run_dir))), indent=1) + b"\n",
+        msgspec.json.format(msgspec.json.encode(VerdictFile(outcome, hash_record_files(run_dir))), indent=1) + b"\n",
     )
 
 
-def digests(run_dir: Path) -> dict[str, str]:
+def hash_record_files(run_dir: Path) -> dict[str, str]:
     """Return the SHA-256 of each record file, by relative path."""
     files = sorted(path for path in run_dir.rglob("*.json*") if path.is_file() and not path.name.endswith(VERDICT_FILE))
     return {
@@ -143,10 +144,10 @@ def verify(run_dir: Path, slug: str = "") -> Outcome:
     Raise `UsageError` if the incident is unavailable, or if `slug` is given and the run is of another incident.
     """
     with in_use(run_dir):
-        return _verify_unlocked(run_dir, slug)
+        return _verify_run_dir(run_dir, slug)
 
 
-def _verify_unlocked(run_dir: Path, slug: str) -> Outcome:
+def _verify_run_dir(run_dir: Path, slug: str) -> Outcome:
     damaged = ""
     try:
         check_version(run_dir)
@@ -158,7 +159,7 @@ def _verify_unlocked(run_dir: Path, slug: str) -> Outcome:
     original = verdict_file.outcome
     if slug and slug != original.slug:
         raise UsageError(f"{run_dir} is a run of {original.slug!r}, but --incident names {slug!r}")
-    if changed := damaged or _first_changed_file(verdict_file.files, digests(run_dir)):
+    if changed := damaged or _first_file_change(verdict_file.files, hash_record_files(run_dir)):
         return Outcome(
             slug=original.slug,
             variant=original.variant,
@@ -171,7 +172,7 @@ def _verify_unlocked(run_dir: Path, slug: str) -> Outcome:
             metrics={},
             duration_s=original.duration_s,
             run_dir=str(run_dir),
-            error=damaged or _first_broken_record(run_dir) or changed,
+            error=damaged or _first_record_error(run_dir) or changed,
             manual_action_log=original.manual_action_log,
             unexpected_exits=original.unexpected_exits,
         )
@@ -195,7 +196,7 @@ def _verify_unlocked(run_dir: Path, slug: str) -> Outcome:
     return recomputed
 
 
-def _first_broken_record(run_dir: Path) -> str:
+def _first_record_error(run_dir: Path) -> str:
     """Return the first error in the parameters or the ledgers, or "" if they are intact."""
     records = Records(run_dir)
     try:
@@ -207,20 +208,21 @@ def _first_broken_record(run_dir: Path) -> str:
     return ""
 
 
-def _first_changed_file(stored: dict[str, str], current: dict[str, str]) -> str:
-    for file in sorted({*stored, *current}):
-        if file not in current:
+def _first_file_change(stored_hashes: dict[str, str], current_hashes: dict[str, str]) -> str:
+    """Describe the first file that is missing, added or modified. Return "" if all hashes match."""
+    for file in sorted({*stored_hashes, *current_hashes}):
+        if file not in current_hashes:
             return f"{file}: file is missing"
-        if file not in stored:
+        if file not in stored_hashes:
             return f"{file}: file was added after the verdict was computed"
-        if stored[file] != current[file]:
+        if stored_hashes[file] != current_hashes[file]:
             return f"{file}: file was modified after the verdict was computed"
     return ""
 
 
-def raw_line(run_dir: Path, where: str) -> str:
+def raw_line(run_dir: Path, location: str) -> str:
     """Return the raw record at a location such as `ledger/payd.jsonl:12`, or the reason why it is unavailable."""
-    file, _, number = where.partition(":")
+    file, _, number = location.partition(":")
     try:
         # The file name comes from verdict.json and is untrusted.
         if "\0" in file or not (run_dir / file).resolve().is_relative_to(run_dir.resolve()):
@@ -249,13 +251,13 @@ class LatestVerdict(msgspec.Struct, frozen=True):
 
 def last_runs(runs_dir: Path, slug: str) -> dict[str, LatestVerdict]:
     """Return the latest verdict of each variant, among the runs that override no settings."""
-    found = {variant: _latest_verdict(runs_dir, slug, variant) for variant in ("broken", "canonical")}
+    found = {variant: _find_latest_verdict(runs_dir, slug, variant) for variant in ("broken", "canonical")}
     return {variant: last for variant, last in found.items() if last is not None}
 
 
 def estimate_duration_s(runs_dir: Path, slug: str, variant: str, scale: float) -> float:
     """Estimate the duration of a variant's workload from its last run. Return 0 if there is none."""
-    last = _latest_verdict(runs_dir, slug, variant)
+    last = _find_latest_verdict(runs_dir, slug, variant)
     if last is None or last.verdict == "ERROR":
         return 0.0
     try:
@@ -309,19 +311,19 @@ def _read_outcome(run_dir: Path) -> Outcome | None:
         return None
 
 
-def _latest_verdict(runs_dir: Path, slug: str, variant: str) -> LatestVerdict | None:
+def _find_latest_verdict(runs_dir: Path, slug: str, variant: str) -> LatestVerdict | None:
     newest: LatestVerdict | None = None
     for run_dir in sorted(runs_dir.glob(f"*-{slug}-{variant}"), reverse=True):
         if not (run_dir / VERDICT_FILE).is_file():
             continue
-        verdict, error_message = _verdict_and_reason(run_dir)
+        verdict, error_message = _read_verdict_and_error(run_dir)
         if verdict != "ERROR":
             return LatestVerdict(verdict, run_dir, newest.error if newest is not None else "")
         newest = newest or LatestVerdict(verdict, run_dir, error_message)
     return newest
 
 
-def _verdict_and_reason(run_dir: Path) -> tuple[str, str]:
+def _read_verdict_and_error(run_dir: Path) -> tuple[str, str]:
     """Return a run's verdict and its error reason. An unreadable verdict counts as ERROR."""
     try:
         outcome = read_verdict(run_dir).outcome

@@ -22,43 +22,43 @@ CAPTION_MIN_S = 3.0  # minimum display time of a caption
 _NUMBER = re.compile(r"\d+")
 
 
-def headline_number(run: RunView, number: HeadlineNumber) -> int | None:
+def headline_number(run: RunView, definition: HeadlineNumber) -> int | None:
     """Return the headline number, or None if the run was recorded with a spec that lacks its counter or column."""
-    found = _counter_total(run, number) if number.counter else _column_total(run, number)
-    scale = run.description.scale if run.description is not None and number.seconds else 1.0
+    found = _counter_total(run, definition) if definition.counter else _column_total(run, definition)
+    scale = run.description.scale if run.description is not None and definition.seconds else 1.0
     return None if found is None else int(found / scale)
 
 
-def _counter_total(run: RunView, number: HeadlineNumber) -> int | None:
+def _counter_total(run: RunView, definition: HeadlineNumber) -> int | None:
     titles = [counter.title for counter in run.view.counter]
-    if number.counter not in titles:
+    if definition.counter not in titles:
         return None
-    found = _NUMBER.match(format_cell(run.counters[titles.index(number.counter)].compared))
+    found = _NUMBER.match(format_cell(run.counters[titles.index(definition.counter)].compared))
     return int(found[0]) if found is not None else 0  # a stage whose value is not a number
 
 
-def _column_total(run: RunView, number: HeadlineNumber) -> int | None:
+def _column_total(run: RunView, definition: HeadlineNumber) -> int | None:
     titles = [column.title for column in run.view.column]
-    if number.column not in titles:
+    if definition.column not in titles:
         return None
-    index = titles.index(number.column)
-    if number.show == "bad":
+    index = titles.index(definition.column)
+    if definition.show == "bad":
         return sum(rank_of_cell(run, name, index) < 0 for name in run.rows)
     values = [cells[index].value for cells in run.rows.values() if index in cells]
-    return len({format_value(value) for value in values}) if number.show == "distinct" else sum(map(int, values))
+    return len({format_value(value) for value in values}) if definition.show == "distinct" else sum(map(int, values))
 
 
-def current_caption(run: RunView, demo: DemoSpec, rule: str) -> str:
+def current_caption(run: RunView, demo: DemoSpec, violation_rule: str) -> str:
     """Return the current caption, or "" before the first.
 
-    In its text, `{number}` becomes the headline number, and `{bad}` the violation count of the oracle rule `rule`.
+    In its text, `{number}` becomes the headline number, and `{bad}` the violation count of `violation_rule`.
     """
     caption = _select_caption(run, demo)
     if caption is None:
         return ""
-    bad = run.outcome.violations.by_rule.get(rule, 0) if run.outcome is not None else 0
+    bad = run.outcome.violations.by_rule.get(violation_rule, 0) if run.outcome is not None else 0
     number = headline_number(run, demo.counter) or 0
-    return caption.text.format(number=_number_with_spaces(number), bad=_number_with_spaces(bad))
+    return caption.text.format(number=_format_with_digit_groups(number), bad=_format_with_digit_groups(bad))
 
 
 def _select_caption(run: RunView, demo: DemoSpec) -> Caption | None:
@@ -91,18 +91,18 @@ def due_captions(run: RunView, demo: DemoSpec) -> tuple[Caption, ...]:
     return tuple(caption for caption in demo.captions if _trigger_time_ns(run, caption.trigger, number) is not None)
 
 
-def _number_with_spaces(number: int) -> str:
+def _format_with_digit_groups(number: int) -> str:
     """Format a number as the incident specs do: 12 345."""
     return f"{number:,}".replace(",", " ")
 
 
-def _trigger_time_ns(run: RunView, trigger: str, number: int) -> int | None:
+def _trigger_time_ns(run: RunView, trigger: str, headline_value: int) -> int | None:
     """Return when a trigger occurred: 0 if it has occurred at an unknown time, and None if it has not.
 
-    `number` is the current headline number, which some triggers compare with a threshold.
+    `headline_value` is the current headline number, which some triggers compare with a threshold.
     """
     if test := counter_comparison(trigger):
-        return 0 if run.workload_start_ns and evaluate_test(test, number) else None
+        return 0 if run.workload_start_ns and evaluate_test(test, headline_value) else None
     kind, _, argument = trigger.partition(":")
     trigger_times: dict[str, Callable[[], Iterable[int]]] = {
         "begin": lambda: [run.workload_start_ns] if run.workload_start_ns else [],
@@ -111,11 +111,11 @@ def _trigger_time_ns(run: RunView, trigger: str, number: int) -> int | None:
         "after": lambda: [fault.ended_ns for fault in run.faults if fault.fault_type == argument and fault.ended_ns],
         "verdict": lambda: [run.now_ns] if run.outcome is not None and run.outcome.verdict == argument else [],
     }
-    return min(trigger_times[kind]() if kind in trigger_times else _times_of_records(run, trigger), default=None)
+    return min(trigger_times[kind]() if kind in trigger_times else _first_record_times_ns(run, trigger), default=None)
 
 
-def _times_of_records(run: RunView, trigger: str) -> Iterable[int]:
-    source = parse_source(trigger)
+def _first_record_times_ns(run: RunView, source_text: str) -> Iterable[int]:
+    source = parse_source(source_text)
     for key, at_ns in run.first_record_ns.items():
         file, _, kind = key.partition(":")
         if source.matches_file(file) and source.kind == kind:

@@ -61,13 +61,13 @@ def describe_run(
         live_settings={setting.name: setting.values for setting in spec.settings if setting.is_live},
         view=spec.view,
         window=spec.window,
-        rows=_rows(spec, workload),
+        rows=_initial_row_ids(spec, workload),
         failpoints=failpoints,
         uses_full_duration=spec.scenario.typical_durations_s[params.variant == "canonical"] >= spec.scenario.duration_s,
     )
 
 
-def _rows(spec: IncidentSpec, workload: Any) -> tuple[str, ...]:
+def _initial_row_ids(spec: IncidentSpec, workload: Any) -> tuple[str, ...]:
     id_field = spec.view.workload
     if not id_field or not isinstance(workload, list):
         return ()
@@ -77,10 +77,10 @@ def _rows(spec: IncidentSpec, workload: Any) -> tuple[str, ...]:
 def load_updates(spec: IncidentSpec, run_dir: Path) -> list[RunUpdate]:
     """Return all updates of a recorded run. Raise `RecordsDamaged` or `UsageError` for an invalid run directory."""
     with in_use(run_dir):
-        return _read_messages(spec, run_dir)
+        return _read_updates(spec, run_dir)
 
 
-def _read_messages(spec: IncidentSpec, run_dir: Path) -> list[RunUpdate]:
+def _read_updates(spec: IncidentSpec, run_dir: Path) -> list[RunUpdate]:
     records = Records(run_dir)
     params = records.params()
     updates: list[RunUpdate] = [

@@ -44,7 +44,12 @@ class Change(msgspec.Struct, frozen=True):
 
 
 class Row(msgspec.Struct, frozen=True):
-    """A group of similar rows. `changes` has one entry per shown column: the first row's values, or their ranges."""
+    """A group of similar table rows, such as several orders.
+
+    Attributes:
+        names: The IDs of the rows.
+        changes: One entry per shown column, with the first row's values or the range of all rows' values.
+    """
 
     names: tuple[str, ...]
     changes: tuple[Change, ...]
@@ -97,7 +102,7 @@ def compare_runs(broken: RunView, fixed: RunView, minimal_fix: Sequence[str] = (
     similar: dict[tuple[tuple[object, ...], ...], Row] = {}
     for name in names:
         if any(name in found for found in better.values()):
-            changes = tuple(_change(runs, name, i) for i in decisive)
+            changes = tuple(_compare_cell(runs, name, i) for i in decisive)
             key = tuple(map(_similarity_key, changes))
             row = similar.setdefault(key, Row((), changes))
             similar[key] = msgspec.structs.replace(row, names=(*row.names, name))
@@ -114,17 +119,20 @@ def compare_runs(broken: RunView, fixed: RunView, minimal_fix: Sequence[str] = (
         tuple(columns[i].title for i in decisive),
         tuple(rows),
         len(names),
-        _totals(runs),
+        _compare_totals(runs),
         settings,
-        _rules(runs),
+        _compare_rule_counts(runs),
         _sufficient_settings(settings, fixed, minimal_fix),
-        _texts(runs),
+        _compare_final_texts(runs),
         {rule.replace("_", " "): label for rule, label in broken.view.rules.items()},
     )
 
 
 def _sufficient_settings(settings: Mapping[str, object], fixed: RunView, minimal_fix: Sequence[str]) -> tuple[str, ...]:
-    """Return the settings that made the fixed run pass: the minimal fix if it was applied, or the only difference."""
+    """Return the settings that explain why the fixed run passed.
+
+    These are the minimal fix if the run applied it, or else the only setting in which the runs differ.
+    """
     if fixed.outcome is None or fixed.outcome.verdict != "PASS":
         return ()
     parts = [assignment.partition("=") for assignment in minimal_fix]
@@ -133,39 +141,40 @@ def _sufficient_settings(settings: Mapping[str, object], fixed: RunView, minimal
     return tuple(settings) if len(settings) == 1 else ()
 
 
-def _with_reference_columns(columns: Sequence[Column], decisive: Sequence[int]) -> list[int]:
+def _with_reference_columns(columns: Sequence[Column], decisive_indexes: Sequence[int]) -> list[int]:
     """Insert each column's `same_as` column before it."""
     titles = [column.title for column in columns]
     shown = []
-    for i in decisive:
+    for i in decisive_indexes:
         if columns[i].same_as:
             shown.append(titles.index(columns[i].same_as))
         shown.append(i)
     return list(dict.fromkeys(shown))
 
 
-def _improved_rows(runs: tuple[RunView, RunView], names: list[str], column_index: int) -> list[str]:
+def _improved_rows(runs: tuple[RunView, RunView], row_names: list[str], column_index: int) -> list[str]:
     """Return the rows that rank higher in column `column_index` of the fixed run, or [] if any row ranks lower."""
     ranks = {
-        name: (rank_of_cell(runs[0], name, column_index), rank_of_cell(runs[1], name, column_index)) for name in names
+        name: (rank_of_cell(runs[0], name, column_index), rank_of_cell(runs[1], name, column_index))
+        for name in row_names
     }
     if any(after < before for before, after in ranks.values()):
         return []
     return [name for name, (before, after) in ranks.items() if after > before]
 
 
-def _change(runs: tuple[RunView, RunView], name: str, column_index: int) -> Change:
+def _compare_cell(runs: tuple[RunView, RunView], row_name: str, column_index: int) -> Change:
     broken, fixed = (
         Value(
-            format_cell(cell.value) if (cell := run.rows.get(name, {}).get(column_index)) is not None else "",
-            rank_of_cell(run, name, column_index),
+            format_cell(cell.value) if (cell := run.rows.get(row_name, {}).get(column_index)) is not None else "",
+            rank_of_cell(run, row_name, column_index),
         )
         for run in runs
     )
-    return _neutral_if_passed(runs, broken, fixed)
+    return _neutralize_fixed_value(runs, broken, fixed)
 
 
-def _neutral_if_passed(runs: tuple[RunView, RunView], broken: Value, fixed: Value) -> Change:
+def _neutralize_fixed_value(runs: tuple[RunView, RunView], broken: Value, fixed: Value) -> Change:
     """Make a value neutral if it is bad only in a fixed run that passed. A value that is bad in both runs is kept."""
     passed = runs[1].outcome is not None and runs[1].outcome.verdict == "PASS"
     harmless = passed and fixed.rank < 0 <= broken.rank
@@ -178,7 +187,7 @@ def _similarity_key(change: Change) -> tuple[object, ...]:
     Any other text, including 0, negative numbers and decimals, is compared by rank alone.
     """
     values = change.broken, change.fixed
-    return tuple((side.rank, side.text if side.text == "" or _number(side.text) else "word") for side in values)
+    return tuple((side.rank, side.text if side.text == "" or _parse_count(side.text) else "word") for side in values)
 
 
 def _merge_into_ranges(rows: Sequence[Row]) -> list[Row]:
@@ -191,7 +200,10 @@ def _merge_into_ranges(rows: Sequence[Row]) -> list[Row]:
         Row(
             tuple(name for row in group for name in row.names),
             tuple(
-                Change(_range([change.broken for change in changes]), _range([change.fixed for change in changes]))
+                Change(
+                    _format_range([change.broken for change in changes]),
+                    _format_range([change.fixed for change in changes]),
+                )
                 for changes in zip(*(row.changes for row in group), strict=True)
             ),
         )
@@ -199,7 +211,7 @@ def _merge_into_ranges(rows: Sequence[Row]) -> list[Row]:
     ]
 
 
-def _range(values: Sequence[Value]) -> Value:
+def _format_range(values: Sequence[Value]) -> Value:
     """Merge numbers into a range such as "4 to 12". For equal values, return the first."""
     numbers = [int(value.text) for value in values if value.text.isdecimal()]
     if len({*numbers}) < 2:
@@ -209,14 +221,14 @@ def _range(values: Sequence[Value]) -> Value:
 
 def _severity_key(changes: tuple[Change, ...]) -> tuple[int, ...]:
     """Sort the broken run's worst values first, column by column. A higher number counts as worse."""
-    return tuple(part for change in changes for part in (change.broken.rank, -_number(change.broken.text)))
+    return tuple(part for change in changes for part in (change.broken.rank, -_parse_count(change.broken.text)))
 
 
-def _number(text: str) -> int:
+def _parse_count(text: str) -> int:
     return int(text) if text.isdecimal() and len(text) < 10 else 0
 
 
-def _totals(runs: tuple[RunView, RunView]) -> dict[str, Change]:
+def _compare_totals(runs: tuple[RunView, RunView]) -> dict[str, Change]:
     """Return the violation counts and the counters that differ between the runs."""
     outcomes = [run.outcome for run in runs if run.outcome is not None]
     assert len(outcomes) == len(runs), "both runs have a verdict"
@@ -226,7 +238,7 @@ def _totals(runs: tuple[RunView, RunView]) -> dict[str, Change]:
         )
     }
     counters = {
-        column.title: _neutral_if_passed(
+        column.title: _neutralize_fixed_value(
             runs,
             *(Value(format_cell(cell.value), rank_of(column, cell.compared)) for cell in (broken_cell, fixed_cell)),
         )
@@ -234,19 +246,22 @@ def _totals(runs: tuple[RunView, RunView]) -> dict[str, Change]:
             runs[0].view.counter, runs[0].counters, runs[1].counters, strict=False
         )
         if broken_cell.value != fixed_cell.value
-        and not (column.stage and _is_incidental(column, broken_cell, fixed_cell))
+        and not (column.stage and _should_omit_counter(column, broken_cell, fixed_cell))
     }
     return totals | dict(sorted(counters.items(), key=lambda counter: counter[1].broken.rank == counter[1].fixed.rank))
 
 
-def _is_incidental(column: Column, broken: Cell, fixed: Cell) -> bool:
-    """Return whether to omit a counter that shows a state (`stage`): one run has none, or the fixed run's is worse."""
+def _should_omit_counter(column: Column, broken: Cell, fixed: Cell) -> bool:
+    """Return whether to omit a counter from the comparison.
+
+    Only a counter that shows a state (`Column.stage`) is omitted: if one run has no state, or the fixed run's is worse.
+    """
     if not (format_cell(broken.value) and format_cell(fixed.value)):
         return True
     return rank_of(column, fixed.compared) < rank_of(column, broken.compared)
 
 
-def _texts(runs: tuple[RunView, RunView]) -> FinalTexts | None:
+def _compare_final_texts(runs: tuple[RunView, RunView]) -> FinalTexts | None:
     """Return the editors' final texts, or None if the view shows no texts or they are all equal."""
     if not runs[0].view.texts or runs[0].view != runs[1].view:
         return None
@@ -266,11 +281,11 @@ def _text_by_row(run: RunView, column_index: int) -> dict[str, str]:
     return {name: format_value(cells[column_index].value) for name, cells in run.rows.items() if column_index in cells}
 
 
-def _rules(runs: tuple[RunView, RunView]) -> dict[str, Change]:
+def _compare_rule_counts(runs: tuple[RunView, RunView]) -> dict[str, Change]:
     """Return each rule's violation count in both runs, most frequent in the broken run first."""
     broken, fixed = ({} if run.outcome is None else run.outcome.violations.by_rule for run in runs)
     return {
-        rule.replace("_", " "): _neutral_if_passed(
+        rule.replace("_", " "): _neutralize_fixed_value(
             runs, *(Value(str(count), -(count > 0)) for count in (broken.get(rule, 0), fixed.get(rule, 0)))
         )
         for rule in sorted({**broken, **fixed}, key=lambda rule: -broken.get(rule, 0))
@@ -278,7 +293,10 @@ def _rules(runs: tuple[RunView, RunView]) -> dict[str, Change]:
 
 
 def bad_in_both_runs(broken: RunView, fixed: RunView) -> frozenset[tuple[str, int]]:
-    """Return the cells (row, column) and counters ("", index) that are bad in both runs, so caused by the fault."""
+    """Return the values that are bad in both runs, and are therefore caused by the fault.
+
+    A table cell is returned as (row name, column index), and a counter as ("", counter index).
+    """
     if broken.view != fixed.view:
         return frozenset()
     cells = {(name, i) for name in broken.rows for i in broken.rows[name]}
@@ -324,10 +342,10 @@ def format_cell(value: object) -> str:
     """Format a value for a table, truncated to `VALUE_CHARS_MAX`."""
     if value is None:
         return ""
-    text = _rounded(value) if isinstance(value, float) else format_value(value)
+    text = _format_rounded(value) if isinstance(value, float) else format_value(value)
     return text if len(text) <= VALUE_CHARS_MAX else text[: VALUE_CHARS_MAX - 1] + "…"
 
 
-def _rounded(value: float) -> str:
+def _format_rounded(value: float) -> str:
     """Format with three significant digits, or as an integer from 1000 up."""
     return f"{value:.0f}" if abs(value) >= 1_000 else f"{value:.3g}"

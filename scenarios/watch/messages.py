@@ -18,11 +18,11 @@ from cluster.net.framing import Codec
 from scenarios.records.outcome import Outcome
 from scenarios.spec.view import View, Window
 
-LINES_MAX = 500  # per message
-# Lines that a client may send besides operator commands: start a waiting workload, freeze the run, and resume it.
-GO = "go"
-FREEZE = "stand"
-RESUME = "go on"
+LINES_MAX = 500  # record lines per message
+# Commands that a client may send besides the operator's fault commands. Their texts are part of the released protocol.
+GO = "go"  # start a workload that is waiting
+FREEZE = "stand"  # stop all processes and the run's clock
+RESUME = "go on"  # end the freeze
 # Answers to the prompt of a manual run: inject the planned fault, or none. Run directories store these values.
 AS_PLANNED = "as it happened"
 NO_FAULT = "nothing"
@@ -32,6 +32,8 @@ class ProcessDescription(msgspec.Struct, frozen=True, array_like=True):
     """A process of the run.
 
     Attributes:
+        app: The module that it runs.
+        client: Whether it performs the workload. The run ends when all clients have finished.
         starts_on_event: Whether it starts only on a trace event.
         editor: Whether an operator can type into it.
     """

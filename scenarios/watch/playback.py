@@ -14,7 +14,7 @@ from scenarios.watch.reducer import apply_updates, record_time_ns
 from scenarios.watch.run_view import RunView
 
 
-class _Line(NamedTuple):
+class _TimedLine(NamedTuple):
     at_ns: int
     file: str
     number: int
@@ -37,7 +37,8 @@ class Playback:
         self._first = [update for update in updates if not isinstance(update, RecordLines | Clock | RunFinished)]
         self._last = [update for update in updates if isinstance(update, RunFinished)]
         self._lines = sorted(
-            _lines(update for update in updates if isinstance(update, RecordLines)), key=lambda line: line.at_ns
+            _timestamp_lines(update for update in updates if isinstance(update, RecordLines)),
+            key=lambda line: line.at_ns,
         )
         self._end_ns = max((line.at_ns for line in self._lines), default=0)
         self._position = 0
@@ -50,7 +51,7 @@ class Playback:
             self._position += 1
         batch = [
             RecordLines(file, lines[0].number, tuple(line.line for line in lines))
-            for file, lines in _by_file(self._lines[begin : self._position])
+            for file, lines in _group_by_file(self._lines[begin : self._position])
         ]
         first = self._first
         self._first = []
@@ -58,15 +59,15 @@ class Playback:
         return (*first, *batch, Clock(min(at_ns, self._end_ns), 0), *(self._last if self.is_over else ()))
 
 
-def _lines(updates: Iterable[RecordLines]) -> Iterator[_Line]:
+def _timestamp_lines(updates: Iterable[RecordLines]) -> Iterator[_TimedLine]:
     """Yield the lines with timestamps that never decrease within a file, so that sorting keeps each file's order."""
     newest: dict[str, int] = {}
     for batch in updates:
         for number, line in enumerate(batch.lines, batch.first):
             newest[batch.file] = max(newest.get(batch.file, 0), record_time_ns(line))
-            yield _Line(newest[batch.file], batch.file, number, line)
+            yield _TimedLine(newest[batch.file], batch.file, number, line)
 
 
-def _by_file(lines: list[_Line]) -> Iterator[tuple[str, list[_Line]]]:
+def _group_by_file(lines: list[_TimedLine]) -> Iterator[tuple[str, list[_TimedLine]]]:
     for file, found in groupby(sorted(lines, key=lambda line: (line.file, line.number)), key=lambda line: line.file):
         yield file, [*found]

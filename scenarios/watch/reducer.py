@@ -40,9 +40,9 @@ from scenarios.spec.view import (
 from scenarios.watch import run_view
 from scenarios.watch.messages import Clock, CommandResponse, RecordLines, RunDescription, RunFinished, RunUpdate
 
-_STATES = {"started": "up", "continued": "up", "stopped": "paused", "exited": "gone"}
+_STATE_BY_SUPERVISOR_EVENT = {"started": "up", "continued": "up", "stopped": "paused", "exited": "gone"}
 _INSTANT_FAULTS = ("set", "type", "heal", "restart")  # the fault log has no "ended" line for these
-_ENVELOPE_FIELDS = frozenset({"mono_ns", "process", "event"})
+_ENVELOPE_FIELDS = frozenset({"mono_ns", "process", "event"})  # present in every trace record
 
 
 def apply_updates(run: run_view.RunView, updates: Iterable[RunUpdate]) -> run_view.RunView:
@@ -110,7 +110,10 @@ def _apply_each_line(
 
 
 def _apply_phase(run: run_view.RunView, line: dict[str, Any]) -> run_view.RunView:
-    """Apply a line of `phases.jsonl`. In a manual run, "stands" marks an operator prompt and "goes on" its answer."""
+    """Apply a line of `phases.jsonl`.
+
+    A manual run stores the phase "stands" when it freezes to prompt the operator, and "goes on" with the answer.
+    """
     phase = str(line.get("phase", ""))
     if phase == "stands":
         return replace(run, pending_faults=tuple(msgspec.convert(line["asks"], tuple[run_view.PendingFault, ...])))
@@ -125,7 +128,7 @@ def _apply_phase(run: run_view.RunView, line: dict[str, Any]) -> run_view.RunVie
 
 def _apply_process_event(run: run_view.RunView, line: dict[str, Any]) -> run_view.RunView:
     name = str(line.get("process", ""))
-    state = _STATES.get(str(line.get("event", "")))
+    state = _STATE_BY_SUPERVISOR_EVENT.get(str(line.get("event", "")))
     if state is None:
         return run
     before = run.processes.get(name, run_view.ObservedProcess(name))
@@ -149,14 +152,14 @@ def _apply_fault(run: run_view.RunView, line: dict[str, Any]) -> run_view.RunVie
     if line.get("phase") == "ended":
         return replace(
             run,
-            faults=_change_last_fault(
+            faults=_update_active_fault(
                 run.faults, (step, fault_type, target), lambda fault: replace(fault, ended_ns=at_ns)
             ),
         )
     if line.get("phase") == "hit":
         return replace(
             run,
-            faults=_change_last_fault(
+            faults=_update_active_fault(
                 run.faults, (step, fault_type, target), lambda fault: replace(fault, hits=fault.hits + 1)
             ),
         )
@@ -172,12 +175,12 @@ def _apply_fault(run: run_view.RunView, line: dict[str, Any]) -> run_view.RunVie
     return replace(run, faults=(*run.faults, seen)[-run_view.FAULTS_MAX :])
 
 
-def _change_last_fault(
+def _update_active_fault(
     faults: tuple[run_view.ObservedFault, ...],
     identity: tuple[int, str, str],
-    change: Callable[[run_view.ObservedFault], run_view.ObservedFault],
+    update: Callable[[run_view.ObservedFault], run_view.ObservedFault],
 ) -> tuple[run_view.ObservedFault, ...]:
-    """Apply `change` to the newest active fault that matches `identity`: (step index, fault type, target)."""
+    """Apply `update` to the newest active fault that matches `identity`: (step index, fault type, target)."""
     active = [
         i
         for i, fault in enumerate(faults)
@@ -186,7 +189,7 @@ def _change_last_fault(
     if not active:
         return faults
     index = active[-1]
-    return (*faults[:index], change(faults[index]), *faults[index + 1 :])
+    return (*faults[:index], update(faults[index]), *faults[index + 1 :])
 
 
 # ---- ledgers, histories, traces --------------------------------------------------------------------------------------
@@ -238,7 +241,7 @@ def _apply_records(run: run_view.RunView, batch: RecordLines) -> run_view.RunVie
                 rows[name][i] = _cell_after_record(part, kind, rows[name].get(i), line, at_ns)
                 is_on_timeline |= _is_timeline_event(part, f"{key}.{i}", name, line, previous_values)
         if is_on_timeline:
-            timeline_slots[key] = _with_slot(timeline_slots.get(key, ()), at_ns // run_view.TIMELINE_SLOT_NS)
+            timeline_slots[key] = _insert_slot(timeline_slots.get(key, ()), at_ns // run_view.TIMELINE_SLOT_NS)
     run = replace(
         run,
         rows=rows,
@@ -253,11 +256,11 @@ def _apply_records(run: run_view.RunView, batch: RecordLines) -> run_view.RunVie
         if open_requests or batch.file in run.open_requests
         else run.open_requests,
     )
-    run = _with_curves(run, batch) if view.curve else run
-    return _with_window(_with_trace_events(run, batch) if batch.file.startswith("trace/") else run, batch)
+    run = _update_curves(run, batch) if view.curve else run
+    return _record_window_times(_append_trace_events(run, batch) if batch.file.startswith("trace/") else run, batch)
 
 
-def _with_curves(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
+def _update_curves(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
     """Add the batch's matching records to each curve."""
     curves = list(run.curves)
     for i, curve in enumerate(run.view.curve):
@@ -269,26 +272,28 @@ def _with_curves(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
                 if kind_of(batch.file, line) == source.kind and meets_conditions(curve, line)
             ]
             curves[i] = (
-                _with_counts(curves[i], lines) if curve.show == "count" else _with_values(curves[i], lines, curve.show)
+                _append_count_points(curves[i], lines)
+                if curve.show == "count"
+                else _append_value_points(curves[i], lines, curve.show)
             )
     return replace(run, curves=tuple(curves))
 
 
-def _with_values(
-    before: tuple[run_view.Cell, ...], lines: list[dict[str, Any]], name: str
+def _append_value_points(
+    points: tuple[run_view.Cell, ...], lines: list[dict[str, Any]], field_name: str
 ) -> tuple[run_view.Cell, ...]:
-    """Add the numeric values of the field `name` to a curve's points, and keep the newest `CURVE_MAX` points."""
+    """Add the numeric values of the field `field_name` to a curve's points, and keep the newest `CURVE_MAX` points."""
     found = [
         run_view.Cell(value, record_time_ns(line))
         for line in lines
-        if isinstance(value := field(line, name), int | float)
+        if isinstance(value := field(line, field_name), int | float)
     ]
-    return tuple(sorted((*before, *found), key=lambda cell: cell.at_ns)[-run_view.CURVE_MAX :])
+    return tuple(sorted((*points, *found), key=lambda cell: cell.at_ns)[-run_view.CURVE_MAX :])
 
 
-def _with_counts(before: tuple[run_view.Cell, ...], lines: list[dict[str, Any]]) -> tuple[run_view.Cell, ...]:
+def _append_count_points(points: tuple[run_view.Cell, ...], lines: list[dict[str, Any]]) -> tuple[run_view.Cell, ...]:
     """Add the records to a curve's counts per timeline slot. Beyond `CURVE_MAX` points, merge the oldest into one."""
-    counts = Counter({cell.at_ns: cell.value for cell in before})
+    counts = Counter({cell.at_ns: cell.value for cell in points})
     counts.update(record_time_ns(line) // run_view.TIMELINE_SLOT_NS * run_view.TIMELINE_SLOT_NS for line in lines)
     slots = sorted(counts)
     early = slots[: -run_view.CURVE_MAX]
@@ -319,7 +324,7 @@ def record_time_ns(line: dict[str, Any]) -> int:
     return at_ns if isinstance(at_ns, int) else 0
 
 
-def _with_slot(slots: tuple[int, ...], slot: int) -> tuple[int, ...]:
+def _insert_slot(slots: tuple[int, ...], slot: int) -> tuple[int, ...]:
     """Insert a timeline slot into a sorted tuple, unless it is already there."""
     if slots and slots[-1] == slot:
         return slots
@@ -330,26 +335,28 @@ def _with_slot(slots: tuple[int, ...], slot: int) -> tuple[int, ...]:
 
 
 def _cell_after_record(
-    part: Column | ColumnStage, kind: str, before: run_view.Cell | None, line: dict[str, Any], at_ns: int
+    part: Column | ColumnStage, kind: str, previous: run_view.Cell | None, line: dict[str, Any], at_ns: int
 ) -> run_view.Cell:
-    """Return the cell after applying one record. `before` is None for a new cell."""
+    """Return the cell after applying one record. `previous` is None for a new cell."""
     if isinstance(part, ColumnStage):
-        if before is not None and at_ns < before.at_ns:
-            return before
+        if previous is not None and at_ns < previous.at_ns:
+            return previous
         return run_view.Cell(stage_text(part, line), at_ns, code=stage_value(part, line))
     if retracts_value(part, kind):
-        return _cleared_cell(part, before, line, at_ns)
-    return _aggregate_cell(part, before, line, at_ns)
+        return _clear_if_retracted(part, previous, line, at_ns)
+    return _aggregate_cell(part, previous, line, at_ns)
 
 
 def _is_timeline_event(
     part: Column | ColumnStage, key: str, row: str, line: dict[str, Any], previous_values: dict[str, tuple[str, str]]
 ) -> bool:
-    """Return whether the timeline marks this record.
+    """Return whether this record gets a mark on the timeline. The rule depends on what its column shows:
 
-    In a column that aggregates records, such as a count or sum, every record is marked. In a column that shows a stage
-    or the newest value, a record is marked if its row or text differs from the previous record's, which this function
-    keeps in `previous_values[key]`. A newest value that is a number or an object is never marked.
+    - An aggregate, such as a count or sum: every record is marked.
+    - A stage or the newest value: the record is marked if its row or text differs from the previous record's.
+    - A newest value that is a number or an object: no record is marked.
+
+    This function stores the record's row and text in `previous_values[key]` for the next call.
     """
     if isinstance(part, Column) and parse_show(part)[0] != "newest":
         return True
@@ -362,35 +369,37 @@ def _is_timeline_event(
     return changed
 
 
-def _aggregate_cell(column: Column, before: run_view.Cell | None, line: dict[str, Any], at_ns: int) -> run_view.Cell:
+def _aggregate_cell(column: Column, previous: run_view.Cell | None, line: dict[str, Any], at_ns: int) -> run_view.Cell:
     """Apply the column's `show` function to one more record."""
     function, name = parse_show(column)
-    newest_ns = max(at_ns, before.at_ns if before is not None else 0)
-    old = before.value if before is not None else None
+    newest_ns = max(at_ns, previous.at_ns if previous is not None else 0)
+    old = previous.value if previous is not None else None
     if function == "count":
         return run_view.Cell((old or 0) + 1, newest_ns)
     if function == "repeats":
         values = format_value([field(line, field_name) for field_name in name.split()])
-        known = before.seen_values if before is not None else frozenset()
+        known = previous.seen_values if previous is not None else frozenset()
         return run_view.Cell((old or 0) + (values in known), newest_ns, known | {values})
     value = field(line, name)
     if function == "sum":
         return run_view.Cell((old or 0) + (value if isinstance(value, int | float) else 0), newest_ns)
     if function == "each":
-        return run_view.Cell(f"{old or ''}{format_value(value)[:1]}"[-run_view.EACH_MAX :], newest_ns)
+        return run_view.Cell(f"{old or ''}{format_value(value)[:1]}"[-run_view.EACH_CELL_CHARS_MAX :], newest_ns)
     if function == "words":
-        return run_view.Cell(f"{old or ''} {format_value(value)}".lstrip()[: run_view.WORDS_CHARS_MAX], newest_ns)
-    return run_view.Cell(value, at_ns) if before is None or at_ns >= before.at_ns else before
+        return run_view.Cell(f"{old or ''} {format_value(value)}".lstrip()[: run_view.WORDS_CELL_CHARS_MAX], newest_ns)
+    return run_view.Cell(value, at_ns) if previous is None or at_ns >= previous.at_ns else previous
 
 
-def _cleared_cell(column: Column, before: run_view.Cell | None, line: dict[str, Any], at_ns: int) -> run_view.Cell:
+def _clear_if_retracted(
+    column: Column, previous: run_view.Cell | None, line: dict[str, Any], at_ns: int
+) -> run_view.Cell:
     """Clear the cell if it holds the value that the record retracts. Keep any other value."""
-    if before is None or before.value == field(line, parse_show(column)[1]):
+    if previous is None or previous.value == field(line, parse_show(column)[1]):
         return run_view.Cell(None, at_ns)
-    return before
+    return previous
 
 
-def _with_trace_events(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
+def _append_trace_events(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
     """Add a batch of trace lines to the most recent trace events."""
     name = batch.file.partition("/")[2].removesuffix(".jsonl")
     marks = [
@@ -400,14 +409,14 @@ def _with_trace_events(run: run_view.RunView, batch: RecordLines) -> run_view.Ru
     ]
     if not marks:
         return run
-    run = _with_proxy_ends(run, name, batch)
+    run = _record_proxy_link(run, name, batch)
     newest = sorted((*run.trace_events, *marks), key=lambda mark: (mark.at_ns, mark.process))[
         -run_view.TRACE_EVENTS_MAX :
     ]
     return replace(run, trace_events=tuple(newest))
 
 
-def _with_proxy_ends(run: run_view.RunView, name: str, batch: RecordLines) -> run_view.RunView:
+def _record_proxy_link(run: run_view.RunView, proxy: str, batch: RecordLines) -> run_view.RunView:
     """Record which link a proxy serves, from its trace."""
     ends = [
         (str(line.get("src", "")), str(line.get("dst", "")))
@@ -420,7 +429,7 @@ def _with_proxy_ends(run: run_view.RunView, name: str, batch: RecordLines) -> ru
         run,
         processes={
             **run.processes,
-            name: replace(run.processes.get(name, run_view.ObservedProcess(name)), link_ends=ends[-1]),
+            proxy: replace(run.processes.get(proxy, run_view.ObservedProcess(proxy)), link_ends=ends[-1]),
         },
     )
 
@@ -434,7 +443,7 @@ def _format_fields(line: dict[str, Any]) -> str:
     )
 
 
-def _with_window(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
+def _record_window_times(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
     """Add the times at which the batch's records open or close the vulnerable window."""
     window = run.description.window if run.description is not None else None
     if window is None:

@@ -24,7 +24,7 @@ class RunOptions(msgspec.Struct, frozen=True):
         seed: None to choose a random seed.
         scale: The time scale, which multiplies all of the incident's durations.
         backends: The URLs of external servers, by backend name.
-        without: Omits "faults" or "workload", to verify that a run that exercises nothing does not pass.
+        without: The parts to omit: "faults", "workload" or both. Tests use it to verify that such a run does not pass.
         waits_for_go: Whether to delay the workload and the faults until an attached client sends `GO`.
         is_manual: Whether to freeze at each planned fault and ask the operator what to inject.
         answers: Predefined answers to those prompts, in order. None to ask the operator.
@@ -46,7 +46,7 @@ class RunRequest(msgspec.Struct, frozen=True, array_like=True, tag="run"):
 
     slug: str
     options: RunOptions
-    runs: str  # where run directories are kept
+    runs: str  # the directory that holds the run directories
     pack: str = ""  # the directory of an incident that is not built in; `RunSession.open` sets it
 
 

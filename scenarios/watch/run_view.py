@@ -26,8 +26,8 @@ WINDOW_OPEN_MIN_NS = 200_000_000  # `is_window_open` ignores a window that opene
 SPANS_MAX = 200  # state changes kept per process
 TIMELINE_SLOTS_MAX = 2_000
 FAULTS_MAX = 200
-EACH_MAX = 100  # characters kept in a cell with `show = "each FIELD"`
-WORDS_CHARS_MAX = 200  # characters kept, from the start, in a cell with `show = "words FIELD"`
+EACH_CELL_CHARS_MAX = 100  # characters kept in a cell with `show = "each FIELD"`
+WORDS_CELL_CHARS_MAX = 200  # characters kept, from the start, in a cell with `show = "words FIELD"`
 CURVE_MAX = 2_000  # points kept per curve
 TIMELINE_SLOT_NS = 50_000_000  # the timeline's resolution: records within one such interval are one mark
 
@@ -134,8 +134,8 @@ class CommandResult(msgspec.Struct, frozen=True):
 class RunView(msgspec.Struct, frozen=True):
     """Everything that a client knows about a run.
 
-    `record_counts`, `first_record_ns` and `timeline_slots` are keyed by file and record kind, such as
-    "ledger/payd.jsonl:charged".
+    A record is one JSON line that a process writes. `record_counts`, `first_record_ns` and `timeline_slots` are keyed
+    by file and record kind, such as "ledger/payd.jsonl:charged".
 
     Attributes:
         description: The description of the run; None until the first message arrives.
@@ -196,7 +196,10 @@ class RunView(msgspec.Struct, frozen=True):
 
     @property
     def timed_out(self) -> bool:
-        """Whether the verdict is VACUOUS because the time ran out, with no active manual fault to explain that."""
+        """Whether the run was inconclusive (VACUOUS) because it reached its time limit.
+
+        It is False while a manual fault is active, since that fault may explain the unfinished work.
+        """
         is_vacuous = self.outcome is not None and self.outcome.verdict == "VACUOUS"
         if any(fault.step < 0 and not fault.ended_ns for fault in self.faults):
             return False
@@ -214,6 +217,7 @@ class RunView(msgspec.Struct, frozen=True):
 
     @property
     def view(self) -> View:
+        """The incident spec's `[view]`, which defines the table, counters and curves."""
         return self.description.view if self.description is not None else View()
 
 
@@ -269,6 +273,6 @@ def describe_window_position(run: RunView, fault: ObservedFault) -> str:
     return text if position.distance_ns is None else f"{_format_duration(position.distance_ns)} {text}"
 
 
-def _format_duration(span_ns: int) -> str:
-    duration_ms = span_ns // 1_000_000
+def _format_duration(duration_ns: int) -> str:
+    duration_ms = duration_ns // 1_000_000
     return f"{duration_ms} ms" if duration_ms < 1_000 else f"{duration_ms / 1_000:.1f} s"

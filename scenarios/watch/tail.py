@@ -35,18 +35,21 @@ class Tail:
 
     def read_new(self) -> list[RecordLines]:
         """Return the new lines, as at most one message per file."""
-        return [batch for file in self._files() if (batch := self._next(file)) is not None]
+        return [batch for file in self._list_record_files() if (batch := self._read_new_lines(file)) is not None]
 
     def unread_bytes(self) -> int:
         """Return the number of bytes that are written but not yet returned."""
-        return sum((self._root / file).stat().st_size - self._positions.get(file, (0, 0))[0] for file in self._files())
+        return sum(
+            (self._root / file).stat().st_size - self._positions.get(file, (0, 0))[0]
+            for file in self._list_record_files()
+        )
 
-    def _files(self) -> Iterator[str]:
+    def _list_record_files(self) -> Iterator[str]:
         yield from (file for file in _TOP_LEVEL_FILES if (self._root / file).is_file())
         for folder in _FOLDERS:
             yield from (f"{folder}/{path.name}" for path in sorted((self._root / folder).glob("*.jsonl")))
 
-    def _next(self, file: str) -> RecordLines | None:
+    def _read_new_lines(self, file: str) -> RecordLines | None:
         offset, lines_done = self._positions.get(file, (0, 0))
         if (self._root / file).stat().st_size == offset:
             return None

@@ -29,7 +29,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         copy = tmp_path / "scenarios" / file.relative_to(HERE)
         copy.parent.mkdir(parents=True)
         shutil.copyfile(file, copy)
-    monkeypatch.setattr(catalog, "_HERE", tmp_path / "scenarios")
+    monkeypatch.setattr(catalog, "_SCENARIOS_DIR", tmp_path / "scenarios")
     return tmp_path / "scenarios"
 
 

@@ -25,7 +25,7 @@ from scenarios.records import Records
 from scenarios.spec.model import IncidentSpec
 from scenarios.verdict.metrics import evaluate_metric, replay_alerts
 from scenarios.verdict.report import check_case, compare_pair
-from scenarios.verdict.verdicts import VERDICT_FILE, compute_verdict, digests, verify
+from scenarios.verdict.verdicts import VERDICT_FILE, compute_verdict, hash_record_files, verify
 from scenarios.watch.demo import due_captions, headline_number
 from scenarios.watch.description import load_updates
 from scenarios.watch.reducer import apply_updates
@@ -198,7 +198,7 @@ def test_tampering_with_any_record_is_detected(card: IncidentSpec, real_runs: Re
     """Remove, duplicate or move a line in each file."""
     run_dir = _copy(real_runs.outcome(card.slug, "canonical").run_dir, tmp_path)
     unnoticed = []
-    for name in digests(run_dir):
+    for name in hash_record_files(run_dir):
         whole = (run_dir / name).read_bytes()
         for what, changed in tampered_versions(run_dir / name):
             (run_dir / name).write_bytes(changed)

@@ -53,15 +53,16 @@ from cluster.telemetry.roster import build_roster
 from cluster.workload.run_clock import to_run_time_us
 
 # The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
-PACKAGES = ("aetcd",)  # for an external etcd; not preloaded, because grpc must not be imported before a fork
-PRELOADS = ("cluster.node.process", "cluster.backends.etcd.raft_client")
-URLS = ETCD
-CHECK = "cluster.backends.etcd.etcd_client:check"
-PORTS_EACH = 1
+# Needed only for an external etcd. It is not preloaded, because gRPC must not be imported before a fork.
+REQUIRED_PACKAGES = ("aetcd",)
+PRELOAD_MODULES = ("cluster.node.process", "cluster.backends.etcd.raft_client")
+URL_FORMAT = ETCD
+CHECK_FUNCTION = "cluster.backends.etcd.etcd_client:check"
+PORTS_PER_SERVER = 1
 
-_ENTRY = "cluster.node.process:run"
-_STATE_INTERVAL_US: Micros = 100 * MS
-_CONFIRM_TIMEOUT_S = 5.0
+_NODE_ENTRY_POINT = "cluster.node.process:run"
+_STATE_REPORT_INTERVAL_US: Micros = 100 * MS
+_FAULT_CONFIRM_TIMEOUT_S = 5.0
 
 
 def prepare(spec: GroupSpec, trace: Trace) -> RaftGroup:
@@ -70,7 +71,11 @@ def prepare(spec: GroupSpec, trace: Trace) -> RaftGroup:
 
 
 class RaftGroup(Group):
-    """The nodes of the Raft cluster. It is also the `ProcessRegistry` of the `Collector` that gathers their events."""
+    """The nodes of the Raft cluster.
+
+    A `Collector` receives the nodes' telemetry. It looks the nodes up through the `ProcessRegistry` interface, which
+    this class implements with `nodes`, `clients`, `epoch` and `ready`.
+    """
 
     injects_link_faults = True
 
@@ -123,12 +128,12 @@ class RaftGroup(Group):
             data_dir=str(data_dir),
             control_path=str(self._spec.folder / "control.sock"),
             seed=self._spec.seed * 1_009 + int(node[1:]) * 101 + self._epochs[node],
-            state_interval_us=_STATE_INTERVAL_US,
+            state_interval_us=_STATE_REPORT_INTERVAL_US,
             plan=self._plan,
             niceness=0,
             clock_path=self._spec.clock,
         )
-        return Launch(_ENTRY, msgspec.msgpack.encode(spec))
+        return Launch(_NODE_ENTRY_POINT, msgspec.msgpack.encode(spec))
 
     async def wait_ready(self, name: str) -> None:
         """Wait until a linearizable read that starts at this node succeeds, possibly after a redirect to the leader."""
@@ -188,13 +193,13 @@ class RaftGroup(Group):
         self._event_hub.emit(PlanChanged(now_us(), plan, partition_sides(plan, self._members)))
         self._connected.set_plan(plan)
         try:
-            async with asyncio.timeout(_CONFIRM_TIMEOUT_S):
+            async with asyncio.timeout(_FAULT_CONFIRM_TIMEOUT_S):
                 while self._unconfirmed_nodes():
                     await self._wait_for_event()
         except TimeoutError:
             unconfirmed = ", ".join(self._process_of_node[node] for node in self._unconfirmed_nodes())
             raise EnvironmentFailed(
-                f"{unconfirmed} did not apply a network fault within {_CONFIRM_TIMEOUT_S:g} s"
+                f"{unconfirmed} did not apply a network fault within {_FAULT_CONFIRM_TIMEOUT_S:g} s"
             ) from None
 
     def _unconfirmed_nodes(self) -> list[NodeId]:

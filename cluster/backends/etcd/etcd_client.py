@@ -44,7 +44,7 @@ from cluster.core.kv import span
 CONNECT_TIMEOUT_S = 10.0
 # The prefix of every key that a run writes. Permissions on this prefix are sufficient.
 KEY_PREFIX = "faultline:"
-_RETRY_S = 0.05
+_RETRY_INTERVAL_S = 0.05
 _NO_USER_ERROR = "user name is empty"
 _END_OF_KEYS = b"\0"  # as a range end, this means unbounded
 # Status codes with which etcd rejects a request before executing it.
@@ -55,11 +55,17 @@ _REJECTION_CODES = (
     rpc.StatusCode.NOT_FOUND,
     rpc.StatusCode.PERMISSION_DENIED,
 )
-# These translate a `Compare` to etcd's gRPC message: its target to the enum value and to the field that holds the
-# operand, and its relation to the enum value.
-_TARGETS = {"version": "VERSION", "create": "CREATE", "mod": "MOD", "value": "VALUE", "lease": "LEASE"}
-_FIELDS = {"version": "version", "create": "create_revision", "mod": "mod_revision", "value": "value", "lease": "lease"}
-_RELATIONS = {"=": "EQUAL", "!=": "NOT_EQUAL", "<": "LESS", ">": "GREATER"}
+# These tables convert a `Compare` to etcd's gRPC message. The first two are keyed by its target, and the last by its
+# relation.
+_GRPC_COMPARE_TARGETS = {"version": "VERSION", "create": "CREATE", "mod": "MOD", "value": "VALUE", "lease": "LEASE"}
+_GRPC_OPERAND_FIELDS = {
+    "version": "version",
+    "create": "create_revision",
+    "mod": "mod_revision",
+    "value": "value",
+    "lease": "lease",
+}
+_GRPC_RELATIONS = {"=": "EQUAL", "!=": "NOT_EQUAL", "<": "LESS", ">": "GREATER"}
 
 
 class EtcdKv:
@@ -96,7 +102,7 @@ class EtcdKv:
                 await kv._wait_until_serving(failures)
         except TimeoutError:
             await kv.close()
-            reason = f": {_connect_failure(failures[-1]) or _details(failures[-1])}" if failures else ""
+            reason = f": {_connect_failure_reason(failures[-1]) or _error_details(failures[-1])}" if failures else ""
             raise EnvironmentFailed(f"cannot reach etcd at {endpoints}{reason}") from None
         except Refused as refused:
             await kv.close()
@@ -115,9 +121,9 @@ class EtcdKv:
                 await self._members.call("kv", "Range", rpc.RangeRequest(key=KEY_PREFIX.encode()))
             except rpc.AioRpcError as error:
                 if error.code() in _REJECTION_CODES:
-                    raise Refused(_error_text(error)) from error
+                    raise Refused(_describe_error(error)) from error
                 failures[:] = [error]
-                await asyncio.sleep(_RETRY_S)
+                await asyncio.sleep(_RETRY_INTERVAL_S)
             else:
                 return
 
@@ -195,15 +201,15 @@ class EtcdKv:
             except rpc.AioRpcError as error:
                 # Try every member, even if a stall of this machine has already used up the timeout.
                 if error.code() in _REJECTION_CODES or (clock() >= deadline_s and attempts >= members):
-                    raise Refused(_error_text(error)) from error
-            await asyncio.sleep(_RETRY_S)
+                    raise Refused(_describe_error(error)) from error
+            await asyncio.sleep(_RETRY_INTERVAL_S)
 
     async def _write(self, stub: str, method: str, request: Any) -> Any:
         """Send a write once. Raise `Refused` if etcd rejected it, or `OutcomeUnknown` for any other failure."""
         try:
             return await self._members.call(stub, method, request)
         except rpc.AioRpcError as error:
-            raise (Refused if error.code() in _REJECTION_CODES else OutcomeUnknown)(_error_text(error)) from error
+            raise (Refused if error.code() in _REJECTION_CODES else OutcomeUnknown)(_describe_error(error)) from error
 
 
 async def check(url: str) -> int:
@@ -223,18 +229,18 @@ async def check(url: str) -> int:
     return min_ttl_s * 1_000
 
 
-def _error_text(error: rpc.AioRpcError) -> str:
-    cause = _connect_failure(error)
-    return f"cannot reach etcd: {cause}" if cause else _details(error)
+def _describe_error(error: rpc.AioRpcError) -> str:
+    cause = _connect_failure_reason(error)
+    return f"cannot reach etcd: {cause}" if cause else _error_details(error)
 
 
-def _connect_failure(error: rpc.AioRpcError) -> str:
+def _connect_failure_reason(error: rpc.AioRpcError) -> str:
     """Return why gRPC could not connect, which is the last part of its message, or "" for any other error."""
-    details = _details(error)
+    details = _error_details(error)
     return details.rpartition(": ")[2] if details.startswith("failed to connect to all addresses") else ""
 
 
-def _details(error: rpc.AioRpcError) -> str:
+def _error_details(error: rpc.AioRpcError) -> str:
     return " ".join((error.details() or error.code().name).split())
 
 
@@ -245,9 +251,9 @@ def _encode_compare(compare: Compare) -> Any:
     operand = compare.operand.encode() if isinstance(compare.operand, str) else compare.operand
     return rpc.Compare(
         key=compare.key.encode(),
-        target=getattr(rpc.Compare, _TARGETS[compare.target]),
-        result=getattr(rpc.Compare, _RELATIONS[compare.relation]),
-        **{_FIELDS[compare.target]: operand},
+        target=getattr(rpc.Compare, _GRPC_COMPARE_TARGETS[compare.target]),
+        result=getattr(rpc.Compare, _GRPC_RELATIONS[compare.relation]),
+        **{_GRPC_OPERAND_FIELDS[compare.target]: operand},
     )
 
 

@@ -27,25 +27,25 @@ from cluster.processes.environment import exec_server
 from cluster.processes.zygote import Continued, Exited, Report, Started, Stopped
 
 # The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
-PACKAGES = ("aetcd",)
-PRELOADS: tuple[str, ...] = ()  # gRPC must not be loaded before a fork
-URLS = ETCD
-CHECK = "cluster.backends.etcd.etcd_client:check"
-PORTS_EACH = 2
+REQUIRED_PACKAGES = ("aetcd",)
+PRELOAD_MODULES: tuple[str, ...] = ()  # gRPC must not be loaded before a fork
+URL_FORMAT = ETCD
+CHECK_FUNCTION = "cluster.backends.etcd.etcd_client:check"
+PORTS_PER_SERVER = 2
 
-_ENTRY = "cluster.backends.etcd.local:serve"
-_RETRY_S = 0.02
-_POLL_S = 0.2
+_MEMBER_ENTRY_POINT = "cluster.backends.etcd.local:serve"
+_RETRY_INTERVAL_S = 0.02
+_STATUS_POLL_INTERVAL_S = 0.2
 _HEARTBEAT_MS = 100  # same as the built-in group at scale 1
-_ELECTION_HEARTBEATS = 5  # the election timeout in heartbeats; the minimum that etcd accepts
+_HEARTBEATS_PER_ELECTION_TIMEOUT = 5  # the minimum that etcd accepts
 # etcd's minimum lease TTL in election timeouts, which it rounds up to whole seconds.
-_LEASE_ELECTION_TIMEOUTS = 1.5
+_ELECTION_TIMEOUTS_PER_MIN_LEASE = 1.5
 _HEALTH_REQUEST = b"GET /health HTTP/1.0\r\n\r\n"
 _STATUS_REQUEST = b"POST /v3/maintenance/status HTTP/1.0\r\nContent-Length: 2\r\n\r\n{}"
-_STATES = {Started: "up", Continued: "up", Stopped: "paused", Exited: "down"}
+_STATE_BY_REPORT_TYPE = {Started: "up", Continued: "up", Stopped: "paused", Exited: "down"}
 
 
-class Member(msgspec.Struct, frozen=True):
+class MemberLaunch(msgspec.Struct, frozen=True):
     """The launch payload of an etcd member."""
 
     argv: tuple[str, ...]
@@ -111,20 +111,22 @@ class EtcdGroup(Group):
             "--heartbeat-interval",
             str(heartbeat_ms),
             "--election-timeout",
-            str(_ELECTION_HEARTBEATS * heartbeat_ms),
+            str(_HEARTBEATS_PER_ELECTION_TIMEOUT * heartbeat_ms),
         )
-        return Launch(_ENTRY, msgspec.msgpack.encode(Member(argv, str(pid_file(self._spec.folder, name)))))
+        return Launch(
+            _MEMBER_ENTRY_POINT, msgspec.msgpack.encode(MemberLaunch(argv, str(pid_file(self._spec.folder, name))))
+        )
 
     async def wait_ready(self, name: str) -> None:
         while True:
             if b'"health":"true"' in await _send_http(self._ports[name], _HEALTH_REQUEST):
                 return
-            await asyncio.sleep(_RETRY_S)
+            await asyncio.sleep(_RETRY_INTERVAL_S)
 
     # ---- roles --------------------------------------------------------------------------------------------------
 
     def on_process_report(self, report: Report) -> None:
-        if state := _STATES.get(type(report)):
+        if state := _STATE_BY_REPORT_TYPE.get(type(report)):
             self._states[report.name] = state
             self._last_status.pop(report.name, None)  # may be stale after a state change
 
@@ -144,7 +146,7 @@ class EtcdGroup(Group):
             ):
                 if status.is_leader and self._leader_of_term.setdefault(status.raft_term, name) != name:
                     # The member has won the next term: etcd updates the leader before the term.
-                    await asyncio.sleep(_POLL_S)
+                    await asyncio.sleep(_STATUS_POLL_INTERVAL_S)
                     continue
                 self._last_status[name] = status
                 self._member_names[status.header.member_id] = name
@@ -159,7 +161,7 @@ class EtcdGroup(Group):
                     last_role = role
                 state = {"commit": status.raft_index, "applied": status.raft_applied_index}
                 self._trace(name, "raft.state", {"role": role["role"], "term": status.raft_term, **state})
-            await asyncio.sleep(_POLL_S)
+            await asyncio.sleep(_STATUS_POLL_INTERVAL_S)
 
     def resolve(self, role: str) -> tuple[str, ...]:
         """Return the members that have `role`. If several claim leadership, the one with the highest term wins."""
@@ -187,7 +189,7 @@ def heartbeat_interval_ms(spec: GroupSpec) -> int:
     """
     interval_ms = _HEARTBEAT_MS * spec.scale
     if lease := lease_ms(spec.options) * spec.scale:
-        interval_ms = min(interval_ms, lease / _LEASE_ELECTION_TIMEOUTS / _ELECTION_HEARTBEATS)
+        interval_ms = min(interval_ms, lease / _ELECTION_TIMEOUTS_PER_MIN_LEASE / _HEARTBEATS_PER_ELECTION_TIMEOUT)
     return max(1, math.floor(interval_ms))
 
 
@@ -204,7 +206,7 @@ def prepare(spec: GroupSpec, trace: Trace) -> EtcdGroup:
 
 def serve(payload: bytes) -> None:
     """Write the PID file, and exec etcd in this forked process. The PID and parent-death signal survive the exec."""
-    member = msgspec.msgpack.decode(payload, type=Member)
+    member = msgspec.msgpack.decode(payload, type=MemberLaunch)
     Path(member.pid_file).write_text(str(os.getpid()), encoding="ascii")
     exec_server(member.argv)
 
@@ -212,7 +214,7 @@ def serve(payload: bytes) -> None:
 async def _fetch_status(port: int) -> Status | None:
     """Return a member's status, or None if it does not send a valid response in time."""
     try:
-        async with asyncio.timeout(_POLL_S):
+        async with asyncio.timeout(_STATUS_POLL_INTERVAL_S):
             head, _, body = (await _send_http(port, _STATUS_REQUEST)).partition(b"\r\n\r\n")
     except TimeoutError:
         return None

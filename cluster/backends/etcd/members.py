@@ -87,9 +87,10 @@ class Members:
         return len(self._members)
 
     async def call(self, stub: str, method: str, request: Any, timeout_s: float = 0.0) -> Any:
-        """Call a gRPC method on a connected member. A nonzero `timeout_s` overrides the default timeout.
+        """Call a gRPC method on a connected member. Raise `AioRpcError` if the call fails.
 
-        Raise `AioRpcError` if the call fails.
+        `stub` names the gRPC service and `method` its method, such as "kv" and "Range". A nonzero `timeout_s` overrides
+        the default timeout.
         """
         timeout_s = timeout_s or self.timeout_s
         member = await self._pick_member()
@@ -99,7 +100,7 @@ class Members:
             return await self._send(member, stub, method, request, timeout_s)
         except rpc.AioRpcError as error:
             if error.code() in _UNREACHABLE_CODES:
-                self._rotate_past(member)
+                self._move_to_end(member)
             if error.code() is not rpc.StatusCode.UNAUTHENTICATED or not member.needs_login:
                 raise
         await member.log_in(timeout_s)
@@ -119,10 +120,10 @@ class Members:
             member = self._members[0]
             if await member.wait_connected():
                 return member
-            self._rotate_past(member)
+            self._move_to_end(member)
         return self._members[0]
 
-    def _rotate_past(self, member: Member) -> None:
+    def _move_to_end(self, member: Member) -> None:
         if self._members[0] is member:  # another task may have rotated already
             self._members.rotate(-1)
 
@@ -141,13 +142,15 @@ async def resolve_members(addresses: Iterable[Address]) -> list[Member]:
         except (socket.gaierror, UnicodeError):
             unresolved.append(address.host)
             continue
-        members += [Member(address, _target(family, socket_address)) for family, _, _, _, socket_address in resolved]
+        members += [
+            Member(address, _format_grpc_target(family, socket_address)) for family, _, _, _, socket_address in resolved
+        ]
     if not members:
         raise EnvironmentFailed(f"host not found: {', '.join(unresolved)}")
     return members
 
 
-def _target(family: int, socket_address: tuple[Any, ...]) -> str:
+def _format_grpc_target(family: int, socket_address: tuple[Any, ...]) -> str:
     host, port = socket_address[:2]
     return f"ipv6:[{host}]:{port}" if family == socket.AF_INET6 else f"ipv4:{host}:{port}"
 

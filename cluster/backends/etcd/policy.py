@@ -27,8 +27,8 @@ from cluster.core.types import MS
 # leader within about a second.
 HEARTBEAT_MS = "100"
 ELECTION_MS = "500"
-SPREADS = {"narrow": 1.1, "wide": 2.0}
-_TIMERS = ("heartbeat", "election", "spread", "lease")
+ELECTION_TIMEOUT_RATIOS = {"narrow": 1.1, "wide": 2.0}  # `spread` -> maximum / minimum election timeout
+_TIMER_NAMES = ("heartbeat", "election", "spread", "lease")
 _NUMBER = re.compile(r"\d+(\.\d+)?\Z")
 _FRACTION_OF_TIMEOUT = re.compile(r"T(?:/(\d+(?:\.\d+)?)|\*(\d+(?:\.\d+)?))\Z")
 
@@ -37,15 +37,15 @@ def build_policy(options: Mapping[str, Any], scale: float) -> Policy:
     """Build the scaled policy from backend options. Raise `UsageError` for an unknown field or an invalid value."""
     timers: Mapping[str, str] = options.get("timers_ms", {})
     for name in timers:
-        if name not in _TIMERS:
-            raise UsageError(f"timers_ms: unknown timer {name!r}{did_you_mean(name, _TIMERS)}")
+        if name not in _TIMER_NAMES:
+            raise UsageError(f"timers_ms: unknown timer {name!r}{did_you_mean(name, _TIMER_NAMES)}")
     election_ms = _parse_ms("election", timers.get("election", ELECTION_MS))
     heartbeat_ms = _parse_heartbeat_ms(timers.get("heartbeat", HEARTBEAT_MS), election_ms)
     lease_ms(options)
     spread = timers.get("spread", "wide")
-    if spread not in SPREADS:
-        raise UsageError(f"timers_ms.spread: expected {' or '.join(SPREADS)}, not {spread!r}")
-    policy = _build_timer_policy(heartbeat_ms * scale, election_ms * scale, SPREADS[spread])
+    if spread not in ELECTION_TIMEOUT_RATIOS:
+        raise UsageError(f"timers_ms.spread: expected {' or '.join(ELECTION_TIMEOUT_RATIOS)}, not {spread!r}")
+    policy = _build_timer_policy(heartbeat_ms * scale, election_ms * scale, ELECTION_TIMEOUT_RATIOS[spread])
     for field, value in options.get("policy", {}).items():
         if field not in setting_sections():
             raise UsageError(f"policy: unknown field {field!r}{did_you_mean(field, setting_sections())}")
@@ -59,13 +59,13 @@ def lease_ms(options: Mapping[str, Any]) -> float:
     return 0.0 if lease is None else _parse_ms("lease", lease)
 
 
-def _build_timer_policy(heartbeat_ms: float, election_ms: float, spread: float) -> Policy:
+def _build_timer_policy(heartbeat_ms: float, election_ms: float, max_to_min_timeout_ratio: float) -> Policy:
     election_min_us = round(election_ms * MS)
     raft = msgspec.structs.replace(
         Policy().raft,
         heartbeat_us=round(heartbeat_ms * MS),
         election_min_us=election_min_us,
-        election_max_us=round(election_min_us * spread),
+        election_max_us=round(election_min_us * max_to_min_timeout_ratio),
         storage_stall_us=4 * election_min_us,
         transfer_timeout_us=2 * election_min_us,
     )

@@ -46,9 +46,9 @@ from cluster.workload.run_clock import now_us
 
 # The timeout of one read attempt, so that an isolated node cannot use up the time in which others could respond.
 ATTEMPT_MS = 500
-TIMEOUT_MS = 5_000
-_RETRY_S = 0.02
-_DEFINITE_ERRORS = (COMPACTED, FUTURE_REVISION, NO_LEASE, NO_SPACE)
+TIMEOUT_MS = 5_000  # per operation, including retries
+_RETRY_INTERVAL_S = 0.02
+_DEFINITE_ERRORS = (COMPACTED, FUTURE_REVISION, NO_LEASE, NO_SPACE)  # the operation had no effect
 
 
 def format_node_url(node: str, port: int, secret: bytes) -> str:
@@ -117,7 +117,7 @@ class RaftKv:
     ) -> TxnResult:
         reply = await self._request(Txn(compares, then, otherwise))
         assert isinstance(reply.body, TxnResponse)
-        return TxnResult(reply.body.succeeded, tuple(map(_step_result, reply.body.replies)))
+        return TxnResult(reply.body.succeeded, tuple(map(_txn_step_result, reply.body.replies)))
 
     # ---- leases -------------------------------------------------------------------------------------------------
 
@@ -170,7 +170,7 @@ class RaftKv:
                     f"no node served the request within {self._timeout_us // MS} ms; "
                     f"last error from {node}: {reply.error}"
                 )
-            await asyncio.sleep(_RETRY_S)
+            await asyncio.sleep(_RETRY_INTERVAL_S)
 
 
 def _parse_node_urls(urls: Iterable[str]) -> tuple[dict[str, int], bytes]:
@@ -185,7 +185,7 @@ def _parse_node_urls(urls: Iterable[str]) -> tuple[dict[str, int], bytes]:
     return members, secret
 
 
-def _step_result(reply: Reply) -> PutResult | Deleted | Page:
+def _txn_step_result(reply: Reply) -> PutResult | Deleted | Page:
     if isinstance(reply.body, Deleted | Page):
         return reply.body
     return PutResult(reply.revision)

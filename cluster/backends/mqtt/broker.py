@@ -91,11 +91,11 @@ class PersistentHandler(BrokerProtocolHandler):
         ]
         incoming = list(self.session.inflight_in.values())
         for message in (*incoming, *outgoing):
-            self.tasks.create_task(_deliver(self._handle_message_flow(message)))
+            self.tasks.create_task(_run_delivery_flow(self._handle_message_flow(message)))
         await asyncio.sleep(0)  # let each task queue its write, in this order
 
 
-async def _deliver(flow: Coroutine[Any, Any, Any]) -> None:
+async def _run_delivery_flow(flow: Coroutine[Any, Any, Any]) -> None:
     with suppress(AMQTTError):  # the connection closed; the message stays in flight
         await flow
 
@@ -119,7 +119,7 @@ class PersistentBroker(Broker):
         while handler is not None and not session.retained_messages.empty():
             queued = session.retained_messages.get_nowait()
             flow = handler.mqtt_publish(queued.topic, queued.data, queued.qos, retain=False)
-            PersistentHandler.tasks.create_task(_deliver(flow))
+            PersistentHandler.tasks.create_task(_run_delivery_flow(flow))
 
 
 class PasswordAuthPlugin(BaseAuthPlugin):

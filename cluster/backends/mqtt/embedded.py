@@ -17,15 +17,15 @@ from cluster.backends.group import Group, GroupSpec, Launch, Trace
 from cluster.workload.run_clock import loop_with_lab_clock
 
 # The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
-PACKAGES = ("aiomqtt", "amqtt")
-PRELOADS = ("cluster.backends.mqtt.client",)
-URLS = MQTT
-CHECK = "cluster.backends.mqtt.client:check"
-PORTS_EACH = 1
+REQUIRED_PACKAGES = ("aiomqtt", "amqtt")
+PRELOAD_MODULES = ("cluster.backends.mqtt.client",)
+URL_FORMAT = MQTT
+CHECK_FUNCTION = "cluster.backends.mqtt.client:check"
+PORTS_PER_SERVER = 1
 
 USER = "faultline"
-_ENTRY = "cluster.backends.mqtt.embedded:serve"
-_RETRY_S = 0.02
+_BROKER_ENTRY_POINT = "cluster.backends.mqtt.embedded:serve"
+_RETRY_INTERVAL_S = 0.02
 _CONNACK_ACCEPTED = b"\x20\x02\x00\x00"
 
 
@@ -49,7 +49,7 @@ class AmqttGroup(Group):
         self.urls = tuple(server.url for server in servers.values())
 
     def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
-        return Launch(_ENTRY, msgspec.msgpack.encode(self._servers[name]))
+        return Launch(_BROKER_ENTRY_POINT, msgspec.msgpack.encode(self._servers[name]))
 
     async def wait_ready(self, name: str) -> None:
         await wait_for_broker(self._servers[name])
@@ -81,7 +81,7 @@ async def wait_for_broker(server: Server) -> None:
         try:
             reader, writer = await asyncio.open_connection("127.0.0.1", server.port)
         except OSError:
-            await asyncio.sleep(_RETRY_S)
+            await asyncio.sleep(_RETRY_INTERVAL_S)
             continue
         try:
             writer.write(_build_connect_packet(server))
@@ -92,7 +92,7 @@ async def wait_for_broker(server: Server) -> None:
             pass
         finally:
             writer.close()
-        await asyncio.sleep(_RETRY_S)
+        await asyncio.sleep(_RETRY_INTERVAL_S)
 
 
 def _build_connect_packet(server: Server) -> bytes:

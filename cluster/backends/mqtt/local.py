@@ -18,18 +18,35 @@ from pathlib import Path
 import msgspec
 
 from cluster.backends.group import Group, GroupSpec, Launch, Trace
-from cluster.backends.mqtt.embedded import CHECK, PORTS_EACH, PRELOADS, URLS, USER, Server, wait_for_broker
+from cluster.backends.mqtt.embedded import (
+    CHECK_FUNCTION,
+    PORTS_PER_SERVER,
+    PRELOAD_MODULES,
+    URL_FORMAT,
+    USER,
+    Server,
+    wait_for_broker,
+)
 from cluster.core.errors import EnvironmentFailed
 from cluster.processes.environment import exec_server
 
-__all__ = ["CHECK", "PACKAGES", "PORTS_EACH", "PRELOADS", "URLS", "MosquittoGroup", "prepare", "serve"]
+__all__ = [
+    "CHECK_FUNCTION",
+    "PORTS_PER_SERVER",
+    "PRELOAD_MODULES",
+    "REQUIRED_PACKAGES",
+    "URL_FORMAT",
+    "MosquittoGroup",
+    "prepare",
+    "serve",
+]
 
-PACKAGES = ("aiomqtt",)
+REQUIRED_PACKAGES = ("aiomqtt",)
 
-_ENTRY = "cluster.backends.mqtt.local:serve"
+_BROKER_ENTRY_POINT = "cluster.backends.mqtt.local:serve"
 # Debian installs servers in directories that are not on a normal user's PATH.
-_PATHS = ("/usr/sbin", "/usr/local/sbin")
-_ITERATIONS = 101  # the default of mosquitto_passwd
+_EXTRA_SEARCH_DIRS = ("/usr/sbin", "/usr/local/sbin")
+_PBKDF2_ITERATIONS = 101  # the default of mosquitto_passwd
 
 
 class MosquittoGroup(Group):
@@ -41,7 +58,7 @@ class MosquittoGroup(Group):
         self.urls = tuple(server.url for server in servers.values())
 
     def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
-        return Launch(_ENTRY, msgspec.msgpack.encode(self._argv[name]))
+        return Launch(_BROKER_ENTRY_POINT, msgspec.msgpack.encode(self._argv[name]))
 
     async def wait_ready(self, name: str) -> None:
         await wait_for_broker(self._servers[name])
@@ -53,21 +70,21 @@ def prepare(spec: GroupSpec, trace: Trace) -> MosquittoGroup:
     if program is None:
         raise EnvironmentFailed("mosquitto not found: install it, pass --backend mqtt=mqtt://…, or omit --backend")
     servers = {name: Server(port, secrets.token_hex(16)) for name, port in zip(spec.names, spec.ports, strict=True)}
-    configs = {name: _configure(spec.folder / name, server) for name, server in servers.items()}
+    configs = {name: _write_configuration(spec.folder / name, server) for name, server in servers.items()}
     return MosquittoGroup(servers, {name: (program, "-c", str(config)) for name, config in configs.items()})
 
 
 def find_mosquitto() -> str | None:
     """Return the path of the mosquitto program, or None if it is not installed."""
-    return shutil.which("mosquitto", path=os.pathsep.join((os.environ.get("PATH", ""), *_PATHS)))
+    return shutil.which("mosquitto", path=os.pathsep.join((os.environ.get("PATH", ""), *_EXTRA_SEARCH_DIRS)))
 
 
-def _configure(folder: Path, server: Server) -> Path:
+def _write_configuration(folder: Path, server: Server) -> Path:
     """Write a broker's configuration and password file to `folder`, and return the configuration's path."""
     folder.mkdir(mode=0o700)
     passwords = folder / "passwords"
     config = folder / "mosquitto.conf"
-    _write(passwords, f"{USER}:{_hash_password(server.password)}\n")
+    _write_private_file(passwords, f"{USER}:{_hash_password(server.password)}\n")
     lines = (
         f"listener {server.port} 127.0.0.1",
         "allow_anonymous false",
@@ -76,23 +93,26 @@ def _configure(folder: Path, server: Server) -> Path:
         f"persistence_location {folder}/",
         "log_dest stderr",
     )
-    _write(config, "\n".join((*_user_setting(), *lines)) + "\n")
+    _write_private_file(config, "\n".join((*_user_config_lines(), *lines)) + "\n")
     return config
 
 
-def _user_setting() -> tuple[str, ...]:
-    """Keep mosquitto running as root if root starts it. The user it would switch to cannot read its directory."""
+def _user_config_lines() -> tuple[str, ...]:
+    """Return the configuration lines that keep mosquitto running as root, if root starts it.
+
+    By default it switches to another user, who cannot read its directory.
+    """
     return ("user root",) if os.geteuid() == 0 else ()
 
 
 def _hash_password(password: str) -> str:
     """Hash a password in the format of `mosquitto_passwd`: PBKDF2 with SHA-512."""
     salt = secrets.token_bytes(12)
-    key = hashlib.pbkdf2_hmac("sha512", password.encode(), salt, _ITERATIONS)
-    return f"$7${_ITERATIONS}${base64.b64encode(salt).decode()}${base64.b64encode(key).decode()}"
+    key = hashlib.pbkdf2_hmac("sha512", password.encode(), salt, _PBKDF2_ITERATIONS)
+    return f"$7${_PBKDF2_ITERATIONS}${base64.b64encode(salt).decode()}${base64.b64encode(key).decode()}"
 
 
-def _write(path: Path, text: str) -> None:
+def _write_private_file(path: Path, text: str) -> None:
     path.touch(mode=0o600)
     path.write_text(text, encoding="utf-8")
 

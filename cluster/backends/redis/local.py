@@ -12,11 +12,11 @@ from cluster.backends.redis import embedded
 from cluster.core.errors import EnvironmentFailed
 
 # The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
-PACKAGES = embedded.PACKAGES
-PRELOADS = embedded.PRELOADS
-URLS = embedded.URLS
-CHECK = embedded.CHECK
-PORTS_EACH = embedded.PORTS_EACH
+REQUIRED_PACKAGES = embedded.REQUIRED_PACKAGES
+PRELOAD_MODULES = embedded.PRELOAD_MODULES
+URL_FORMAT = embedded.URL_FORMAT
+CHECK_FUNCTION = embedded.CHECK_FUNCTION
+PORTS_PER_SERVER = embedded.PORTS_PER_SERVER
 
 
 def prepare(spec: GroupSpec, trace: Trace) -> embedded.ValkeyGroup:

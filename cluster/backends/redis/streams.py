@@ -18,7 +18,7 @@ from cluster.core.errors import EnvironmentFailed
 
 STREAM_TTL_S = 3_600
 BATCH_SIZE = 10  # the most entries that one request fetches from a stream
-_FIELD = b"body"  # the only field of a stream entry
+_BODY_FIELD = b"body"  # the only field of a stream entry
 
 Entry = tuple[str, str, bytes]  # stream, id, body
 
@@ -47,9 +47,9 @@ class StreamClient:
 
     async def append(self, stream: str, body: bytes) -> str:
         """Append an entry (XADD), and return its ID."""
-        entry = await self._redis.xadd(stream, {_FIELD: body})
+        entry = await self._redis.xadd(stream, {_BODY_FIELD: body})
         await self._redis.expire(stream, STREAM_TTL_S)
-        return _text(entry)
+        return _decode_text(entry)
 
     async def join(self, stream: str, group: str) -> None:
         """Create a consumer group that reads from the start of the stream, unless the group exists."""
@@ -67,9 +67,9 @@ class StreamClient:
         found: list[Entry] = []
         start = "-"
         while pending := await self._redis.xpending_range(stream, group, min=start, max="+", count=BATCH_SIZE):
-            ids: list[Any] = [_text(item["message_id"]) for item in pending]
+            ids: list[Any] = [_decode_text(item["message_id"]) for item in pending]
             entries: Any = await self._redis.xclaim(stream, group, consumer, 0, ids)
-            found += [(stream, _text(entry), fields[_FIELD]) for entry, fields in entries]
+            found += [(stream, _decode_text(entry), fields[_BODY_FIELD]) for entry, fields in entries]
             since_ms, _, number = ids[-1].partition("-")
             start = f"{since_ms}-{int(number) + 1}"
         return found
@@ -79,8 +79,8 @@ class StreamClient:
         positions: dict[Any, Any] = dict.fromkeys(streams, ">")
         response = await self._redis.xreadgroup(group, consumer, positions, count=BATCH_SIZE, block=0, noack=auto_ack)
         return [
-            (_text(stream), _text(entry), fields[_FIELD])
-            for stream, entries in _pairs(response)
+            (_decode_text(stream), _decode_text(entry), fields[_BODY_FIELD])
+            for stream, entries in _entries_by_stream(response)
             for entry, fields in entries
         ]
 
@@ -112,15 +112,15 @@ class StreamClient:
         while (event := await self._pubsub.get_message(timeout=None)) is None:
             pass
         if event["type"] == "message":
-            self._received_messages.append((_text(event["channel"]), event["data"]))
+            self._received_messages.append((_decode_text(event["channel"]), event["data"]))
         return cast("dict[str, Any]", event)
 
 
-def _text(value: Any) -> str:
+def _decode_text(value: Any) -> str:
     return value.decode() if isinstance(value, bytes) else str(value)
 
 
-def _pairs(response: Any) -> list[tuple[Any, Any]]:
+def _entries_by_stream(response: Any) -> list[tuple[Any, Any]]:
     """Normalize an XREADGROUP response to `(stream, entries)` pairs. RESP2 sends pairs, and RESP3 sends a map."""
     if isinstance(response, dict):
         return [(stream, [entry for entries in parts for entry in entries]) for stream, parts in response.items()]

@@ -1,6 +1,7 @@
 """Manages the nodes of a ring store (`db1`, `db2`, …) for the incident runner. The nodes inject link faults themselves.
 
-Node IDs equal process names, so that logs match the UI.
+Node IDs equal process names, so that logs match the UI. The fault plan is the versioned list of active link faults. A
+seed is a node through which a starting node joins the ring, and the registry is a key-value store that names it.
 
 Invariants:
 - At first start, a node is ready once a read at consistency level ALL succeeds through it, which shows that it can
@@ -42,15 +43,15 @@ from cluster.net.connection import CallbackConnection
 from cluster.processes.zygote import Exited, Report
 
 # The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
-PACKAGES: tuple[str, ...] = ()
-PRELOADS = ("cluster.backends.ringstore.process", "cluster.backends.ringstore.client")
-URLS = None  # no external server can replace this backend
-CHECK = ""
-PORTS_EACH = 1
+REQUIRED_PACKAGES: tuple[str, ...] = ()
+PRELOAD_MODULES = ("cluster.backends.ringstore.process", "cluster.backends.ringstore.client")
+URL_FORMAT = None  # no external server can replace this backend
+CHECK_FUNCTION = ""
+PORTS_PER_SERVER = 1
 
-_ENTRY = "cluster.backends.ringstore.process:run"
-_CONFIRM_TIMEOUT_S = 5.0
-_PROBE_TIMEOUT_US = 1_000 * MS
+_NODE_ENTRY_POINT = "cluster.backends.ringstore.process:run"
+_FAULT_CONFIRM_TIMEOUT_S = 5.0
+_READINESS_READ_TIMEOUT_US = 1_000 * MS
 # The TTL of the seed's registry entry. A starting node searches for a seed for longer than this, so the entry of a dead
 # seed expires before the node gives up.
 _REGISTRY_TTL_MS = 2_000
@@ -126,7 +127,7 @@ class StoreGroup(Group):
             start_delay_us=round(SECOND * self._spec.scale) if is_delayed else 0,
             clock=self._spec.clock,
         )
-        return Launch(_ENTRY, msgspec.msgpack.encode(spec))
+        return Launch(_NODE_ENTRY_POINT, msgspec.msgpack.encode(spec))
 
     async def wait_ready(self, name: str) -> None:
         """Wait until a read through this node succeeds at level ALL. After a restart use ONE, as peers may be down."""
@@ -135,7 +136,7 @@ class StoreGroup(Group):
         client = StoreClient(self.urls, f"wait.{name}")
         probe = Read("", ALL if self._start_counts[name] == 1 else ONE)
         try:
-            while (await client.request(name, probe, _PROBE_TIMEOUT_US)).outcome != "ok":
+            while (await client.request(name, probe, _READINESS_READ_TIMEOUT_US)).outcome != "ok":
                 pass  # no backoff: the node responds only when it has a result or times out
         finally:
             client.close()
@@ -172,16 +173,16 @@ class StoreGroup(Group):
         for connection in self._node_by_connection:
             connection.send(TO_NODE, SetPlan(plan))
         try:
-            async with asyncio.timeout(_CONFIRM_TIMEOUT_S):
-                while self._nodes_without_plan():
+            async with asyncio.timeout(_FAULT_CONFIRM_TIMEOUT_S):
+                while self._unconfirmed_nodes():
                     await self._state_changed.wait()
         except TimeoutError:
-            unconfirmed = ", ".join(self._nodes_without_plan())
+            unconfirmed = ", ".join(self._unconfirmed_nodes())
             raise EnvironmentFailed(
-                f"{unconfirmed} did not apply a network fault within {_CONFIRM_TIMEOUT_S:g} s"
+                f"{unconfirmed} did not apply a network fault within {_FAULT_CONFIRM_TIMEOUT_S:g} s"
             ) from None
 
-    def _nodes_without_plan(self) -> list[str]:
+    def _unconfirmed_nodes(self) -> list[str]:
         """Return the running nodes that have not confirmed the latest fault plan."""
         return [node for node, version in self._plan_versions.items() if version < self._plan.version]
 

@@ -14,8 +14,8 @@ from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
 from cluster.core.types import NodeId
 
 # Values of the spec's `policy.seeds`: no seed is needed, or the seed is looked up in a key-value store.
-NONE = "none"
-REGISTRY = "registry"
+SEEDS_NONE = "none"
+SEEDS_FROM_REGISTRY = "registry"
 
 
 class Layout(msgspec.Struct, frozen=True):
@@ -53,16 +53,16 @@ def nodes_in_rack(ring: Mapping[NodeId, Member], rack: str) -> tuple[NodeId, ...
     return tuple(node for node, member in ring.items() if member.rack == rack)
 
 
-def _delayed_nodes(nodes: tuple[NodeId, ...], seeds: tuple[NodeId, ...], order: str) -> tuple[NodeId, ...]:
+def _delayed_nodes(nodes: tuple[NodeId, ...], seeds: tuple[NodeId, ...], restart_order: str) -> tuple[NodeId, ...]:
     others = tuple(node for node in nodes if node not in seeds)
-    return {"together": (), "seeds_last": seeds, "seeds_first": others}[order]
+    return {"together": (), "seeds_last": seeds, "seeds_first": others}[restart_order]
 
 
-def _select_seeds(ring: Mapping[NodeId, Member], choice: str) -> tuple[NodeId, ...] | None:
+def _select_seeds(ring: Mapping[NodeId, Member], seeds_policy: str) -> tuple[NodeId, ...] | None:
     """Select the seeds for the policy field `seeds`. See `Layout.seeds` for the meaning of None and ()."""
-    if choice in (NONE, REGISTRY):
-        return None if choice == NONE else ()
+    if seeds_policy in (SEEDS_NONE, SEEDS_FROM_REGISTRY):
+        return None if seeds_policy == SEEDS_NONE else ()
     first: dict[str, NodeId] = {}
     for node, member in ring.items():
         first.setdefault(member.rack, node)
-    return tuple(first.values())[: 1 if choice == "one" else None]
+    return tuple(first.values())[: 1 if seeds_policy == "one" else None]

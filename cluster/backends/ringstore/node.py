@@ -47,7 +47,7 @@ from cluster.node.transport import Transport
 from cluster.node.warning_log import WarningLog
 from cluster.workload.run_clock import now_us, wall_us
 
-INBOX_MAX = 8_192
+INBOX_MAX = 8_192  # queued inputs
 
 
 class LiveNode:
@@ -75,7 +75,7 @@ class LiveNode:
         self._shim = FaultShim(spec.node, rng)
         warnings = WarningLog(lambda text: self._trace("complaint", text=text), now_us)
         identity = Identity(spec.node, spec.incarnation, spec.ports, spec.secret)
-        self._transport = Transport(identity, self._shim, self, self._open_client, warnings, rng, PEER)
+        self._transport = Transport(identity, self._shim, self, self._create_client_session, warnings, rng, PEER)
         self._pause_detector = PauseDetector(spec.policy.freeze_gap_us, now_us())
         self._waiting_inputs: deque[RingStoreNodeInput] = deque()
         self._datagrams: deque[FromGossip] = deque()
@@ -136,7 +136,7 @@ class LiveNode:
         """Discard the pending responses of a disconnected client. Its requests still run."""
         self._clients = {token: entry for token, entry in self._clients.items() if entry[0] is not session}
 
-    def _open_client(self, proof: Proof, transport: asyncio.Transport) -> ClientSession:
+    def _create_client_session(self, proof: Proof, transport: asyncio.Transport) -> ClientSession:
         return ClientSession(self, transport)
 
     # ---- steps --------------------------------------------------------------------------------------------------
@@ -159,18 +159,18 @@ class LiveNode:
         now = now_us()
         if gap := self._pause_detector.tick(now):
             self._trace("froze", ms=gap // 1_000)
-            self._handle(Froze(gap), now)
+            self._feed_state_machine(Froze(gap), now)
         inputs = self._waiting_inputs
         self._waiting_inputs = deque()
         datagrams = self._datagrams
         self._datagrams = deque()
         while inputs:
-            self._handle(inputs.popleft(), now)
+            self._feed_state_machine(inputs.popleft(), now)
         if datagrams:
-            self._handle(datagrams.popleft(), now)
-        self._handle(Tick(), now)
+            self._feed_state_machine(datagrams.popleft(), now)
+        self._feed_state_machine(Tick(), now)
         while datagrams:
-            self._handle(datagrams.popleft(), now)
+            self._feed_state_machine(datagrams.popleft(), now)
         self._shim.release(now)
         self._transport.flush()
         while self._persists:
@@ -179,15 +179,15 @@ class LiveNode:
             self._file.write(batch)
             now = now_us()
             for persist in batch:
-                self._handle(Persisted(persist.token), now)
+                self._feed_state_machine(Persisted(persist.token), now)
             self._transport.flush()
         self._schedule_next_step()
 
-    def _handle(self, input: RingStoreNodeInput, now: Micros) -> None:
+    def _feed_state_machine(self, input: RingStoreNodeInput, now: Micros) -> None:
         for effect in self._node.handle(input, now, wall_us()):
-            self._perform(effect, now)
+            self._perform_effect(effect, now)
 
-    def _perform(self, effect: RingStoreNodeEffect, now: Micros) -> None:
+    def _perform_effect(self, effect: RingStoreNodeEffect, now: Micros) -> None:
         match effect:
             case Send(to=to, message=message):
                 self._transport.send_peer(to, message, now)

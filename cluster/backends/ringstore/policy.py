@@ -37,8 +37,11 @@ from cluster.core.errors import UsageError
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RingstorePolicy
 from cluster.core.types import MS, SECOND, Micros
 
-_CHOICES: Final = {"hints": ("memory", "durable", "off"), "read_repair": ("blocking", "background", "off")}
-_LAYOUT_CHOICES: Final = {
+_CHOICES_BY_STORE_FIELD: Final = {
+    "hints": ("memory", "durable", "off"),
+    "read_repair": ("blocking", "background", "off"),
+}
+_CHOICES_BY_LAYOUT_FIELD: Final = {
     "racks": tuple("123456789"),
     "tokens": tuple("123456789"),
     "seeds": ("none", "one", "each_rack", "registry"),
@@ -47,7 +50,7 @@ _LAYOUT_CHOICES: Final = {
 _BOOLEAN_FIELDS: Final = tuple(
     name for name, value in msgspec.structs.asdict(RingstorePolicy()).items() if isinstance(value, bool)
 )
-_TIMERS: Final = (
+_TIMER_NAMES: Final = (
     "write_timeout",
     "read_timeout",
     "hint_every",
@@ -57,8 +60,13 @@ _TIMERS: Final = (
     "gossip",
     "suspect",
 )
-_DETECTORS: Final = {"timeout": "timeout", "phi_exponential": "cassandra", "phi_normal": "normal", "akka": "akka"}
-_FIELDS: Final = (
+_DETECTOR_BY_SPEC_NAME: Final = {
+    "timeout": "timeout",
+    "phi_exponential": "cassandra",
+    "phi_normal": "normal",
+    "akka": "akka",
+}
+_POLICY_FIELD_NAMES: Final = (
     "factor",
     "placement",
     "on_suspect",
@@ -66,11 +74,11 @@ _FIELDS: Final = (
     "phi",
     "local_pause",
     "on_no_seed",
-    *_LAYOUT_CHOICES,
-    *_CHOICES,
+    *_CHOICES_BY_LAYOUT_FIELD,
+    *_CHOICES_BY_STORE_FIELD,
     *_BOOLEAN_FIELDS,
 )
-_FACTOR: Final = re.compile(r"(?:([a-z][a-z0-9]*):)?([1-9])\Z")
+_REPLICATION_FACTOR: Final = re.compile(r"(?:([a-z][a-z0-9]*):)?([1-9])\Z")
 _TIMER_MAX_US: Final = 86_400 * SECOND
 # Policy fields with this suffix are durations, and are scaled.
 _TIME_SUFFIX: Final = "_us"
@@ -83,14 +91,17 @@ def build_policy(options: Mapping[str, Any], scale: float) -> Policy:
     """
     fields = options.get("policy", {})
     timers = options.get("timers_ms", {})
-    for known, given, part in ((_FIELDS, fields, "policy"), (_TIMERS, timers, "timers_ms")):
+    for known, given, part in ((_POLICY_FIELD_NAMES, fields, "policy"), (_TIMER_NAMES, timers, "timers_ms")):
         for name in given:
             if name not in known:
                 raise UsageError(f"{part}: unknown field {name!r}{did_you_mean(name, known)}")
     times_us = {name: _parse_time_us(name, value) for name, value in timers.items()}
     gossip = GossipPolicy(interval_us=times_us.pop("gossip", GossipPolicy().interval_us))
-    detect = _detect_policy(fields, times_us.pop("suspect", 0))
-    store: dict[str, Any] = {**_store_settings(fields), **{f"{name}_us": time_us for name, time_us in times_us.items()}}
+    detect = _build_detector_policy(fields, times_us.pop("suspect", 0))
+    store: dict[str, Any] = {
+        **_parse_store_fields(fields),
+        **{f"{name}_us": time_us for name, time_us in times_us.items()},
+    }
     if "count" in options:
         _check_node_count(store["factors"], options["count"])
     return Policy(
@@ -101,7 +112,7 @@ def build_policy(options: Mapping[str, Any], scale: float) -> Policy:
     )
 
 
-def _store_settings(fields: Mapping[str, str]) -> dict[str, Any]:
+def _parse_store_fields(fields: Mapping[str, str]) -> dict[str, Any]:
     store: dict[str, Any] = {}
     for name, value in fields.items():
         if name == "on_suspect":
@@ -110,24 +121,28 @@ def _store_settings(fields: Mapping[str, str]) -> dict[str, Any]:
             )
         elif name == "on_no_seed":
             store[name] = _check_choice("policy.on_no_seed", value, ("exit", "wait"))
-        elif name in _LAYOUT_CHOICES:
-            _check_choice(f"policy.{name}", value, _LAYOUT_CHOICES[name])  # validated here, used by the layout
-        elif name in _CHOICES:
+        elif name in _CHOICES_BY_LAYOUT_FIELD:
+            _check_choice(f"policy.{name}", value, _CHOICES_BY_LAYOUT_FIELD[name])  # validated here, used by the layout
+        elif name in _CHOICES_BY_STORE_FIELD:
             # Accept "on" for the first choice, so that an on/off setting can control this field.
-            store[name] = _check_choice(f"policy.{name}", _CHOICES[name][0] if value == "on" else value, _CHOICES[name])
+            store[name] = _check_choice(
+                f"policy.{name}",
+                _CHOICES_BY_STORE_FIELD[name][0] if value == "on" else value,
+                _CHOICES_BY_STORE_FIELD[name],
+            )
         elif name in _BOOLEAN_FIELDS:
             store[name] = _check_choice(f"policy.{name}", value, ("off", "on")) == "on"
-    factors = _parse_factors(fields.get("factor", "3"))
+    factors = _parse_replication_factors(fields.get("factor", "3"))
     if _check_choice("policy.placement", fields.get("placement", "topology"), ("topology", "simple")) == "simple":
         factors = (("", max(replicas for _, replicas in factors)),)
     return {**store, "factors": factors}
 
 
-def _detect_policy(fields: Mapping[str, str], suspect_us: Micros) -> DetectPolicy:
+def _build_detector_policy(fields: Mapping[str, str], suspect_us: Micros) -> DetectPolicy:
     """Build the failure detector policy. The detector defaults to "timeout" if `suspect_us` is set, or else "akka"."""
     defaults = DetectPolicy()
     detector = fields.get("detector", "timeout" if suspect_us else "akka")
-    decider = _DETECTORS[_check_choice("policy.detector", detector, tuple(_DETECTORS))]
+    decider = _DETECTOR_BY_SPEC_NAME[_check_choice("policy.detector", detector, tuple(_DETECTOR_BY_SPEC_NAME))]
     threshold = float(_check_choice("policy.phi", fields.get("phi", "8"), ("5", "8", "12")))
     local_pause = _check_choice("policy.local_pause", fields.get("local_pause", "on"), ("off", "on"))
     return DetectPolicy(
@@ -140,7 +155,7 @@ def _detect_policy(fields: Mapping[str, str], suspect_us: Micros) -> DetectPolic
 
 def data_centers(options: Mapping[str, Any]) -> tuple[str, ...]:
     """Return the data centers named in `policy.factor`, in order, or ("dc1",) if it names none."""
-    factors = _parse_factors(options.get("policy", {}).get("factor", "3"))
+    factors = _parse_replication_factors(options.get("policy", {}).get("factor", "3"))
     return tuple(dc or "dc1" for dc, _ in factors)
 
 
@@ -153,8 +168,9 @@ def _with_scaled_times(policy: Any, scale: float) -> Any:
     return msgspec.structs.replace(policy, **times)
 
 
-def _parse_factors(text: str) -> tuple[tuple[str, int], ...]:
-    found = [_FACTOR.match(part) for part in text.split()]
+def _parse_replication_factors(text: str) -> tuple[tuple[str, int], ...]:
+    """Parse `policy.factor` into (data center, replication factor) pairs."""
+    found = [_REPLICATION_FACTOR.match(part) for part in text.split()]
     if not found or None in found:
         raise UsageError(f"policy.factor: expected a replication factor such as 3 or eu:3 us:3, not {text!r}")
     factors = tuple((match[1] or "", int(match[2])) for match in found if match is not None)
@@ -164,11 +180,11 @@ def _parse_factors(text: str) -> tuple[tuple[str, int], ...]:
     return factors
 
 
-def _check_node_count(factors: tuple[tuple[str, int], ...], nodes: int) -> None:
+def _check_node_count(factors: tuple[tuple[str, int], ...], node_count: int) -> None:
     """Raise `UsageError` if a data center has fewer nodes than replicas. Nodes are assigned as in the layout."""
-    per_dc = -(-nodes // len(factors))
+    per_dc = -(-node_count // len(factors))
     for number, (dc, replicas) in enumerate(factors):
-        available = max(0, min(per_dc, nodes - number * per_dc))
+        available = max(0, min(per_dc, node_count - number * per_dc))
         if replicas > available:
             where = f"data center {dc} has only {available}" if dc else f"the backend has only {available}"
             raise UsageError(

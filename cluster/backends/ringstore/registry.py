@@ -18,7 +18,7 @@ from cluster.backends.ringstore.protocol import Registry
 from cluster.core.errors import EnvironmentFailed, OutcomeUnknown
 from cluster.core.types import NodeId, Rng
 
-_SEED = "seed"
+_SEED_LOCK_NAME = "seed"
 _POLLS_PER_TTL = 8
 
 
@@ -46,6 +46,9 @@ async def follow_seed_registry(
 
 async def _renew_or_read_entry(lock: KvLock, incarnation: str, ttl_ms: int) -> str:
     """Renew or acquire the entry if possible, and return its holder, or "" if it has just expired."""
-    if await lock.extend(_SEED, incarnation, ttl_ms) or await lock.acquire(_SEED, incarnation, ttl_ms) is not None:
+    if (
+        await lock.extend(_SEED_LOCK_NAME, incarnation, ttl_ms)
+        or await lock.acquire(_SEED_LOCK_NAME, incarnation, ttl_ms) is not None
+    ):
         return incarnation
-    return await lock.holder(_SEED) or ""
+    return await lock.holder(_SEED_LOCK_NAME) or ""

@@ -36,7 +36,7 @@ ANSWERS_S = 20
 def embedded(kind: str, folder: Path, program: str = "") -> Iterator[str]:
     """Start a server of this kind, or the installed `program` in its place, and yield its URL once it responds."""
     module = load_backend_kind(kind, program)
-    allocated = ports.allocate(module.PORTS_EACH)
+    allocated = ports.allocate(module.PORTS_PER_SERVER)
     group = module.prepare(GroupSpec((kind,), allocated.ports, folder, seed=7), lambda _process, _event, _fields: None)
     launch = group.launch(kind)
     process = subprocess.Popen(
@@ -70,7 +70,7 @@ def mosquitto(folder: Path, *lines: str) -> Iterator[str]:
     wanted = (
         f"listener {allocated.ports[0]} 127.0.0.1",
         "persistence false",
-        *local._user_setting(),
+        *local._user_config_lines(),
         *(lines or ("allow_anonymous true",)),
     )
     config.write_text("\n".join(wanted) + "\n", encoding="utf-8")

@@ -60,7 +60,7 @@ def test_server_inherits_only_what_it_needs_to_run(kind, program, configured, mo
     monkeypatch.setenv("PATH", f"{fake.parent}{os.pathsep}{os.environ['PATH']}")
     monkeypatch.setenv("ETCD_UNSUPPORTED_ARCH", "arm64")
     module = load_backend_kind(kind, program)
-    spec = GroupSpec(("s1",), (20_001, 20_002)[: module.PORTS_EACH], tmp_path, seed=1)
+    spec = GroupSpec(("s1",), (20_001, 20_002)[: module.PORTS_PER_SERVER], tmp_path, seed=1)
     launch = module.prepare(spec, lambda *_: None).launch("s1")
 
     command = [sys.executable, "-m", "tests.cluster.backends.servers", launch.entry]

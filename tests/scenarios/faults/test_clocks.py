@@ -33,7 +33,7 @@ def test_skew_takes_effect_when_confirmed_and_overlapping_skews_add_up(tmp_path:
     end()
     clocks.on_skew_applied("w1", 2_000)
     assert told == [("w1", 2_000), ("w1", 1_500), ("w1", 2_000)]
-    clocks.resync("w1")  # after a restart
+    clocks.resend_skew("w1")  # after a restart
     assert told[-1] == ("w1", 2_000)
     assert '"phase":"ended"' in (tmp_path / "faults.jsonl").read_text()
 

@@ -11,7 +11,7 @@ import pytest
 from cluster.commands import parse
 from cluster.commands.dialect import incident_dialect
 from cluster.core.errors import UsageError
-from scenarios.faults.manual import VERBS, ManualFaults
+from scenarios.faults.manual import SUPPORTED_COMMANDS_TEXT, ManualFaults
 from scenarios.faults.manual_links import ManualLinkFaults
 from scenarios.faults.timeline import Actuators, Timeline
 from scenarios.record_writer import LineFile
@@ -189,7 +189,11 @@ def test_setting_change_is_logged_immediately(tmp_path: Path) -> None:
         (["stopped"], "pause w1", "w1 is paused"),
         (["exited"], "crash w1", "w1 is down"),
         ([], "heal 1", "faults in an incident run have no IDs; use 'heal all' or 'heal PROCESS'"),
-        ([], "transfer w1", f"transfer is not available in an incident run; available commands: {VERBS}"),
+        (
+            [],
+            "transfer w1",
+            f"transfer is not available in an incident run; available commands: {SUPPORTED_COMMANDS_TEXT}",
+        ),
     ],
 )
 def test_invalid_command_is_rejected_in_one_line(tmp_path: Path, before: list[str], text: str, said: str) -> None:

@@ -105,13 +105,13 @@ def test_faults_compose_and_end_independently(tmp_path: Path) -> None:
 def test_restarted_edge_receives_the_active_rules(tmp_path: Path) -> None:
     """The proxy was down when the second partition began."""
     run = Run(tmp_path)
-    run.injectors.resync("x1")
+    run.injectors.resend_rules("x1")
     assert run.calls.version == 0  # nothing to send at its first start
     run.obey("cut w1 > payd")
     run.calls.rules = {}
     run.hand.execute(parse("cut payd > w1", RUN))
     run.calls.rules = {}
-    run.injectors.resync("x1")
+    run.injectors.resend_rules("x1")
     assert run.calls.rules.keys() == run.calls.pairs
     run.injectors.on_rules_applied("x1", run.calls.version, 1)
     assert run.told == [("landed", "cut", "w1 > payd"), ("landed", "cut", "payd > w1")]

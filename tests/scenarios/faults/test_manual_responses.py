@@ -96,7 +96,7 @@ async def test_responses_are_held_per_value_and_others_pass(tmp_path: Path) -> N
 async def test_manual_and_planned_faults_count_hits_separately(tmp_path: Path) -> None:
     card = Fault(do="hold_response", target="checkout > payd", at_ms=0, ms=100, where={"payment": ("p-1",)}, hits=1)
     run = Run(tmp_path, card)
-    run.timeline.set_up()
+    run.timeline.start_initial_steps()
     run.applied()
     run.obey("drop-response checkout > payd 1 payment=p-1")
     run.obey("hold-response checkout > payd 50ms 2")

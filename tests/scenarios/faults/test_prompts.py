@@ -44,9 +44,9 @@ def test_simultaneous_faults_share_one_prompt(tmp_path: Path) -> None:
     )
     timeline.on_trace_event("filled", "w1")
     assert asked == [(["pause w1", "pause w2"], "")]
-    assert timeline.pending
+    assert timeline.pending_steps
     timeline.skip_steps(steps)
-    assert timeline.pending == set()  # the run does not wait for declined faults
+    assert timeline.pending_steps == set()  # the run does not wait for declined faults
 
 
 def test_pause_target_is_known_before_the_kernel_reports_the_stop(tmp_path: Path) -> None:
@@ -64,7 +64,7 @@ def test_delay_is_prompted_before_the_workload_and_then_armed(tmp_path: Path) ->
     timeline, asked, steps = asking(Kernel(), tmp_path, slow)
     timeline.arm_process = lambda process, arm: armed.append((process, arm))
     assert timeline.arm_messages("r") == []
-    timeline.set_up()
+    timeline.start_initial_steps()
     assert asked == [(["delay r"], "")]
     timeline.approve(steps[0])
     assert armed == [("r", Arm("pay.in_flight", "delay", ms=900.0, field="payment", hits_left={"p-1": 1}))]

@@ -223,17 +223,17 @@ async def test_times_count_from_the_start_and_zero_precedes_it(tmp_path: Path) -
     kernel = Kernel()
     early, late = (Fault(at_ms=at, do="pause", target=target, ms=60_000) for at, target in ((0, "w1"), (1, "w2")))
     timeline = timeline_of(kernel, tmp_path, early, late)
-    timeline.set_up()
+    timeline.start_initial_steps()
     assert kernel.signals == [("w1", signal.SIGSTOP)]
-    assert timeline.pending_at_start == {"fault[0]"}
+    assert timeline.pending_initial_steps == {"fault[0]"}
     timeline.processes.on_stopped("w1", 1)
-    assert timeline.pending_at_start == set()
-    assert timeline.pending == {"fault[1]"}
-    timeline.start()
+    assert timeline.pending_initial_steps == set()
+    assert timeline.pending_steps == {"fault[1]"}
+    timeline.start_timers()
     await passed(5)
     assert kernel.signals[1:] == [("w2", signal.SIGSTOP)]
     timeline.processes.on_stopped("w2", 2)
-    assert timeline.pending == set()
+    assert timeline.pending_steps == set()
     timeline.close()
 
 
@@ -241,7 +241,7 @@ async def test_nothing_begins_after_the_end(tmp_path: Path) -> None:
     kernel = Kernel()
     upon_event = Fault(on="trace:a@w2", after_ms=1, do="kill", target="w1")
     timeline = timeline_of(kernel, tmp_path, Fault(at_ms=1, do="kill", target="w1"), upon_event)
-    timeline.start()
+    timeline.start_timers()
     timeline.close()
     timeline.on_trace_event("a", "w2")
     await passed(5)
@@ -375,7 +375,7 @@ async def test_step_targeting_a_vacant_role_waits(tmp_path: Path) -> None:
     timeline = Timeline(
         (kill,), {}, 1.0, LineFile(tmp_path / "faults.jsonl"), Actuators(kernel.signal, kernel.restart, (), members)
     )
-    timeline.start()
+    timeline.start_timers()
     assert kernel.signals == []
     await kernel.undoing.wait()
     await passed(1)
@@ -393,9 +393,9 @@ async def test_step_targeting_a_role_that_stays_vacant_never_begins(tmp_path: Pa
     timeline = Timeline(
         (kill,), {}, 1.0, LineFile(tmp_path / "faults.jsonl"), Actuators(kernel.signal, kernel.restart, (), nobody)
     )
-    timeline.start()
+    timeline.start_timers()
     await passed(30)
     timeline.close()
     await passed(30)
     assert kernel.signals == []
-    assert timeline.pending == {"fault[0]"}
+    assert timeline.pending_steps == {"fault[0]"}

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import scenarios
-from scenarios.records.coverage_labels import by_key, by_label, load_labels
+from scenarios.records.coverage_labels import keys_to_labels, labels_to_keys, load_labels
 
 ORACLES = {
     tomllib.loads(spec.read_text())["scenario"]["slug"]: spec.with_name("oracle.py")
@@ -36,5 +36,5 @@ def test_every_label_is_still_used_by_its_oracle(slug):
 def test_released_key_is_stored_and_unlisted_condition_keeps_its_label():
     key = "both workers were done with every order"
     conditions = {load_labels()["stale-lock-holder"][key]: True, "a new condition": False}
-    assert by_key("stale-lock-holder", conditions) == {key: True, "a new condition": False}
-    assert by_label("stale-lock-holder", by_key("stale-lock-holder", conditions)) == conditions
+    assert labels_to_keys("stale-lock-holder", conditions) == {key: True, "a new condition": False}
+    assert keys_to_labels("stale-lock-holder", labels_to_keys("stale-lock-holder", conditions)) == conditions

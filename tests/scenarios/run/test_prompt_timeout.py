@@ -54,13 +54,13 @@ async def test_unanswered_prompt_times_out_and_injects_nothing(tmp_path: Path, m
         if phase == "goes on":
             over.set()
 
-    servers = SimpleNamespace(never_frozen=(), freeze=_nothing, resume=_nothing)
+    servers = SimpleNamespace(running_during_freeze=(), freeze=_nothing, resume=_nothing)
     stands = RunFreezer(FreezeOptions(str(tmp_path / "clock")), timeline, processes, servers, str, tell)  # type: ignore[arg-type]
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
         stands.begin(tasks)
         timeline.on_trace_event("filled", "w1")
-        assert stands.has_question
+        assert stands.has_open_question
         await over.wait()
     assert told == [("stands", None), ("goes on", "nothing")]
     assert processes.calls == ["stop w1", "resume"]
-    assert timeline.pending == set()
+    assert timeline.pending_steps == set()

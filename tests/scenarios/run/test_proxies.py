@@ -32,9 +32,9 @@ def test_rpc_links_use_a_socket_and_byte_streams_use_a_port() -> None:
     with ExitStack() as stack:
         found = proxies(stack)
         assert found.names == ("x1", "x2", "x3", "x4")  # this run does not use mqtt
-        assert found.routes("w1") == {"payd": "/work-dir/x1.sock"}
-        assert found.routes("w2") == {}
-        assert found.args("x1") == {
+        assert found.rpc_routes("w1") == {"payd": "/work-dir/x1.sock"}
+        assert found.rpc_routes("w2") == {}
+        assert found.process_args("x1") == {
             "src": "w1",
             "dst": "payd",
             "delay_ms": 0.0,
@@ -43,7 +43,7 @@ def test_rpc_links_use_a_socket_and_byte_streams_use_a_port() -> None:
             "listen": "/work-dir/x1.sock",
             "target": "/work-dir/payd.sock",
         }
-        assert found.args("x2") | {"listen": 0} == {
+        assert found.process_args("x2") | {"listen": 0} == {
             "src": "w1",
             "dst": "redis",
             "delay_ms": 80.0,
@@ -57,25 +57,25 @@ def test_rpc_links_use_a_socket_and_byte_streams_use_a_port() -> None:
 def test_only_the_address_changes_and_only_for_the_links_source() -> None:
     with ExitStack() as stack:
         found = proxies(stack)
-        port = found.args("x2")["listen"]
-        assert found.urls("w1", URLS) == {**URLS, "redis": (f"redis://:secret@127.0.0.1:{port}/0",)}
-        through = [urlsplit(url) for url in found.urls("w2", URLS)["kv"]]
+        port = found.process_args("x2")["listen"]
+        assert found.proxied_urls("w1", URLS) == {**URLS, "redis": (f"redis://:secret@127.0.0.1:{port}/0",)}
+        through = [urlsplit(url) for url in found.proxied_urls("w2", URLS)["kv"]]
         assert [(url.scheme, url.password, url.path) for url in through] == [
             ("raft", "ab", "/n1"),
             ("raft", "ab", "/n2"),
         ]
-        assert [url.port for url in through] == [found.args(name)["listen"] for name in ("x3", "x4")]
-        assert found.urls("payd", URLS) == URLS
+        assert [url.port for url in through] == [found.process_args(name)["listen"] for name in ("x3", "x4")]
+        assert found.proxied_urls("payd", URLS) == URLS
 
 
 def test_link_to_one_server_does_not_affect_the_others() -> None:
     with ExitStack() as stack:
         found = prepare_proxies([Link("w1", "kv2")], PARAMS, GROUPS, URLS, Path("/work-dir"), stack)
         assert found.names == ("x1",)
-        assert found.args("x1")["dst"] == "kv2"
-        assert found.urls("w1", URLS)["kv"][0] == URLS["kv"][0]
-        assert urlsplit(found.urls("w1", URLS)["kv"][1]).port == found.args("x1")["listen"]
-        assert found.groups == {"kv": ("kv1", "kv2")}
+        assert found.process_args("x1")["dst"] == "kv2"
+        assert found.proxied_urls("w1", URLS)["kv"][0] == URLS["kv"][0]
+        assert urlsplit(found.proxied_urls("w1", URLS)["kv"][1]).port == found.process_args("x1")["listen"]
+        assert found.servers_by_backend == {"kv": ("kv1", "kv2")}
         one = {"kv": ("etcd://127.0.0.1:1",)}
         with pytest.raises(UsageError, match=r"kv: this incident needs server kv2, .*\(1 given\)"):
             prepare_proxies([Link("w1", "kv2")], PARAMS, GROUPS, one, Path("/work-dir"), stack)
@@ -84,7 +84,7 @@ def test_link_to_one_server_does_not_affect_the_others() -> None:
 def test_external_backend_may_have_more_servers() -> None:
     with ExitStack() as stack:
         found = proxies(stack, {"kv": tuple(f"etcd://127.0.0.1:{port}" for port in (1, 2, 3))})
-        assert found.groups == {"kv": ("kv1", "kv2", "kv3")}
+        assert found.servers_by_backend == {"kv": ("kv1", "kv2", "kv3")}
 
 
 def test_server_without_a_port_cannot_be_proxied() -> None:
@@ -109,11 +109,11 @@ def test_peer_traffic_is_proxied_and_client_traffic_is_not() -> None:
     with ExitStack() as stack:
         found = prepare_proxies([], PARAMS, GROUPS, urls, Path("/work-dir"), stack, peers)
     assert found.names == ("x-kv1", "x-kv2")
-    args = found.args("x-kv2")
+    args = found.process_args("x-kv2")
     assert (args["target"], args["callers"]) == ("127.0.0.1:8002", {"kv1": "/work-dir/kv/kv1.pid"})
-    behind = tuple(f"http://127.0.0.1:{found.args(name)['listen']}" for name in found.names)
+    behind = tuple(f"http://127.0.0.1:{found.process_args(name)['listen']}" for name in found.names)
     # Each member has one address, which all members use, including itself.
-    assert found.urls("kv1", peers) == found.urls("kv2", peers) == {"kv": behind}
-    assert found.urls("w1", urls) == urls
+    assert found.proxied_urls("kv1", peers) == found.proxied_urls("kv2", peers) == {"kv": behind}
+    assert found.proxied_urls("w1", urls) == urls
     (one, _) = found.injectors(lambda name, order: None)
     assert one.pairs == found.stream_links == {("kv1", "kv2"), ("kv2", "kv1")}

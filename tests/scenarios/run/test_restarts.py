@@ -17,7 +17,7 @@ class Service:
 
     def start(self, name: str) -> bool:
         self.started.append(name)
-        self.restarts.started(name)
+        self.restarts.on_started(name)
         return True
 
     def fire(self) -> float:

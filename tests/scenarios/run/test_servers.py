@@ -37,11 +37,11 @@ def test_group_servers_are_numbered_and_selectors_resolve(tmp_path: Path) -> Non
     with ExitStack() as stack:
         servers = prepared(tmp_path, stack, kv=KV)
         assert servers.names == ("kv1", "kv2", "kv3")
-        assert servers.resolve("kv") == servers.names
-        assert servers.resolve("kv2") == ("kv2",)
-        assert servers.resolve("w1") == ("w1",)
+        assert servers.resolve_target("kv") == servers.names
+        assert servers.resolve_target("kv2") == ("kv2",)
+        assert servers.resolve_target("w1") == ("w1",)
         with pytest.raises(UsageError, match=r"zz\.leader: this run does not manage a backend named 'zz'"):
-            servers.resolve("zz.leader")
+            servers.resolve_target("zz.leader")
         (injector,) = servers.injectors
         assert injector.pairs == {(a, b) for a in servers.names for b in servers.names if a != b}
 
@@ -103,8 +103,8 @@ def test_backend_urls_are_normalized() -> None:
 def test_every_backend_kind_implements_the_module_interface(kind: str) -> None:
     module = load_backend_kind(kind)
     # Clients for external servers are optional packages.
-    assert (module.URLS is None) is (not module.CHECK) is (not module.PACKAGES)
-    assert module.PRELOADS
+    assert (module.URL_FORMAT is None) is (not module.CHECK_FUNCTION) is (not module.REQUIRED_PACKAGES)
+    assert module.PRELOAD_MODULES
     assert callable(module.prepare)
 
 
@@ -123,7 +123,7 @@ def test_substitute_program_keeps_the_process_names(tmp_path: Path) -> None:
         with pytest.raises(UsageError, match="lock=lease requires the built-in Raft cluster for backend kv"):
             servers.apply_settings({**PARAMS.settings, "lock": "lease"})
         with pytest.raises(UsageError, match="there is no leader"):
-            servers.resolve("kv.leader")
+            servers.resolve_target("kv.leader")
 
 
 class Peers(Group):

@@ -21,7 +21,7 @@ from scenarios.watch.run_view import (
     TIMELINE_SLOT_NS,
     TIMELINE_SLOTS_MAX,
     TRACE_EVENTS_MAX,
-    WORDS_CHARS_MAX,
+    WORDS_CELL_CHARS_MAX,
     ObservedFault,
     RunView,
     describe_window_position,
@@ -308,7 +308,7 @@ def test_words_column_appends_and_keeps_the_first_words() -> None:
         .value
     )
     assert shown.startswith("word0 word1 word2 ")
-    assert len(shown) == WORDS_CHARS_MAX
+    assert len(shown) == WORDS_CELL_CHARS_MAX
 
 
 def test_repeats_column_counts_only_values_seen_before() -> None:

@@ -12,7 +12,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from cluster.backends.etcd.local import PORTS_EACH, EtcdGroup, Member, prepare
+from cluster.backends.etcd.local import PORTS_PER_SERVER, EtcdGroup, MemberLaunch, prepare
 from cluster.backends.group import GroupSpec, Launch, pid_file
 from cluster.clock.monotonic import now_us
 from cluster.core.errors import EnvironmentFailed, UsageError
@@ -30,7 +30,7 @@ BECOME = "import sys; from cluster.backends.etcd.local import serve; serve(bytes
 
 
 def argv_of(launch: Launch) -> dict[str, str]:
-    argv = msgspec.msgpack.decode(launch.payload, type=Member).argv
+    argv = msgspec.msgpack.decode(launch.payload, type=MemberLaunch).argv
     return dict(zip(argv[1::2], argv[2::2], strict=True))
 
 
@@ -38,7 +38,7 @@ class Members:
     """etcd members started without a zygote. `traced` holds (process, event, fields) tuples."""
 
     def __init__(self, folder: Path) -> None:
-        self._ports = ports.allocate(len(NAMES) * PORTS_EACH)
+        self._ports = ports.allocate(len(NAMES) * PORTS_PER_SERVER)
         self.traced: list[tuple[str, str, dict[str, object]]] = []
         spec = GroupSpec(NAMES, self._ports.ports, folder, seed=1)
         self.group: EtcdGroup = prepare(spec, self._trace)
