@@ -13,7 +13,8 @@
     at 40 status                         # printed, but not recorded
     batch 9 resolve                      # when the ninth batch (run of the service's workload) starts
 
-The detail question asks the trainee for a fact that only the logs show, such as the affected node or order.
+To pin a log line is to mark it as evidence. The detail question asks the trainee for a fact that only the logs show,
+such as the affected node or order.
 
 `console` performs the parsed actions, and `queries` handles read-only commands such as `log`. All errors in a script
 are reported together, each with its location, before the drill starts.
@@ -72,13 +73,13 @@ _ALIASES = {
     "grep": "find",
     "search": "find",
 }
-_LINE = re.compile(
+_COMMAND_LINE = re.compile(
     r"\s*(?:(?P<when>at|batch)\s+(?P<time>\S+)\s+)?(?P<verb>\S+)(?:\s+(?P<rest>.*?))?\s*\Z", re.IGNORECASE
 )
 _COMMENT = re.compile(r"(?:^|\s)#.*")
 _LOG_FILE = rf"(?:{'|'.join(KIND_FIELD_BY_FOLDER)})/[a-z][a-z0-9_-]*"
 _LINE_ID = re.compile(rf"([0-9]{{1,9}}):({_LOG_FILE}):([0-9]{{1,9}})")
-_SEVERITY = re.compile(r"(?:sev[ -]?)?([123])", re.IGNORECASE)
+_SEVERITY_ARGUMENT = re.compile(r"(?:sev[ -]?)?([123])", re.IGNORECASE)
 _SEVERITY_COMMAND = re.compile(r"sev-?[0-9]+", re.IGNORECASE)
 TEXT_CHARS_MAX = 500  # of a detail or a status update
 
@@ -125,7 +126,10 @@ class DrillAction(msgspec.Struct, frozen=True):
 
 
 def is_basic_script(script: Sequence[DrillAction]) -> bool:
-    """Return whether a script uses only the commands that existed in version 1 of the scoring rules."""
+    """Return whether a script uses only the commands of the first drill format (version 1 of the scoring rules).
+
+    Such a script pins only whole files, and gives no detail, severity or status update.
+    """
     return bool(script) and not any(
         action.verb in (Verb.UNPIN, Verb.DETAIL, Verb.SEVERITY, Verb.UPDATE)
         or (action.verb == Verb.PIN and not re.fullmatch(_LOG_FILE, action.argument))
@@ -185,7 +189,7 @@ def parse_action(
     former_choices: Sequence[Choice] = (),
 ) -> DrillAction:
     """Parse one command, or raise `InvalidAction`. Set `scripted` if the line comes from a file."""
-    match = _LINE.match(line)
+    match = _COMMAND_LINE.match(line)
     assert match is not None, "a line with a word in it matches"
     verb = resolve_alias(match["verb"])
     part = "verb"
@@ -208,9 +212,9 @@ def parse_action(
         raise InvalidAction(str(error), 1 + (match.start(part) if match[part] else match.end("verb"))) from None
 
 
-def _parse_schedule(word: str, time: str | None) -> tuple[float, int]:
+def _parse_schedule(keyword: str, time: str | None) -> tuple[float, int]:
     """Parse `at TIME` or `batch NUMBER` into (seconds after the page, batch number); the unused one is 0."""
-    if word != "batch":
+    if keyword != "batch":
         return _parse_seconds(time) if time else 0.0, 0
     if time is None or not time.isdecimal() or int(time) < 1:
         raise UsageError(f"expected a batch number, not {time!r}")
@@ -225,33 +229,35 @@ def _parse_seconds(text: str) -> float:
     return after_us / SECOND
 
 
-def _parse_no_argument(rest: str, spec: IncidentSpec) -> str:
-    if rest:
-        raise UsageError(f"unexpected argument {rest!r}: this command takes no arguments")
+def _parse_no_argument(argument: str, spec: IncidentSpec) -> str:
+    if argument:
+        raise UsageError(f"unexpected argument {argument!r}: this command takes no arguments")
     return ""
 
 
-def _parse_pin(rest: str, spec: IncidentSpec) -> str:
+def _parse_pin(argument: str, spec: IncidentSpec) -> str:
     """Parse a `LineId`, or a log file (with or without `.jsonl`) and an optional phrase."""
-    if line_id := LineId.parse(rest):
+    if line_id := LineId.parse(argument):
         return str(line_id)
-    file, _, phrase = " ".join(rest.split()).partition(" ")
+    file, _, phrase = " ".join(argument.split()).partition(" ")
     file = file.removesuffix(".jsonl")
     if not re.fullmatch(_LOG_FILE, file):
         raise UsageError(
-            f"expected a log file such as history/w1 and a phrase, or a line such as 4:history/w1:12, not {rest!r}"
+            f"expected a log file such as history/w1 and a phrase, or a line such as 4:history/w1:12, not {argument!r}"
         )
     phrase = phrase.strip('"“”')
     return f"{file} {phrase}".strip()
 
 
-def _select_choice(rest: str, choices: Sequence[Choice], former_choices: Sequence[Choice], *, scripted: bool) -> Choice:
+def _select_choice(
+    argument: str, choices: Sequence[Choice], former_choices: Sequence[Choice], *, scripted: bool
+) -> Choice:
     """Select a root cause by its letter, its id, or a phrase that only one root cause contains.
 
     A script may have been written before a root cause was reworded, so its phrase is matched against the former
     wordings first. A typed phrase is matched against the current wordings first.
     """
-    phrase = " ".join(rest.strip("\"'“”").lower().split())
+    phrase = " ".join(argument.strip("\"'“”").lower().split())
     if len(phrase) == 1:
         letters = dict(zip("abcdefgh", choices, strict=False))
         if phrase not in letters:
@@ -278,7 +284,7 @@ def _select_choice(rest: str, choices: Sequence[Choice], former_choices: Sequenc
     if scripted and not count:  # the console shows no ids, and an id could hint at the answer
         found += did_you_mean(phrase, [choice.id for choice in choices])
     options = "; ".join(choice.text for choice in choices)
-    raise UsageError(f"diagnose: {rest!r} {found} (choose from: {options})")
+    raise UsageError(f"diagnose: {argument!r} {found} (choose from: {options})")
 
 
 def _match_id(phrase: str, choices: Sequence[Choice]) -> list[Choice]:
@@ -300,23 +306,23 @@ def _match_former_wordings(phrase: str, choices: Sequence[Choice]) -> Iterator[l
         yield [choice for choice, text in zip(choices, wordings, strict=True) if phrase and phrase in text.lower()]
 
 
-def _parse_severity(rest: str, spec: IncidentSpec) -> str:
-    match = _SEVERITY.fullmatch(rest)
+def _parse_severity(argument: str, spec: IncidentSpec) -> str:
+    match = _SEVERITY_ARGUMENT.fullmatch(argument)
     if match is None:
-        raise UsageError(f"severity: expected 1 (most severe), 2 or 3, not {rest!r}")
+        raise UsageError(f"severity: expected 1 (most severe), 2 or 3, not {argument!r}")
     return match[1]
 
 
-def _parse_detail(rest: str, spec: IncidentSpec) -> str:
-    return _parse_text(rest, "detail", "your answer, such as a node, a key or a release")
+def _parse_detail(argument: str, spec: IncidentSpec) -> str:
+    return _parse_text(argument, "detail", "your answer, such as a node, a key or a release")
 
 
-def _parse_update(rest: str, spec: IncidentSpec) -> str:
-    return _parse_text(rest, "update", "the text of a status update")
+def _parse_update(argument: str, spec: IncidentSpec) -> str:
+    return _parse_text(argument, "update", "the text of a status update")
 
 
-def _parse_text(rest: str, command: str, expected: str) -> str:
-    text = " ".join(rest.strip('"“”').split())
+def _parse_text(argument: str, command: str, expected: str) -> str:
+    text = " ".join(argument.strip('"“”').split())
     if not text:
         raise UsageError(f"{command}: expected {expected}")
     if len(text) > TEXT_CHARS_MAX:
@@ -324,16 +330,16 @@ def _parse_text(rest: str, command: str, expected: str) -> str:
     return text
 
 
-def _parse_note(rest: str, spec: IncidentSpec) -> str:
-    text = " ".join(rest.strip('"“”').split())
+def _parse_note(argument: str, spec: IncidentSpec) -> str:
+    text = " ".join(argument.strip('"“”').split())
     if not text:
         raise UsageError("note: expected a one-sentence summary of the incident")
     return text
 
 
-def _parse_setting(rest: str, spec: IncidentSpec) -> str:
+def _parse_setting(argument: str, spec: IncidentSpec) -> str:
     """Parse `SETTING VALUE`. Errors reveal no more about the incident than the `settings` command does."""
-    text, _, value = rest.replace("=", " ").partition(" ")
+    text, _, value = argument.replace("=", " ").partition(" ")
     # Sorted, because a spec tends to list the fix first.
     adjustable = tuple(
         msgspec.structs.replace(setting, values=tuple(sorted(setting.values)))
@@ -347,12 +353,12 @@ def _parse_setting(rest: str, spec: IncidentSpec) -> str:
     return "=".join(parse_setting(msgspec.structs.replace(spec, settings=adjustable), f"{name}={value.strip()}"))
 
 
-def _parse_process(rest: str, spec: IncidentSpec) -> str:
+def _parse_process(argument: str, spec: IncidentSpec) -> str:
     known = visible_processes(spec)
-    if rest not in known:
-        problem = f"unknown process {rest!r}{did_you_mean(rest, known)}" if rest else "expected a process"
+    if argument not in known:
+        problem = f"unknown process {argument!r}{did_you_mean(argument, known)}" if argument else "expected a process"
         raise UsageError(f"{problem}; choose from {', '.join(known)}")
-    return rest
+    return argument
 
 
 def visible_processes(spec: IncidentSpec) -> tuple[str, ...]:

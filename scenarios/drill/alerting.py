@@ -25,7 +25,8 @@ def list_alerts(
 ) -> tuple[AlertState, ...]:
     """Return the state of each alert that paged the trainee, in the order of their first pages.
 
-    A resumed drill has no state for earlier pages. Such an alert has cleared if a whole batch has run since its page.
+    `states` lacks the alerts that fired before a drill was resumed. Such an alert counts as cleared if a whole batch
+    has run since its page.
     """
     measured = {state.name: state for state in states}
     last_began_s = batches[-1].began_s if batches else 0.0
@@ -81,35 +82,35 @@ class AlertMonitor:
             for evaluator in self._evaluators:
                 evaluator.add(record)
 
-    def check(self, now_ns: int, *, complete: bool = False) -> None:
-        """Evaluate the rules at `now_ns`. `complete` means that no more records will arrive.
+    def check(self, now_ns: int, *, is_final: bool = False) -> None:
+        """Evaluate the rules at `now_ns`. `is_final` means that no more records will arrive.
 
         The time is capped at the end of the workload, after which every process is silent.
         """
         for evaluator in self._evaluators:
-            alert = evaluator.check(min(now_ns, self._ended_ns or now_ns), is_workload_over=complete)
-            self._update_state(evaluator, complete=complete)
+            alert = evaluator.check(min(now_ns, self._ended_ns or now_ns), is_workload_over=is_final)
+            self._update_state(evaluator, is_final=is_final)
             if alert is not None:
                 self._page(alert)
 
-    def _update_state(self, evaluator: AlertEvaluator, *, complete: bool) -> None:
+    def _update_state(self, evaluator: AlertEvaluator, *, is_final: bool) -> None:
         rule = evaluator.alert
         value = evaluator.latest
         if evaluator.fired is not None and value is not None and evaluate_test(rule.when, value):
             self._states[rule.name] = AlertState(rule.name, is_firing=True, message=format_message(rule, value))
         elif (state := self._states.get(rule.name)) is not None:
-            is_cleared = complete and evaluator.fired is None
+            is_cleared = is_final and evaluator.fired is None
             self._states[rule.name] = replace(state, is_firing=state.is_firing and not is_cleared, current=value)
 
-    def finish(self, *, baseline: bool) -> None:
-        """End a batch: store the metrics of a baseline batch, or check the rules a last time for an affected one.
+    def finish(self, *, is_baseline: bool) -> None:
+        """End a batch. Call this after its last record, which can arrive after the end of the workload.
 
-        Call this after the last record, which can arrive after the end of the workload.
+        For a baseline batch, store the metrics as the normal values. For any other, check the rules a last time.
         """
-        if baseline:
+        if is_baseline:
             values = (
                 (evaluator.alert.expression, evaluator.metric_value(self._ended_ns)) for evaluator in self._evaluators
             )
             self.baselines = {measure: value for measure, value in values if value is not None}
         elif self._ended_ns:
-            self.check(self._ended_ns, complete=True)
+            self.check(self._ended_ns, is_final=True)

@@ -34,7 +34,7 @@ from scenarios.spec.model import IncidentSpec
 Role = Literal["instructor", "observer"]
 ATTACHED_CLIENTS_MAX = 16
 _SOCKET_NAME_TEMPLATE: Final = "faultline-drill-{uid}-{pid}-{seed}"
-_BACKLOG_MAX = 1_000
+_BACKLOG_MAX = 1_000  # recent events that a client receives when it attaches
 
 
 class AttachRequest(msgspec.Struct, frozen=True, array_like=True, tag="sit"):
@@ -87,13 +87,13 @@ class DrillAttachServer(AttachServer["_ClientConnection"]):
         """Send the introduction and the backlog, then attach the client."""
         if role == "instructor":
             client.instructor = Instructor(self._session)
-        for text in self._introduction(role):
+        for text in self._build_introduction(role):
             client.send(TO_CLIENT, DrillMessage(0.0, text))
         for event in self._backlog:
             client.send(TO_CLIENT, event)
         self.attach(client)
 
-    def _introduction(self, role: Role) -> list[str]:
+    def _build_introduction(self, role: Role) -> list[str]:
         """Return a new client's first lines. For an observer, they must not reveal the root cause."""
         if role == "observer":
             return describe_objective(self._spec)

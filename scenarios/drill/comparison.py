@@ -24,7 +24,7 @@ from scenarios.drill.score import PART_NAMES, Reason
 
 WEAK_PERCENT = 70  # a part or family whose average is below this share of its points is a weak area
 DEDUCTIONS_LISTED_MAX = 3
-TEAM_RESULT = "the score belongs to a team"
+TEAM_EXCLUSION_REASON = "the score belongs to a team"  # see `exclusion_reason`
 
 
 class DeductionCount(msgspec.Struct, frozen=True):
@@ -40,6 +40,7 @@ class Summary(msgspec.Struct, frozen=True):
 
     Attributes:
         name: The person; empty for the team.
+        drills: The number of drills.
         recovered: The number of drills in which the service recovered.
         diagnosed: The number of drills with a correct diagnosis.
         ack_s: The median time to acknowledge, of the drills with an acknowledgement.
@@ -83,7 +84,7 @@ def exclusion_reason(drill: SavedDrill) -> str:
     return (
         drill.score.unscored_reason
         or describe_comparability(drill)
-        or (TEAM_RESULT if drill.log.is_team_effort else "")
+        or (TEAM_EXCLUSION_REASON if drill.log.is_team_effort else "")
     )
 
 
@@ -101,7 +102,7 @@ def compare(results: Iterable[Result]) -> list[Comparison]:
     return [_compare_people(rules, by_rules[rules]) for rules in sorted(by_rules, reverse=True)]
 
 
-def _compare_people(rules: int, results: Sequence[Result]) -> Comparison:
+def _compare_people(rules_version: int, results: Sequence[Result]) -> Comparison:
     names: dict[str, str] = {}
     drills: dict[str, list[SavedDrill]] = defaultdict(list)
     for result in results:
@@ -112,7 +113,9 @@ def _compare_people(rules: int, results: Sequence[Result]) -> Comparison:
         frozenset((drill.log.plan.slug, drill.log.plan.seed, drill.log.plan.level) for drill in own)
         for own in drills.values()
     }
-    return Comparison(rules, tuple(people), _summarize("", [result.drill for result in results]), len(exercises) == 1)
+    return Comparison(
+        rules_version, tuple(people), _summarize("", [result.drill for result in results]), len(exercises) == 1
+    )
 
 
 def _summarize(name: str, drills: Sequence[SavedDrill]) -> Summary:
@@ -133,17 +136,17 @@ def _summarize(name: str, drills: Sequence[SavedDrill]) -> Summary:
         ack_s=_median_s(score.times.acknowledge_s for score in scores),
         mitigate_s=_median_s(score.times.recover_s for score in scores),
         part_percents=part_percents,
-        weak_parts=_weakest(part_percents),
+        weak_parts=_select_weak_areas(part_percents),
         deductions=_frequent_deductions(drills),
-        weak_families=_weakest(_mean_percents(family_shares)),
+        weak_families=_select_weak_areas(_mean_percents(family_shares)),
     )
 
 
-def _mean_percents(shares: dict[str, list[float]]) -> dict[str, int]:
-    return {name: round(100 * fmean(values)) for name, values in shares.items()}
+def _mean_percents(shares_by_name: dict[str, list[float]]) -> dict[str, int]:
+    return {name: round(100 * fmean(values)) for name, values in shares_by_name.items()}
 
 
-def _weakest(percents: dict[str, int]) -> dict[str, int]:
+def _select_weak_areas(percents: dict[str, int]) -> dict[str, int]:
     weak = [(name, percent) for name, percent in percents.items() if percent < WEAK_PERCENT]
     return dict(sorted(weak, key=lambda item: item[1]))
 

@@ -21,7 +21,7 @@ from scenarios.drill.log import ActionOutcome, ActionRecord, BatchResult, curren
 from scenarios.drill.observations import BatchObservation, ObservedLine
 
 COMPARISON_NOTICE = "one more request batch will run without your mitigations, for comparison"
-_VERBS_AFTER_PAGE = (Verb.ACKNOWLEDGE, Verb.HINT, Verb.RESOLVE, Verb.SEVERITY, Verb.UPDATE)
+_VERBS_REQUIRING_PAGE = (Verb.ACKNOWLEDGE, Verb.HINT, Verb.RESOLVE, Verb.SEVERITY, Verb.UPDATE)
 
 
 class Console:
@@ -66,7 +66,7 @@ class Console:
         """Perform an action and return its result, if it has one. Raise `UsageError` if it is not possible now."""
         if action.verb == Verb.STATUS:
             return self.status
-        if action.verb in _VERBS_AFTER_PAGE and not self._journal.paged.is_set():
+        if action.verb in _VERBS_REQUIRING_PAGE and not self._journal.paged.is_set():
             raise UsageError(f"{command_name(action.verb)}: you have not been paged yet")
         effect = ""
         outcome = ActionOutcome.NONE
@@ -84,7 +84,7 @@ class Console:
             target, effect = self._find_pin_target(action.argument)
             action = replace(action, argument=target)
         elif action.verb == Verb.UNPIN:
-            action = replace(action, argument=self._find_pin(action.argument))
+            action = replace(action, argument=self._find_pin_to_remove(action.argument))
         self._journal.add_action(
             ActionRecord(self._journal.now_s(), action, effect, outcome=outcome, actor=actor or UNSET)
         )
@@ -102,7 +102,9 @@ class Console:
     def resume(self) -> None:
         """Recompute `resolve_requested` after the journal was restored."""
         request = last_action(self._journal.actions, Verb.RESOLVE)
-        self.resolve_requested = request is not None and is_resolve_accepted(self._journal.affected, request.at_s)
+        self.resolve_requested = request is not None and is_resolve_accepted(
+            self._journal.valid_affected_batches, request.at_s
+        )
 
     def _find_pin_target(self, argument: str) -> tuple[str, str]:
         """Return the line id or file that `pin` names, and the text of the line. Raise `UsageError` if absent."""
@@ -124,17 +126,21 @@ class Console:
         lines = (line for _, batch_lines in self._lines_by_batch(line_id.batch) for line in batch_lines)
         return next((line for line in lines if (line.file, line.number) == (line_id.file, line_id.number)), None)
 
-    def _lines_by_batch(self, only: int | None = None) -> Iterator[tuple[int, Sequence[ObservedLine]]]:
-        """Yield the number and log lines of each batch, newest first, or `only` of the batch with that number."""
+    def _lines_by_batch(self, batch_number: int | None = None) -> Iterator[tuple[int, Sequence[ObservedLine]]]:
+        """Yield the number and log lines of each batch, newest first. With `batch_number`, yield only that batch."""
         journal = self._journal
         read_batch = self.read_batch or self._driver.load_observation
-        if journal.running and journal.current is not None and only in (None, journal.current.number):
-            yield journal.current.number, self._driver.observe().lines
+        if (
+            journal.is_batch_running
+            and journal.current_batch is not None
+            and batch_number in (None, journal.current_batch.number)
+        ):
+            yield journal.current_batch.number, self._driver.observe().lines
         for batch, observation in reversed([*zip(journal.batches, journal.observations, strict=False)]):
-            if only in (None, batch.number):
+            if batch_number in (None, batch.number):
                 yield batch.number, observation.lines or read_batch(batch).lines
 
-    def _find_pin(self, argument: str) -> str:
+    def _find_pin_to_remove(self, argument: str) -> str:
         """Return the latest pin that `unpin` names. Raise `UsageError` if there is none."""
         pins = current_pins(self._journal.actions)
         if argument in pins:
@@ -163,14 +169,14 @@ class Console:
 
     def _resolve(self) -> str:
         """Handle `resolve` and describe the outcome: rejected, pending or resolved."""
-        affected = self._journal.affected
+        affected = self._journal.valid_affected_batches
         self.resolve_requested = bool(affected) and affected[-1].clean
         if not self.resolve_requested:
             return "rejected: the service has not recovered yet"
         if not self._journal.recovered:
             return "pending: waiting for a second clean request batch to confirm recovery"
         comparison = f"; {COMPARISON_NOTICE}" if self._driver.needs_comparison else ""
-        if self._journal.running:
+        if self._journal.is_batch_running:
             return f"pending: waiting for the current request batch to confirm recovery{comparison}"
         self.resolved_while_idle.set()
         return f"incident resolved{comparison}"

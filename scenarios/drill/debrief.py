@@ -112,7 +112,7 @@ def list_releases(log: DrillLog) -> list[ReleaseEvent]:
 
 
 def name_releases(log: DrillLog, release: ReleaseEvent) -> str:
-    """Name releases with their settings. Drills under rules 1 had no release ids."""
+    """Format the ID and the setting of each release in the event. Drills under scoring rules 1 have no release IDs."""
     if log.rules == 1:
         return f"release: {', '.join(release.settings)}"
     names = ", ".join(f"{log.plan.release_id(setting)}: {setting}" for setting in release.settings)
@@ -203,29 +203,32 @@ class ObservedEffect(NamedTuple):
 
     Attributes:
         settings: The changes, each as `SETTING=VALUE`.
-        before: The violations in the last batch before the change, if there was one.
-        after: The violations in the first batch that started with the change, if there was one.
+        violations_before: The violations in the last batch before the change, if there was one.
+        violations_after: The violations in the first batch that started with the change, if there was one.
         served_before: The share of the expected work that was completed before the change, from 0 to 1.
         served_after: The same share after the change.
     """
 
     settings: tuple[str, ...]
-    before: int | None
-    after: int | None
+    violations_before: int | None
+    violations_after: int | None
     served_before: float = 1.0
     served_after: float = 1.0
 
     @property
     def helped(self) -> bool | None:
         """Whether the change helped; None if unknown or unchanged. A change that stops serving requests did not."""
-        if self.before is None or self.after is None:
+        if self.violations_before is None or self.violations_after is None:
             return None
         more_served = self.served_after - self.served_before
-        if self.after > self.before or (more_served < -SERVED_TOLERANCE and self.served_after < SERVED_MIN):
+        if self.violations_after > self.violations_before or (
+            more_served < -SERVED_TOLERANCE and self.served_after < SERVED_MIN
+        ):
             return False
         return (
             True
-            if self.after < self.before or (more_served > SERVED_TOLERANCE and self.served_before < SERVED_MIN)
+            if self.violations_after < self.violations_before
+            or (more_served > SERVED_TOLERANCE and self.served_before < SERVED_MIN)
             else None
         )
 
@@ -234,29 +237,29 @@ class ChangeGroup(NamedTuple):
     """The trainee's setting changes that first applied to the same batch, and the batches that show their effect."""
 
     records: tuple[ActionRecord, ...]
-    before: BatchResult | None
-    after: BatchResult | None
+    batch_before: BatchResult | None
+    batch_after: BatchResult | None
 
     @property
     def effect(self) -> ObservedEffect:
-        """The effect in violations."""
+        """The violation counts and served shares before and after the changes."""
         return ObservedEffect(
             tuple(record.action.argument for record in self.records),
-            self.before.violations if self.before is not None else None,
-            self.after.violations if self.after is not None else None,
-            self.before.served if self.before is not None else 1.0,
-            self.after.served if self.after is not None else 1.0,
+            self.batch_before.violations if self.batch_before is not None else None,
+            self.batch_after.violations if self.batch_after is not None else None,
+            self.batch_before.served if self.batch_before is not None else 1.0,
+            self.batch_after.served if self.batch_after is not None else 1.0,
         )
 
     def describe(self, meter: ImpactMeter) -> str:
         """Describe the effect: `10 orders charged twice (batch 3) → clean (batch 4)`."""
-        if self.after is None:
+        if self.batch_after is None:
             return "effect unknown: no requests ran after the change"
-        after = f"{meter.describe_batch(self.after)} (batch {self.after.number})"
-        if self.before is None:
+        after = f"{meter.describe_batch(self.batch_after)} (batch {self.batch_after.number})"
+        if self.batch_before is None:
             return after
-        overlap = ", already running" if self.before.ended_s > self.records[0].effective_s else ""
-        return f"{meter.describe_batch(self.before)} (batch {self.before.number}{overlap}) → {after}"
+        overlap = ", already running" if self.batch_before.ended_s > self.records[0].effective_s else ""
+        return f"{meter.describe_batch(self.batch_before)} (batch {self.batch_before.number}{overlap}) → {after}"
 
 
 def group_changes(log: DrillLog) -> list[ChangeGroup]:
@@ -284,7 +287,10 @@ def measure_effects(log: DrillLog) -> list[ObservedEffect]:
 
 
 def rate_setting(effects: Effects | None, *settings: str) -> tuple[Rating | None, str]:
-    """Return the measured effect of a change on its own, if there is one, and a note on the requests served."""
+    """Return the measured rating of a change made on its own, and a note on how it affects the requests served.
+
+    The rating is None if the change was not measured.
+    """
     for measurement in effects.single_settings if effects is not None else ():
         if effects is not None and measurement.settings == settings:
             return effects.classify(measurement), effects.describe_served(measurement)
@@ -338,7 +344,7 @@ def explain_parts(drill: SavedDrill, spec: IncidentSpec) -> list[PartExplanation
             f"{deduction.text} (−{deduction.points:g})" if len(deductions) > 1 else deduction.text
             for deduction in deductions
         )
-        reason = reason or _describe_part(part, drill, spec.drill)
+        reason = reason or _describe_score_part(part, drill, spec.drill)
         explanations.append(PartExplanation(PART_NAMES[part], score.parts[part], maximum, reason))
     return explanations
 
@@ -360,11 +366,11 @@ def describe_comparability(drill: SavedDrill) -> str:
     return drill.score.incomparable_reason
 
 
-def _describe_part(part: str, drill: SavedDrill, spec: DrillSpec) -> str:
+def _describe_score_part(part: str, drill: SavedDrill, spec: DrillSpec) -> str:
     log = drill.log
     score = drill.score
     times = score.times
-    ack_target_s, recovery_target_s = _targets(log, spec)
+    ack_target_s, recovery_target_s = _target_times_s(log, spec)
     if part == IMPACT_PART:
         return describe_impact(log, score, spec)
     if part == RECOVERY_PART:
@@ -388,7 +394,7 @@ def _describe_part(part: str, drill: SavedDrill, spec: DrillSpec) -> str:
     return "severity and status updates on time"
 
 
-def _targets(log: DrillLog, drill: DrillSpec) -> tuple[float, float]:
+def _target_times_s(log: DrillLog, drill: DrillSpec) -> tuple[float, float]:
     """Return the target times to acknowledge and to mitigate, under the drill's rules."""
     if log.rules == 1:
         recovery_s = RECOVERY_TARGET_FACTOR * drill.target_recover_s
@@ -410,7 +416,7 @@ def describe_impact(log: DrillLog, score: Score, drill: DrillSpec) -> str:
     meter = ImpactMeter.for_drill(log, drill)
     text = meter.describe(impacted) if impacted else "none in the scored batches"
     if impacted and log.alerts and (score.recovered or log.rules == 1):  # rules 2 also count ongoing impact
-        ack_target_s, recovery_target_s = _targets(log, drill)
+        ack_target_s, recovery_target_s = _target_times_s(log, drill)
         target = f"{ack_target_s if log.rules == 1 else recovery_target_s:.0f} s after the page"
         late = [batch for batch in preventable_batches(log, drill) if not batch.clean]
         if not late:

@@ -33,16 +33,16 @@ from scenarios.records.outcome import Outcome
 from scenarios.spec.model import IncidentSpec
 from scenarios.verdict.metrics import evaluate_metric
 
-FORMAT = 1
+FORMAT = 1  # the version of the file format
 SHIPPED_FILE = "effects.json"
 SIGNIFICANT_CHANGE = 0.2  # the relative change that counts as better or worse
 SERVED_TOLERANCE = 0.03  # served shares that differ by no more than this count as equal
 
-Settings = tuple[str, ...]  # `SETTING=VALUE` on top of the broken variant
+Settings = tuple[str, ...]  # `SETTING=VALUE` overrides of the broken variant
 Warn = Callable[[str], None]
 
 
-class _Version(msgspec.Struct, frozen=True):
+class _FormatHeader(msgspec.Struct, frozen=True):
     format: int
 
 
@@ -84,7 +84,10 @@ class Effects(msgspec.Struct, frozen=True):
 
     @property
     def neutral_settings(self) -> Settings:
-        """The settings that alone change neither the violations nor the served share, and that the fix does not use."""
+        """The settings that have no effect on their own, and are not part of the fix.
+
+        No effect means the same violation count and served share as in the broken variant.
+        """
         fix_names = {setting.partition("=")[0] for setting in self.minimal_fix}
         alone = (
             measurement
@@ -106,7 +109,7 @@ class Effects(msgspec.Struct, frozen=True):
         )
 
     def _matches_unmitigated(self, measurement: Measurement) -> bool:
-        lowest, highest = self._noise_range
+        lowest, highest = self._unmitigated_violation_range
         before = self.unmitigated
         return (
             measurement.verdict == before.verdict
@@ -115,7 +118,7 @@ class Effects(msgspec.Struct, frozen=True):
         )
 
     @property
-    def _noise_range(self) -> tuple[int, int]:
+    def _unmitigated_violation_range(self) -> tuple[int, int]:
         """The lowest and highest violation counts of the unmodified broken variant."""
         counts = (self.unmitigated.violations, *self.repeat_violations)
         return min(counts), max(counts)
@@ -130,7 +133,7 @@ class Effects(msgspec.Struct, frozen=True):
             return Rating.FIXES
         if {*measurement.settings} & {*self.minimal_fix}:
             return Rating.PART_OF_FIX
-        lowest, highest = self._noise_range
+        lowest, highest = self._unmitigated_violation_range
         if (
             measurement.violations >= (1 + SIGNIFICANT_CHANGE) * max(1, highest)
             or measurement.served <= (1 - SIGNIFICANT_CHANGE) * self.unmitigated.served
@@ -179,7 +182,11 @@ def fixed_settings(spec: IncidentSpec) -> Settings:
 
 
 def is_measured_fix(spec: IncidentSpec, effects: Effects, settings: Mapping[str, str]) -> bool:
-    """Return whether `settings` include a measured fix, and otherwise only broken, fixed or harmless values."""
+    """Return whether `settings` are known to fix the incident.
+
+    They must include a measured fix. Every other setting must have its broken value, its fixed value, or a value that
+    was measured to be harmless.
+    """
     assignments = {f"{name}={value}" for name, value in settings.items()}
     fixes = [effects.minimal_fix, *(run.settings for run in effects.single_settings if run.is_fix)]
     known = {f"{setting.name}={value}" for setting in spec.settings for value in (setting.broken, setting.fixed)}
@@ -224,13 +231,13 @@ def load_minimal_fix(slug: str, warn: Warn | None = None) -> Settings:
 
 def load_shipped(slug: str) -> Effects | None:
     """Read the effects shipped with the incident, if any. Raise `UsageError` for an unusable file."""
-    found = _read(incident_file(slug, SHIPPED_FILE))
+    found = _read_effects_file(incident_file(slug, SHIPPED_FILE))
     return msgspec.structs.replace(found, measured_locally=False) if found is not None else None
 
 
 def read(folder: Path | None, slug: str) -> Effects | None:
     """Read the effects measured on this machine, if any. Raise `UsageError` for a file that is damaged or too new."""
-    return _read(folder / f"{slug}.json") if folder is not None else None
+    return _read_effects_file(folder / f"{slug}.json") if folder is not None else None
 
 
 def _load_or_warn(load: Callable[[], Effects | None], warn: Warn | None) -> Effects | None:
@@ -243,9 +250,9 @@ def _load_or_warn(load: Callable[[], Effects | None], warn: Warn | None) -> Effe
         return None
 
 
-def _read(path: Path) -> Effects | None:
+def _read_effects_file(path: Path) -> Effects | None:
     try:
-        version = read_json(path, _Version, STATE_BYTES_MAX).format
+        version = read_json(path, _FormatHeader, STATE_BYTES_MAX).format
         if version > FORMAT:
             raise NewerFormat(str(path), "effects file", version, FORMAT)
         return read_json(path, Effects, STATE_BYTES_MAX)

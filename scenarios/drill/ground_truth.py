@@ -1,4 +1,4 @@
-"""What the records of a batch really show: the facts against which a drill's diagnosis and evidence are scored.
+"""Defines the ground truth of a batch: the facts against which a drill's diagnosis and evidence are scored.
 
 Terms:
 - A batch is one run of the service's workload.
@@ -82,11 +82,14 @@ class GroundTruth(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def matches_detail(answer: str, details: Iterable[str], question: str = "") -> bool:
-    """Return whether a free-text answer names at least one of the correct `details`, and no other candidate.
+    """Return whether the trainee's free-text answer names one of the correct `details`, and no wrong candidate.
 
-    Case, punctuation and word order are ignored. A detail's numbered parts suffice: "1003" names "order-1003".
-    If every detail is numbered, only terms with a digit are candidates. Otherwise any word is, except for common words
-    and those of the `question`.
+    Case, punctuation and word order are ignored. The number in a detail is enough: "1003" names "order-1003".
+
+    Which words of the answer count as candidates depends on the details:
+
+    - If every detail contains a number, only words with a digit count.
+    - Otherwise every word counts, except for common words and those in the `question`.
     """
     candidates = [_split_words(detail) for detail in details]
     text = _join_spelled_out_names(" ".join(answer.casefold().split()), set[str]().union(*candidates))

@@ -30,8 +30,8 @@ from scenarios.drill.team import Team
 from scenarios.record_writer import write_atomically
 from scenarios.spec.model import IncidentSpec
 
-FORMAT = 3  # the newest version; only team drills need it
-SOLO_FORMAT = 2
+FORMAT = 3  # the newest version of the file format; only team drills need it
+SOLO_FORMAT = 2  # the version in which a drill without a team is saved
 SAVED_DRILLS_MAX = 1_000
 # The checkpoint of a running drill. The name omits the incident, because the trainee may look in the directory.
 CHECKPOINT_NAME = "{stamp}-open-{pid}.json"
@@ -41,13 +41,14 @@ REVIEW_INTERVAL_DAYS = (1, 3, 7, 21, 60)
 DUE_MAX = 3  # a longer list of due incidents discourages practice
 DAY_S = 86_400
 RESUMABLE_S = 600.0  # how long an interrupted drill can be resumed
-_AT_S_MAX = 2**35  # the year 3058: later dates overflow the time functions of some platforms
+_UNIX_TIME_MAX_S = 2**35  # the year 3058: later dates overflow the time functions of some platforms
 
 
 class SavedDrill(msgspec.Struct, frozen=True):
     """A drill as stored on disk.
 
     Attributes:
+        format: The version of the file format.
         at_s: When it ended, as Unix time.
         blind: Whether the incident's name was hidden from the trainee until the debrief.
         ended: False if it was interrupted; the log then holds the batches completed until then.
@@ -127,12 +128,15 @@ class ClaimedCheckpoint(msgspec.Struct, frozen=True):
     result_file: str = ""
 
 
-class _Version(msgspec.Struct, frozen=True):
+class _FormatHeader(msgspec.Struct, frozen=True):
     format: int
 
 
 def format_version(log: DrillLog) -> int:
-    """Return the version in which to save a drill. Releases without teams must not read a team's result as solo."""
+    """Return the file format version in which to save a drill.
+
+    A team drill gets the newer version, so that earlier faultline releases reject it instead of reading it as solo.
+    """
     return FORMAT if log.members else SOLO_FORMAT
 
 
@@ -173,7 +177,7 @@ def read(path: Path) -> SavedDrill:
     """Read a saved drill. Raise `UsageError` if the file is invalid or from a newer release."""
     text = read_text(str(path), DRILL_BYTES_MAX)
     try:
-        version = decode_json(text, _Version).format
+        version = decode_json(text, _FormatHeader).format
         if version > FORMAT:
             raise NewerFormat(str(path), "drill", version, FORMAT)
         drill = decode_json(text, SavedDrill)
@@ -186,7 +190,7 @@ def read(path: Path) -> SavedDrill:
 
 def validate(drill: SavedDrill) -> str:
     """Describe the first field that has the right type but an impossible value. Return "" if there is none."""
-    if not 0 <= drill.at_s <= _AT_S_MAX:
+    if not 0 <= drill.at_s <= _UNIX_TIME_MAX_S:
         return f"at_s is {drill.at_s:g}: expected a Unix timestamp in seconds"
     if drill.log.plan.level not in LEVELS:
         return f"log.plan.level is {drill.log.plan.level}: expected one of {', '.join(map(str, LEVELS))}"
@@ -200,10 +204,10 @@ def validate(drill: SavedDrill) -> str:
         Team(drill.log.members)
     except UsageError as error:
         return f"log.team: {error}"
-    return _invalid_score_field(drill.score, len(drill.log.actions))
+    return _describe_invalid_score_field(drill.score, len(drill.log.actions))
 
 
-def _invalid_score_field(score: Score, action_count: int) -> str:
+def _describe_invalid_score_field(score: Score, action_count: int) -> str:
     for part, points in score.max_points.items():
         if part not in PART_NAMES or points <= 0:
             return f"score.max_points[{part!r}] is {points}: expected a known score part and a positive number"

@@ -17,7 +17,7 @@ from scenarios.drill.log import SERVED_MIN, BatchResult, DrillLog
 from scenarios.spec.drill import DrillSpec
 from scenarios.verdict.metrics import expression_sources
 
-_REQUESTS = "requests served"
+_DEFAULT_WORK_NOUN = "requests served"
 
 
 def format_count(count: int, singular: str, plural: str = "") -> str:
@@ -39,36 +39,47 @@ def impacted_batches(log: DrillLog) -> list[BatchResult]:
 
 
 class ImpactMeter(msgspec.Struct, frozen=True):
-    """Counts and describes impact in one unit. Without `is_business_unit`, the count is the oracle's violations.
+    """Counts and describes customer impact in one unit.
 
     Attributes:
-        is_independent: Whether the unit is measured apart from the violations, so that a clean batch can have some.
-        work: What a batch's served share is a share of.
+        singular, plural: The name of the unit, such as "order charged twice".
+        is_business_unit: Whether the incident defines the unit. Otherwise the count is the oracle's violations.
+        is_independent_of_violations: Whether the unit has its own measurement, so that a clean batch can have impact.
+        work_noun: The name for the service's completed work in descriptions, such as "requests served".
     """
 
     singular: str = "violation"
     plural: str = "violations"
     is_business_unit: bool = False
-    is_independent: bool = False
-    work: str = _REQUESTS
+    is_independent_of_violations: bool = False
+    work_noun: str = _DEFAULT_WORK_NOUN
 
     @classmethod
     def for_drill(cls, log: DrillLog, drill: DrillSpec) -> ImpactMeter:
-        """Return the incident's unit if every batch with violations was measured in it."""
+        """Return the meter for the affected batches of a drill that have a valid result. See `for_batches`."""
         return cls.for_batches(log.valid_affected, log.plan.slug, drill)
 
     @classmethod
     def for_batches(cls, batches: Iterable[BatchResult], slug: str, drill: DrillSpec) -> ImpactMeter:
-        """Return the unit of the incident `slug` if each of `batches` that has violations was measured in it."""
+        """Return a meter in the business unit of the incident `slug`.
+
+        If a batch with violations has no count in that unit, return a meter that counts violations instead.
+        """
         unit = drill.impact
         sources = expression_sources(drill.served.expression) if drill.served is not None else []
-        work = _REQUESTS if all(source.folder == "history" for source in sources) else "the expected output produced"
+        work = (
+            _DEFAULT_WORK_NOUN
+            if all(source.folder == "history" for source in sources)
+            else "the expected output produced"
+        )
         if unit is not None and all(batch.truth.impact is not None for batch in batches if batch.violations):
             is_independent = bool(unit.expression or unit.oracle_metric)
-            return cls(unit.one, unit.many, is_business_unit=True, is_independent=is_independent, work=work)
+            return cls(
+                unit.one, unit.many, is_business_unit=True, is_independent_of_violations=is_independent, work_noun=work
+            )
         if slug == LAB:
             return cls("second with an alert firing", "seconds with an alert firing")
-        return cls(work=work)
+        return cls(work_noun=work)
 
     def count(self, batches: Iterable[BatchResult]) -> int:
         return sum((batch.truth.impact or 0) if self.is_business_unit else batch.violations for batch in batches)
@@ -86,7 +97,7 @@ class ImpactMeter(msgspec.Struct, frozen=True):
             parts.append(format_count(other, "other correctness failure" if count else "correctness failure"))
         if shares:
             period = "" if len(batches) == 1 else " in the worst batch"
-            parts.append(f"only {min(shares):.0%} of {self.work}{period}")
+            parts.append(f"only {min(shares):.0%} of {self.work_noun}{period}")
         return ", ".join(parts)
 
     def describe_batch(self, batch: BatchResult) -> str:
@@ -98,10 +109,14 @@ class ImpactMeter(msgspec.Struct, frozen=True):
         return self.describe_clean([batch]) if self.count([batch]) else "clean"
 
     def describe_clean(self, batches: Sequence[BatchResult]) -> str:
-        """Describe clean batches. Claim no impact only if the unit rules it out: older drills did not measure it."""
+        """Describe clean batches.
+
+        The text claims that there was no impact only if it was measured. Drills from earlier releases did not measure
+        it.
+        """
         if count := self.count(batches):
             return f"passed the correctness checks, with {self.format(count)}"
-        return "passed the correctness checks" if self.is_independent else "no impact"
+        return "passed the correctness checks" if self.is_independent_of_violations else "no impact"
 
 
 def describe_live_batch(slug: str, drill: DrillSpec, batch: BatchResult) -> str:

@@ -40,8 +40,8 @@ from scenarios.watch.messages import Clock, CommandResponse, RecordLines, RunFin
 from scenarios.watch.request import RunOptions, RunRequest
 
 
-def baseline_omissions(spec: IncidentSpec) -> tuple[str, ...]:
-    """Return the parts of the incident that a baseline batch runs without.
+def parts_omitted_in_baseline(spec: IncidentSpec) -> tuple[str, ...]:
+    """Return the value of `RunOptions.without` for a baseline batch, which normally omits the faults.
 
     Nothing is omitted if the settings alone cause the incident. The baseline then runs the fixed variant and differs
     only in its settings.
@@ -123,7 +123,7 @@ class IncidentDriver:
 
     @property
     def settings(self) -> dict[str, str]:
-        return self._planned_settings(self._journal.current or self._plan.batches[0]) | self._overrides
+        return self._planned_settings(self._journal.current_batch or self._plan.batches[0]) | self._overrides
 
     def _planned_settings(self, batch: Batch) -> dict[str, str]:
         """Return a batch's settings without the trainee's changes. Baseline batches may use the fixed variant."""
@@ -140,7 +140,7 @@ class IncidentDriver:
         journal = self._journal
         settings = self._planned_settings(batch) | self._overrides
         try:
-            outcome = await self._run(self._run_options(batch, settings))
+            outcome = await self._run_incident(self._build_run_options(batch, settings))
         except LostRun:
             began_s = round(journal.batch_offset_s, 3)
             return BatchResult(
@@ -149,7 +149,7 @@ class IncidentDriver:
         if outcome.error and pack_directory(self._spec.slug) is not None:
             self._report_pack_error(outcome)
         share = await asyncio.to_thread(served_share, self._spec, outcome) if batch.affected else 1.0
-        truth = await asyncio.to_thread(self._find_truth, outcome) if batch.affected else GroundTruth()
+        truth = await asyncio.to_thread(self._find_ground_truth, outcome) if batch.affected else GroundTruth()
         return BatchResult(
             batch.number,
             batch.affected,
@@ -176,7 +176,7 @@ class IncidentDriver:
             raise EnvironmentFailed(message)
         self._journal.announce(message)
 
-    def _find_truth(self, outcome: Outcome) -> GroundTruth:
+    def _find_ground_truth(self, outcome: Outcome) -> GroundTruth:
         """Return the facts of an affected batch. Only the plan knows which releases caused the incident."""
         truth = find_ground_truth(self._spec, outcome)
         detail = self._spec.drill.detail
@@ -195,7 +195,7 @@ class IncidentDriver:
         return tuple(sorted(files))
 
     @property
-    def _first_affected(self) -> Batch:
+    def _first_affected_batch(self) -> Batch:
         return next(batch for batch in self._plan.batches if batch.affected)
 
     @property
@@ -204,35 +204,37 @@ class IncidentDriver:
 
         The first affected batch normally provides that number, unless a setting changed before it ended.
         """
-        affected = self._journal.affected
+        affected = self._journal.valid_affected_batches
         if not affected:
             return False
         first = affected[0]
         changed_early = any(
             record.action.verb == Verb.MITIGATE and record.at_s < first.ended_s for record in self._journal.actions
         )
-        return changed_early or first.settings != self._planned_settings(self._first_affected)
+        return changed_early or first.settings != self._planned_settings(self._first_affected_batch)
 
     async def unmitigated_violations(self) -> int:
         """Return the violations of the first affected batch, rerunning it unmitigated if `needs_comparison`."""
-        affected = self._journal.affected
+        affected = self._journal.valid_affected_batches
         if not affected:
             return 0
         if not self.needs_comparison:
             return affected[0].violations
-        first = self._first_affected
+        first = self._first_affected_batch
         try:
-            outcome = await self._run(self._run_options(first, self._planned_settings(first)), monitored=False)
+            outcome = await self._run_incident(
+                self._build_run_options(first, self._planned_settings(first)), monitored=False
+            )
         except LostRun:
             return max(batch.violations for batch in affected)
         return outcome.violations.count
 
-    def _run_options(self, batch: Batch, settings: Mapping[str, str]) -> RunOptions:
+    def _build_run_options(self, batch: Batch, settings: Mapping[str, str]) -> RunOptions:
         assignments = tuple(f"{name}={value}" for name, value in settings.items())
-        omitted = () if batch.affected else baseline_omissions(self._spec)
+        omitted = () if batch.affected else parts_omitted_in_baseline(self._spec)
         return RunOptions("broken", assignments, batch.seed, self._scale, self._backends, omitted)
 
-    async def _run(self, options: RunOptions, *, monitored: bool = True) -> Outcome:
+    async def _run_incident(self, options: RunOptions, *, monitored: bool = True) -> Outcome:
         """Run the incident once. Unless `monitored`, the trainee sees none of its records or alerts."""
         self._journal.batch_began_s = time.monotonic()
         self._monitor.reset()
@@ -241,16 +243,16 @@ class IncidentDriver:
         session = self._session = await RunSession.open(RunRequest(self._spec.slug, options, str(self._runs)))
         self._run_dir = str(session.run_dir)
         outcome: Outcome | None = None
-        baseline = self._journal.current is not None and not self._journal.current.affected
+        baseline = self._journal.current_batch is not None and not self._journal.current_batch.affected
         try:
             async for events in session.updates():
                 for event in events:
                     if isinstance(event, RunFinished):
                         outcome = event.outcome
                     elif monitored:
-                        self._handle_event(event, baseline=baseline)
+                        self._handle_run_update(event, is_baseline=baseline)
             if monitored:
-                self._monitor.finish(baseline=baseline)
+                self._monitor.finish(is_baseline=baseline)
         finally:
             self._session = None
             await session.close()
@@ -259,7 +261,7 @@ class IncidentDriver:
 
     # ---- events of the running batch
 
-    def _handle_event(self, event: RunUpdate, *, baseline: bool) -> None:
+    def _handle_run_update(self, event: RunUpdate, *, is_baseline: bool) -> None:
         """Route an update of the running batch: a response to an injected fault, a clock reading or new records."""
         if isinstance(event, CommandResponse) and event.request in self._pending_injections:
             line, on_result, actor = self._pending_injections.pop(event.request)
@@ -268,7 +270,7 @@ class IncidentDriver:
                 self._journal.add_remark("inject", line, actor)
         elif isinstance(event, Clock):
             self._now_ns = event.mono_ns
-            if not baseline:
+            if not is_baseline:
                 self._monitor.check(event.mono_ns)
         elif isinstance(event, RecordLines):
             self._handle_records(event)

@@ -71,10 +71,10 @@ def describe_faults(periods: Sequence[FaultPeriod], records: Records, batch_bega
     params = records.params()
     groups: dict[str, list[FaultPeriod]] = {}
     for period in periods:
-        groups.setdefault(_describe(period, "", params), []).append(period)
+        groups.setdefault(_describe_period(period, "", params), []).append(period)
     for group in groups.values():
         processes = list(dict.fromkeys(name for period in group for name in period.processes))
-        text = _describe(group[0], _list_processes(processes), params)
+        text = _describe_period(group[0], _format_process_names(processes), params)
         spread_ms = (group[-1].from_ns - group[0].from_ns) / 1e6
         if len(group) > 1 and len({period.processes for period in group}) == 1:
             text += f" ({len(group)} times within {_format_ms(spread_ms)})"
@@ -83,13 +83,13 @@ def describe_faults(periods: Sequence[FaultPeriod], records: Records, batch_bega
         yield InjectedFault(round(max(0, group[0].from_ns - batch_began_ns) / 1e9, 1), text)
 
 
-def _list_processes(names: list[str]) -> str:
+def _format_process_names(names: list[str]) -> str:
     if len(names) > _NAMES_SHOWN_MAX:
         return f"{len(names)} processes ({names[0]} to {names[-1]})"
     return ", ".join(names)
 
 
-def _describe(period: FaultPeriod, who: str, params: RunParams) -> str:
+def _describe_period(period: FaultPeriod, processes_text: str, params: RunParams) -> str:
     settings = params.settings
     scale = params.scale
     fault = period.fault
@@ -98,12 +98,15 @@ def _describe(period: FaultPeriod, who: str, params: RunParams) -> str:
     link = _describe_link(fault.target)
     responses = f"{period.hits} response{'' if period.hits == 1 else 's'}"
     descriptions = {
-        "pause": f"{who} paused{lasting}",
-        "kill": f"{who} crashed (SIGKILL), down{lasting}",
-        "term": f"{who} shut down (SIGTERM), down{lasting}",
-        "restart": f"{who} restarted",
-        "delay": f"{who} stalled for {duration} in {period.hits} request{'' if period.hits == 1 else 's'}",
-        "skew": f"clock of {who} {_format_ms(abs(fault.skew_ms) * scale)} {'ahead' if fault.skew_ms > 0 else 'behind'}",
+        "pause": f"{processes_text} paused{lasting}",
+        "kill": f"{processes_text} crashed (SIGKILL), down{lasting}",
+        "term": f"{processes_text} shut down (SIGTERM), down{lasting}",
+        "restart": f"{processes_text} restarted",
+        "delay": f"{processes_text} stalled for {duration} in {period.hits} request{'' if period.hits == 1 else 's'}",
+        "skew": (
+            f"clock of {processes_text} {_format_ms(abs(fault.skew_ms) * scale)} "
+            f"{'ahead' if fault.skew_ms > 0 else 'behind'}"
+        ),
         "cut": f"network partition {link}{lasting}",
         "slow": f"{_format_ms(duration_ms(fault.delay_ms, settings, scale))} of added latency {link}{lasting}",
         "loss": f"{fault.percent:g}% packet loss {link}{lasting}",

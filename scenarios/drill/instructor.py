@@ -20,9 +20,9 @@ INSTRUCTOR_HELP: Final = (
     "commands: hint TEXT (shown to the trainee) · note TEXT (for the debrief) · inject FAULT (such as pause payd 3s)"
     " · wait (hold the next request batch and pause the scoring clock) · go (start the held batch) · leave"
 )
-COMMANDS_MAX: Final = 500  # of a named instructor in one drill
+COMMANDS_MAX: Final = 500  # per drill, for an instructor who is a team member
 _ALIASES: Final = {"pause": "wait", "resume": "go"}
-# What a named instructor may inject besides the faults that have a duration. Commands such as `keep` and `freeze`
+# What a team's instructor may inject besides the faults that have a duration. Commands such as `keep` and `freeze`
 # control the lab itself, and are not allowed.
 _OTHER_INJECTABLE_VERBS: Final = ("drop-response", "hold-response", "arm", "restart", "heal", "undo")
 
@@ -46,8 +46,11 @@ def build_briefing(spec: IncidentSpec) -> list[str]:
 class Instructor:
     """One instructor's control of a drill. Call `leave` when the instructor is gone.
 
-    `member` is a team's named instructor, who may be remote. That instructor's commands are limited in number and
-    length, and can inject only faults. None stands for the host's own user, who joined with `drill --join`.
+    There are two kinds of instructor:
+
+    - The host's own user, who joined with `drill --join`. `member` is None.
+    - A member of a team drill, who may be remote. That instructor's commands are limited in number and length, and
+      `inject` accepts only faults.
     """
 
     def __init__(self, session: DrillSession, member: Member | None = None) -> None:

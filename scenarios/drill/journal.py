@@ -28,19 +28,19 @@ class Journal:
     """Records batches, actions, alerts and instructor remarks, and announces them to listeners as lines of text.
 
     Attributes:
-        current: The batch that is running, or the last one that ran.
-        running: Whether `current` is running.
+        current_batch: The batch that is running, or the last one that ran.
+        is_batch_running: Whether `current_batch` is running.
         batch_began_s: When the latest batch started, on the monotonic clock; 0 before the first.
         observations: What the trainee can see of each completed batch. Only the last one keeps its log lines.
         paged: Set once the first alert has fired.
     """
 
     def __init__(self, listener: Listener, describe: Callable[[BatchResult], str] = describe_batch) -> None:
-        """`describe` puts the result of a batch into a few words."""
+        """Create an empty journal. `describe` summarizes the result of a batch for announcements."""
         self._describe = describe
         self.listeners = [listener]
-        self.current: Batch | None = None
-        self.running = False
+        self.current_batch: Batch | None = None
+        self.is_batch_running = False
         self.batch_began_s = 0.0
         self.batches: list[BatchResult] = []
         self.observations: list[BatchObservation] = []
@@ -73,14 +73,14 @@ class Journal:
         return self.batch_began_s - self._began_s
 
     @property
-    def affected(self) -> list[BatchResult]:
+    def valid_affected_batches(self) -> list[BatchResult]:
         """The completed batches that the incident affected and that have a valid result."""
         return [batch for batch in self.batches if batch.affected and not batch.invalid]
 
     @property
     def recovered(self) -> bool:
         """Whether enough consecutive batches were clean to resolve the incident."""
-        return clean_streak_start_s(self.affected) is not None
+        return clean_streak_start_s(self.valid_affected_batches) is not None
 
     @property
     def progress(self) -> str:
@@ -88,7 +88,7 @@ class Journal:
         last = "no completed batch yet"
         if self.batches:
             last = f"batch {self.batches[-1].number}: {self._describe(self.batches[-1])}"
-        return f"{last}; next batch running" if self.running else last
+        return f"{last}; next batch running" if self.is_batch_running else last
 
     def announce(self, text: str) -> None:
         """Send a line of text to every listener."""
@@ -102,7 +102,7 @@ class Journal:
             replace(observation, setup_s=result.began_s),
         ]
         self.batches.append(result)
-        self.running = False
+        self.is_batch_running = False
         self.announce(f"batch {result.number}: {self._describe(result)}")
 
     def add_action(self, record: ActionRecord) -> None:
@@ -130,7 +130,7 @@ class Journal:
         self._pauses = [*log.pauses]
         if self.batches:
             self.observations = [*(replace(older, lines=()) for older in observations[:-1]), observations[-1]]
-            self.current = plan.batches[self.batches[-1].number - 1]
+            self.current_batch = plan.batches[self.batches[-1].number - 1]
         if self.alerts:
             self.paged.set()
         self._began_s = time.monotonic() - log.duration_s

@@ -33,6 +33,7 @@ class BatchResult(msgspec.Struct, frozen=True):
         settings: The settings that the batch ran with.
         evidence_files: Prefixes of the log files that show the root cause.
         served: The completed work relative to the fixed variant, from 0 to 1.
+        truth: The evidence, correct details and impact, which the trainee does not see before the debrief.
         host_overloaded: The host was overloaded, so the result is invalid whatever the verdict.
     """
 
@@ -61,7 +62,10 @@ class BatchResult(msgspec.Struct, frozen=True):
 
     @property
     def has_no_impact(self) -> bool:
-        """Whether the verdict shows no impact. VACUOUS counts, because removing the incident's trigger mitigates it."""
+        """Whether the verdict shows no customer impact.
+
+        An inconclusive (VACUOUS) verdict counts too: a mitigation may prevent the failure from being triggered at all.
+        """
         return self.verdict == "PASS" or (self.verdict == "VACUOUS" and not self.violations)
 
     @property
@@ -132,9 +136,11 @@ class ActionRecord(msgspec.Struct, frozen=True):
 
 
 class Remark(msgspec.Struct, frozen=True):
-    """An instructor's contribution. `kind` is "hint", "note" or "inject" (an additional fault).
+    """A hint, a note or an additional fault from an instructor.
 
-    `actor` is the name of a team's instructor.
+    Attributes:
+        kind: "hint", "note" or "inject".
+        actor: In a team drill, the instructor's name.
     """
 
     at_s: float
@@ -274,42 +280,42 @@ def current_pins(actions: Sequence[ActionRecord]) -> dict[str, ActionRecord]:
     return pins
 
 
-def clean_streak_start_s(affected: Sequence[BatchResult]) -> float | None:
+def clean_streak_start_s(affected_batches: Sequence[BatchResult]) -> float | None:
     """Return when the final streak of clean batches started, or None if it is too short to rule out luck."""
-    clean = _final_clean_streak(affected)
+    clean = _final_clean_streak(affected_batches)
     return clean[0].began_s if len(clean) >= RECOVERY_BATCHES else None
 
 
-def _final_clean_streak(affected: Sequence[BatchResult]) -> list[BatchResult]:
-    return [*takewhile(lambda batch: batch.clean, reversed(affected))][::-1]
+def _final_clean_streak(affected_batches: Sequence[BatchResult]) -> list[BatchResult]:
+    return [*takewhile(lambda batch: batch.clean, reversed(affected_batches))][::-1]
 
 
-def recovered_at(log: DrillLog, affected: Sequence[BatchResult]) -> float | None:
+def recovered_at(log: DrillLog, affected_batches: Sequence[BatchResult]) -> float | None:
     """Return when the service recovered, or None if it did not.
 
-    That is the last setting change before the first batch of the final clean streak ended. Without such a change, it is
-    the start of that batch.
+    Recovery requires a final streak of clean batches. The result is the time of the last setting change before the end
+    of that streak's first batch. Without such a change, it is the start of that batch.
     """
-    if clean_streak_start_s(affected) is None:
+    if clean_streak_start_s(affected_batches) is None:
         return None
-    first = _final_clean_streak(affected)[0]
+    first = _final_clean_streak(affected_batches)[0]
     return max(
         (record.at_s for record in log.actions if record.action.verb == Verb.MITIGATE and record.at_s <= first.ended_s),
         default=first.began_s,
     )
 
 
-def is_resolve_accepted(affected: Sequence[BatchResult], at_s: float) -> bool:
+def is_resolve_accepted(affected_batches: Sequence[BatchResult], at_s: float) -> bool:
     """Return whether the console accepts a `resolve` at that time: the latest completed batch must be clean."""
-    completed = [batch for batch in affected if batch.ended_s <= at_s]
+    completed = [batch for batch in affected_batches if batch.ended_s <= at_s]
     return bool(completed) and completed[-1].clean
 
 
-def unscored_reason(log: DrillLog, affected: Sequence[BatchResult]) -> str:
+def unscored_reason(log: DrillLog, affected_batches: Sequence[BatchResult]) -> str:
     """Return why the drill has no valid score, or "" if it has one."""
     invalid_count = sum(batch.invalid for batch in log.batches)
-    all_affected_invalid = not affected and any(batch.affected for batch in log.batches)
+    all_affected_invalid = not affected_batches and any(batch.affected for batch in log.batches)
     if all_affected_invalid or invalid_count > len(log.batches) * INVALID_SHARE_MAX:
         counts = f"{invalid_count} of {len(log.batches)} batches had no valid result"
         return f"the host was overloaded ({counts})" if any(batch.host_overloaded for batch in log.batches) else counts
-    return "" if affected else "the drill ended before the incident started"
+    return "" if affected_batches else "the drill ended before the incident started"

@@ -38,17 +38,19 @@ class LogArchive:
 
     def add(self, batch: BatchResult, observation: BatchObservation) -> None:
         """Keep a batch's log, so that a search does not have to read its files."""
-        if _key(batch) not in self._compressed:
-            self._compressed[_key(batch)] = zlib.compress(msgspec.msgpack.encode(observation), _FASTEST_COMPRESSION)
+        if _batch_run_key(batch) not in self._compressed:
+            self._compressed[_batch_run_key(batch)] = zlib.compress(
+                msgspec.msgpack.encode(observation), _FASTEST_COMPRESSION
+            )
 
     def read(self, batch: BatchResult) -> BatchObservation:
         """Return a batch's observation with all its log lines."""
         return msgspec.msgpack.decode(self._decompress(batch), type=BatchObservation)
 
     def _decompress(self, batch: BatchResult) -> bytes:
-        if _key(batch) not in self._compressed:
+        if _batch_run_key(batch) not in self._compressed:
             self.add(batch, self._load(batch))
-        return zlib.decompress(self._compressed[_key(batch)])
+        return zlib.decompress(self._compressed[_batch_run_key(batch)])
 
     def search(self, batches: Sequence[BatchResult], phrase: str) -> SearchResult:
         """Find the lines that contain `phrase`. If a batch ran twice, search only its second run."""
@@ -70,10 +72,10 @@ class LogArchive:
 
     def _search_texts(self, batch: BatchResult) -> list[bytes]:
         """Return the search text of each line of a batch. The first search of the batch builds them."""
-        if _key(batch) not in self._indexes:
+        if _batch_run_key(batch) not in self._indexes:
             texts = [line.search_text.encode(errors="replace") for line in self.read(batch).lines]
-            self._indexes[_key(batch)] = zlib.compress(msgspec.msgpack.encode(texts), _FASTEST_COMPRESSION)
-        return msgspec.msgpack.decode(zlib.decompress(self._indexes[_key(batch)]), type=list[bytes])
+            self._indexes[_batch_run_key(batch)] = zlib.compress(msgspec.msgpack.encode(texts), _FASTEST_COMPRESSION)
+        return msgspec.msgpack.decode(zlib.decompress(self._indexes[_batch_run_key(batch)]), type=list[bytes])
 
 
 def archive_logs(session: DrillSession) -> LogArchive:
@@ -89,6 +91,6 @@ def archive_logs(session: DrillSession) -> LogArchive:
     return archive
 
 
-def _key(batch: BatchResult) -> tuple[int, float]:
+def _batch_run_key(batch: BatchResult) -> tuple[int, float]:
     """Identify one run of a batch: a batch without a valid result runs again under the same number."""
     return batch.number, batch.began_s

@@ -12,17 +12,17 @@ from scenarios.drill.observations import Level
 from scenarios.spec.view import field
 from scenarios.verdict.metrics import SourceRecord
 
-# The outcomes of a client's request: rejected, and no response.
+# History record type -> level. The type "fail" means that a request was rejected, and "info" that it got no response.
 _HISTORY_LEVELS: dict[str, Level] = {"fail": "WARN", "info": "ERROR"}
 
 
-def _any_word(words: str) -> re.Pattern[str]:
+def _compile_word_pattern(words: str) -> re.Pattern[str]:
     """Compile a pattern that finds any of the space-separated words in a record kind such as `hint.dropped`."""
     return re.compile(rf"(?<![a-z])(?:{'|'.join(words.split())})(?![a-z])")
 
 
-_ERROR_KINDS = _any_word("error failed timeout timed_out gave_up exhausted crashed")
-_WARNING_KINDS = _any_word(
+_ERROR_KINDS = _compile_word_pattern("error failed timeout timed_out gave_up exhausted crashed")
+_WARNING_KINDS = _compile_word_pattern(
     "warning refused rejected denied blocked aborted dropped lost missing expired ignored retry too_late not_extended "
     "froze resigned demoted"
 )

@@ -13,7 +13,7 @@ from typing import Literal
 
 import msgspec
 
-NS = 1_000_000_000
+NS = 1_000_000_000  # nanoseconds per second
 # The names of the signals that every service with clients has.
 TRAFFIC = "traffic"
 ERRORS = "errors"
@@ -212,5 +212,5 @@ class BatchObservation(msgspec.Struct, frozen=True):
         )
 
     def entries(self, batch: int, phrase: str = "", process: str = "") -> tuple[LogEntry, ...]:
-        """Return the `matching` lines as entries of the batch with the number `batch`."""
+        """Return the lines that `matching` selects as `LogEntry` values. `batch` is the number of this batch."""
         return tuple(LogEntry(batch, self.at_s(line), line) for line in self.matching(phrase, process))

@@ -28,7 +28,7 @@ from scenarios.verdict.metrics import SourceRecord, read_record
 from scenarios.watch.messages import RecordLines
 from scenarios.watch.tail import Tail
 
-# The fields that the kit adds to the records of each folder.
+# The fields that the record writer adds to every record, by record folder. Log lines omit them.
 _BOOKKEEPING_FIELDS = {
     "history": frozenset({"time", "process", "index", "type"}),
     "ledger": frozenset({"process", "prev_sha", "seq", "row", "kind"}),
@@ -136,7 +136,7 @@ class RunObserver:
         files = tuple(
             sorted(written, key=lambda file: (list(KIND_FIELD_BY_FOLDER).index(file.partition("/")[0]), file))
         )
-        processes = tuple(self._processes(until_ns))
+        processes = tuple(self._observe_processes(until_ns))
         setup_ns = self._setup_ns or next((line.at_ns for line in self._lines), 0)
         counts = dict(sorted(self._counts.items()))
         signals = self._meter.measure(self._began_ns, until_ns)
@@ -144,7 +144,7 @@ class RunObserver:
             self._began_ns, self._ended_ns, tuple(self._lines), processes, counts, files, setup_ns, signals=signals
         )
 
-    def _processes(self, until_ns: int) -> Iterator[ObservedProcess]:
+    def _observe_processes(self, until_ns: int) -> Iterator[ObservedProcess]:
         starts = Counter(line["process"] for line in self._process_events if line["event"] == "started")
         states: dict[str, tuple[bool, int]] = {}
         for line in self._process_events:
@@ -199,11 +199,11 @@ def _format_fields(record: SourceRecord) -> str:
 
 def _hide_host_paths(value: str) -> str:
     """Reduce each host path in a field's value to its file name. URL paths and keys such as `/config/db` are kept."""
-    return _host_directories().sub("", value) if "/" in value else value
+    return _host_directory_pattern().sub("", value) if "/" in value else value
 
 
 @cache
-def _host_directories() -> re.Pattern[str]:
+def _host_directory_pattern() -> re.Pattern[str]:
     """Return a pattern for the directories of a path in the home or temporary directory, or of a run's own files."""
     roots = {"/tmp", tempfile.gettempdir(), os.path.expanduser("~")}
     known = "|".join(re.escape(root.rstrip("/")) for root in roots if root.strip("/"))

@@ -46,7 +46,7 @@ class Choice(msgspec.Struct, frozen=True):
 FALSE_ALARM_TEXT = "False alarm from an oversensitive alert threshold"
 # Released drill scripts match the former wording, so it must not be reworded along with the text.
 FALSE_ALARM = Choice(FALSE_ALARM_ID, FALSE_ALARM_TEXT, formerly=("no customer is harmed: the alarm is too tight",))
-_FIXED_BASELINE = "cured"  # the value of `drill.before` in an incident spec
+_STORED_FIXED_VARIANT = "cured"  # the value of `drill.before` in an incident spec
 
 
 class Level(msgspec.Struct, frozen=True):
@@ -68,6 +68,7 @@ class Level(msgspec.Struct, frozen=True):
 
 
 DETAIL_LEVEL_MIN = 2  # from this level on, the trainee must also name a fact from the logs, such as the affected node
+# by difficulty level
 LEVELS = {1: Level(30.0, 24, 5, 1.5, 0), 2: Level(20.0, 30, 8, 1.0, 1), 3: Level(15.0, 36, 8, 0.75, 2)}
 
 
@@ -134,7 +135,7 @@ class Plan(msgspec.Struct, frozen=True):
 
 def baseline_uses_fixed_variant(spec: IncidentSpec) -> bool:
     """Return whether baseline batches run the fixed variant, so that a setting change triggers the incident."""
-    return spec.drill.baseline_variant == _FIXED_BASELINE
+    return spec.drill.baseline_variant == _STORED_FIXED_VARIANT
 
 
 def plan_incident_drill(
@@ -178,7 +179,7 @@ def plan_incident_drill(
         batch_list,
         tuple(choice.text for choice in choices),
         correct.text,
-        tuple(_releases(spec, harmless, baseline_batches, difficulty.max_releases, rng)),
+        tuple(_plan_decoy_releases(spec, harmless, baseline_batches, difficulty.max_releases, rng)),
         choices,
         correct.id,
         former_choices,
@@ -201,7 +202,10 @@ def shuffle_choices(
 
 
 def _trigger_settings(spec: IncidentSpec, helpful: Sequence[str]) -> list[str]:
-    """Return the names of the settings whose release causes the incident: those whose rollback helps, if known."""
+    """Return the names of the settings whose release causes the incident.
+
+    If the effects were measured, these are the settings whose rollback reduces the impact.
+    """
     if not baseline_uses_fixed_variant(spec):
         return []
     released = [setting for setting in spec.settings if setting.fixed != setting.broken]
@@ -209,21 +213,21 @@ def _trigger_settings(spec: IncidentSpec, helpful: Sequence[str]) -> list[str]:
     return [setting.name for setting in causal or released]
 
 
-def _releases(
-    spec: IncidentSpec, harmless: Sequence[str], baseline_batches: int, count: int, rng: random.Random
+def _plan_decoy_releases(
+    spec: IncidentSpec, harmless: Sequence[str], baseline_batch_count: int, count: int, rng: random.Random
 ) -> Iterator[Release]:
-    """Yield up to `count` releases, each of a different setting, between batch 2 and the first affected batch.
+    """Yield up to `count` decoys: releases of harmless settings, which appear in the change log.
 
-    A release is a harmless setting change that appears in the change log. If a setting change triggers the incident,
-    all releases coincide with that change.
+    Each changes a different setting, between batch 2 and the first affected batch. If a setting change triggers the
+    incident, all decoys coincide with that change.
     """
-    first = baseline_batches + 1 if baseline_uses_fixed_variant(spec) else 2
+    first = baseline_batch_count + 1 if baseline_uses_fixed_variant(spec) else 2
     chosen: dict[str, str] = {}
     for setting in rng.sample(sorted(harmless), len(harmless)):
         name = setting.partition("=")[0]
         if len(chosen) < count and name not in chosen and are_compatible(spec, (*chosen.values(), setting)):
             chosen[name] = setting
-            yield Release(rng.randint(first, baseline_batches + 1), setting)
+            yield Release(rng.randint(first, baseline_batch_count + 1), setting)
 
 
 def are_compatible(spec: IncidentSpec, settings: Iterable[str]) -> bool:

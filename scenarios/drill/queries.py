@@ -50,8 +50,8 @@ Respond:
   hint                    show the next hint (costs {HINT_COST} points)
   resolve                 resolve the incident after two clean batches
   quit                    leave without a score"""
-# Without an argument, each of these actions runs the query that lists its choices.
-_LISTINGS: dict[str, str] = {Verb.MITIGATE: "settings", Verb.DIAGNOSE: "causes"}
+# An action that is typed without its argument runs a query instead, which lists the possible arguments.
+_QUERY_BY_BARE_ACTION: dict[str, str] = {Verb.MITIGATE: "settings", Verb.DIAGNOSE: "causes"}
 
 
 def split_command(text: str) -> tuple[str, str]:
@@ -60,7 +60,7 @@ def split_command(text: str) -> tuple[str, str]:
     verb = resolve_alias(word)
     if verb == Verb.SEVERITY and word[-1].isdecimal():  # `sev2` is both the command and its argument
         rest = f"{word} {rest}"
-    return (verb, rest.strip()) if rest else (_LISTINGS.get(verb, verb), "")
+    return (verb, rest.strip()) if rest else (_QUERY_BY_BARE_ACTION.get(verb, verb), "")
 
 
 def format_service(service: ServiceOverview, objective: str) -> list[str]:
@@ -110,14 +110,15 @@ def format_metrics(batches: Sequence[ObservedBatch], phrase: str = "") -> list[s
         return [f"  no metric matches {phrase!r}"]
     name_chars = max(len(name) for name, _, _ in found[:LINES_MAX])
     lines = [
-        f"  {name:<{name_chars}}{''.join(f' {cell:>{_COLUMN_CHARS - 1}}' for cell in cells)}{_mark(deviation)}"
+        "  "
+        f"{name:<{name_chars}}{''.join(f' {cell:>{_COLUMN_CHARS - 1}}' for cell in cells)}{_deviation_label(deviation)}"
         for name, cells, deviation in (("metric", ["baseline", *headings], 0), *found[:LINES_MAX])
     ]
     omitted = len(found) - LINES_MAX
     return [*lines, f"  … {omitted} more; select them with `metrics TEXT`"] if omitted > 0 else lines
 
 
-def _mark(deviation: float) -> str:
+def _deviation_label(deviation: float) -> str:
     if not deviation:
         return ""
     return " high" if deviation > 0 else " low"

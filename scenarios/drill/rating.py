@@ -17,7 +17,7 @@ class Rating(Enum):
     @property
     def text(self) -> str:
         """Describe the effect for display."""
-        return _TEXTS[self]
+        return _DISPLAY_TEXTS[self]
 
     @property
     def json_value(self) -> str:
@@ -25,7 +25,7 @@ class Rating(Enum):
         return _JSON_VALUES[self]
 
 
-_TEXTS = {
+_DISPLAY_TEXTS = {
     Rating.FIXES: "full fix",
     Rating.PART_OF_FIX: "part of the fix",
     Rating.MITIGATES: "reduces impact",

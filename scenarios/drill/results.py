@@ -42,8 +42,14 @@ class ResultSet(msgspec.Struct, frozen=True):
     duplicates: tuple[str, ...] = ()
 
 
-class _Envelope(msgspec.Struct, frozen=True):
-    """The fields that tell a single drill (`format`) from a list (`drills`, with a person for each in `names`)."""
+class _DocumentHeader(msgspec.Struct, frozen=True):
+    """The top-level fields of a result file, which holds either one drill or a list of drills.
+
+    Attributes:
+        format: The format version of a single drill.
+        drills: The drills of a list; None for a single drill.
+        names: The person who ran each drill of the list.
+    """
 
     format: int = 0
     drills: list[msgspec.Raw] | None = None
@@ -60,7 +66,7 @@ def read_results(arguments: Sequence[str]) -> ResultSet:
     duplicates: list[str] = []
     for path in paths:
         for result in _read_file(str(path), path.stem if stems[path.stem] == 1 else str(path)):
-            identity = _identity(result.drill)
+            identity = _drill_digest(result.drill)
             if identity in distinct:
                 duplicates.append(input_name(str(path)))
             else:
@@ -93,7 +99,7 @@ def spec_for_reports(drill: SavedDrill) -> IncidentSpec:
     )
 
 
-def _identity(drill: SavedDrill) -> bytes:
+def _drill_digest(drill: SavedDrill) -> bytes:
     """Return a digest that is equal for copies of one drill, even if their name or score was edited."""
     return hashlib.sha256(msgspec.json.encode((drill.at_s, drill.log), order="deterministic")).digest()
 
@@ -101,7 +107,7 @@ def _identity(drill: SavedDrill) -> bytes:
 def _read_file(path: str, default_person: str) -> Iterator[Result]:
     name = input_name(path)
     text = read_text(path, DRILL_BYTES_MAX)
-    envelope = _decode_document(text, _Envelope, name)
+    envelope = _decode_document(text, _DocumentHeader, name)
     if envelope.drills is None:
         _check_version(envelope.format, name)
         drill = _require_valid(_decode_document(text, SavedDrill, name), name)
@@ -110,7 +116,7 @@ def _read_file(path: str, default_person: str) -> Iterator[Result]:
     names = dict(enumerate(envelope.names))
     for index, item in enumerate(envelope.drills):
         location = f"{name}: drills[{index}]"
-        _check_version(_decode_item(item, _Envelope, location).format, location)
+        _check_version(_decode_item(item, _DocumentHeader, location).format, location)
         drill = _require_valid(_decode_item(item, SavedDrill, location), location)
         yield Result(drill.responder_label or names.get(index) or default_person, drill)
 

@@ -148,7 +148,7 @@ class Score(msgspec.Struct, frozen=True):
     """The graded result of a drill.
 
     Attributes:
-        parts: The points for each key of `max_points`.
+        parts: The points earned in each part of the score. `max_points` has the points available.
         diagnosis: The text of the root cause that the trainee chose last; empty if there is none.
         unscored_reason: Why the score is not valid; empty if it is.
         hints: The number of requested hints; each deducts `HINT_COST` from the total.
@@ -189,7 +189,10 @@ class Score(msgspec.Struct, frozen=True):
 
 
 def score_for_time(elapsed_s: float | None, target_s: float) -> float:
-    """Return 1 up to the target time, and 0.5 less for each doubling beyond it."""
+    """Return the share of the points that a response time earns.
+
+    It is 1 up to the target time, and falls by 0.5 each time the elapsed time doubles.
+    """
     if elapsed_s is None:
         return 0.0
     return 1.0 if elapsed_s <= target_s else max(0.0, 1 - log2(elapsed_s / target_s) / 2)

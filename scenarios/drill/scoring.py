@@ -23,7 +23,7 @@ from scenarios.drill.log import (
     last_diagnosis,
 )
 from scenarios.drill.rules import impact, v1, v2
-from scenarios.drill.rules.v1 import IMPACT_MAX, RECOVERY_TARGET_FACTOR
+from scenarios.drill.rules.v1 import RECOVERY_TARGET_FACTOR, RELATIVE_IMPACT_MAX
 from scenarios.drill.score import (
     ACK_PART,
     COMMUNICATION_PART,
@@ -47,7 +47,6 @@ __all__ = [
     "DIAGNOSIS_PART",
     "EVIDENCE_PART",
     "HINT_COST",
-    "IMPACT_MAX",
     "IMPACT_PART",
     "INVALID_SHARE_MAX",
     "MAX_POINTS",
@@ -55,6 +54,7 @@ __all__ = [
     "RECOVERY_BATCHES",
     "RECOVERY_PART",
     "RECOVERY_TARGET_FACTOR",
+    "RELATIVE_IMPACT_MAX",
     "SERVED_MIN",
     "ActionRecord",
     "BatchResult",

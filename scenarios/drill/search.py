@@ -25,16 +25,19 @@ class SearchResult(msgspec.Struct, frozen=True):
     counts: dict[int, int] = {}
     earlier_entries: tuple[LogEntry, ...] = ()
 
-    def with_batch(self, number: int, observation: BatchObservation) -> SearchResult:
+    def with_batch(self, batch_number: int, observation: BatchObservation) -> SearchResult:
         """Return the result extended by a later batch, which replaces an earlier run with the same number."""
         lines = observation.matching(self.phrase)
-        return self.with_matches(number, observation, lines[-MATCHES_MAX:], len(lines))
+        return self.with_matches(batch_number, observation, lines[-MATCHES_MAX:], len(lines))
 
     def with_matches(
-        self, number: int, observation: BatchObservation, newest: Sequence[ObservedLine], count: int
+        self, batch_number: int, observation: BatchObservation, newest_matches: Sequence[ObservedLine], match_count: int
     ) -> SearchResult:
-        """Like `with_batch`, for a batch with `count` matches, of which `newest` holds up to `MATCHES_MAX`."""
-        matches = (LogEntry(number, observation.at_s(line), line) for line in newest)
-        earlier = self.earlier_entries if number in self.counts else self.entries
-        counts = self.counts | {number: count}
+        """Extend the result like `with_batch`, with matches that the caller has already found.
+
+        `newest_matches` holds up to `MATCHES_MAX` of the batch's `match_count` matches.
+        """
+        matches = (LogEntry(batch_number, observation.at_s(line), line) for line in newest_matches)
+        earlier = self.earlier_entries if batch_number in self.counts else self.entries
+        counts = self.counts | {batch_number: match_count}
         return SearchResult(self.phrase, (*earlier, *matches)[-MATCHES_MAX:], counts, earlier)

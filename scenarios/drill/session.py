@@ -35,7 +35,7 @@ from scenarios.records.outcome import AlertFired
 
 LOAD_SAMPLE_INTERVAL_S = 1.5  # how often the host's load is sampled during a batch
 BUSY_CORE_SHARE = 0.5  # the host is busy if a CPU-bound process gets less than this share of a core
-MEMBER_ACTIONS_MAX = 500  # of one responder in a team drill
+MEMBER_ACTIONS_MAX = 500  # per responder in a team drill
 
 
 class DrillSession:
@@ -114,17 +114,17 @@ class DrillSession:
         """Return what another process needs, besides the log, to resume the drill; None if it cannot be resumed."""
         return self._driver.resume_state() if self.interactive else None
 
-    def log(self, unmitigated: int | None = None) -> DrillLog:
-        """Return the log so far. `unmitigated` is the unmitigated violation count; it defaults to the worst batch's."""
+    def log(self, unmitigated_violations: int | None = None) -> DrillLog:
+        """Return the log so far. `unmitigated_violations` defaults to the violation count of the worst batch."""
         journal = self._journal
-        if unmitigated is None:
-            unmitigated = max((batch.violations for batch in journal.affected), default=0)
+        if unmitigated_violations is None:
+            unmitigated_violations = max((batch.violations for batch in journal.valid_affected_batches), default=0)
         return DrillLog(
             self._plan,
             tuple(journal.batches),
             tuple(journal.actions),
             tuple(journal.alerts),
-            unmitigated,
+            unmitigated_violations,
             LEVELS[self._plan.level].target_multiplier * self._scale,
             tuple(journal.remarks),
             self._rules,
@@ -169,19 +169,20 @@ class DrillSession:
 
     async def _run_batch(self, batch: Batch) -> None:
         """Run a batch, and retry it once if it has no valid result and the incident is still open."""
-        self._journal.current = batch
+        self._journal.current_batch = batch
         for _ in range(2):
-            self._journal.running = True
-            result = await self._run_sampling_load(batch)
+            self._journal.is_batch_running = True
+            result = await self._run_batch_and_sample_load(batch)
             self._journal.add_batch(result, self._driver.observe())
             if not result.invalid or self._console.resolved:
                 return
 
-    async def _run_sampling_load(self, batch: Batch) -> BatchResult:
-        """Run a batch, and mark it invalid if the host was overloaded in more than half of the load samples.
+    async def _run_batch_and_sample_load(self, batch: Batch) -> BatchResult:
+        """Run a batch while sampling the load on the host. Mark the result invalid in either of these cases:
 
-        `required_scale` detects only a load that delays timers. A lower load can still starve a service that needs more
-        CPU time, so a batch that fails despite a measured fix is invalid on any busy host.
+        - In most samples, the load was high enough to delay timers (`required_scale`).
+        - In most samples, the host was busy (`core_share`), and the batch failed although it ran undisturbed with a
+          measured fix. The service may have lacked CPU time.
         """
         samples: list[float] = []
         core_shares: list[float] = []
@@ -319,7 +320,7 @@ class DrillSession:
     @property
     def current_batch(self) -> Batch | None:
         """The batch that is running, or the last one that ran."""
-        return self._journal.current
+        return self._journal.current_batch
 
     @property
     def batch_began_s(self) -> float:
@@ -334,7 +335,7 @@ class DrillSession:
     @property
     def live_observation(self) -> BatchObservation | None:
         """The logs and metrics of the running batch so far, as the trainee sees them; None between batches."""
-        if not self._journal.running:
+        if not self._journal.is_batch_running:
             return None
         return replace(self._driver.observe(live=True), setup_s=self._journal.batch_offset_s)
 
@@ -371,7 +372,7 @@ class DrillSession:
         """The changes to the service so far, by the trainee and by releases (simulated deployments by other teams)."""
         journal = self._journal
         running = None
-        if journal.running and journal.batch_began_s:
+        if journal.is_batch_running and journal.batch_began_s:
             running = round(journal.batch_offset_s, 3), self._driver.settings
         return list_changes(journal.batches, journal.actions, running)
 

@@ -27,16 +27,16 @@ class _Response(NamedTuple):
 
     at_ns: int
     latency_ms: float
-    requests: int
-    errors: int
+    request_count: int
+    error_count: int
 
 
 class SignalMeter:
     """Accumulates the records of one batch and computes its `Signal`s."""
 
-    def __init__(self, business: BusinessMetric | None) -> None:
-        self._business = business
-        self._business_sources = expression_sources(business.expression) if business is not None else []
+    def __init__(self, business_metric: BusinessMetric | None) -> None:
+        self._business = business_metric
+        self._business_sources = expression_sources(business_metric.expression) if business_metric is not None else []
         self._business_records: list[SourceRecord] = []
         self._sent_ns: dict[tuple[str, object], int] = {}  # requests without a response, by process and index
         self._responses: list[_Response] = []
@@ -52,7 +52,7 @@ class SignalMeter:
             self._sent_ns[key] = record.at_ns
         elif (sent_ns := self._sent_ns.pop(key, None)) is not None:
             latency_ms = (record.at_ns - sent_ns) / _NS_PER_MS
-            self._responses.append(_Response(record.at_ns, latency_ms, *_count_requests(record)))
+            self._responses.append(_Response(record.at_ns, latency_ms, *_count_requests_and_errors(record)))
 
     def measure(self, began_ns: int, until_ns: int) -> tuple[Signal, ...]:
         """Return the metrics of a workload that ran from `began_ns` to `until_ns`."""
@@ -70,7 +70,9 @@ class SignalMeter:
         duration_s = (until_ns - began_ns) / NS
         seconds = [by_second[second] for second in range(ceil(duration_s))]
         return (
-            Signal(TRAFFIC, "/s", _requests(responses) / max(1.0, duration_s), tuple(map(_requests, seconds))),
+            Signal(
+                TRAFFIC, "/s", _total_requests(responses) / max(1.0, duration_s), tuple(map(_total_requests, seconds))
+            ),
             Signal(ERRORS, "%", _error_percent(responses), tuple(map(_error_percent, seconds))),
             Signal(LATENCY, " ms", _p99_ms(responses), tuple(map(_p99_ms, seconds))),
         )
@@ -84,7 +86,7 @@ class SignalMeter:
         return (Signal(self._business.title, "", samples[-1], samples),)
 
 
-def _count_requests(response: SourceRecord) -> tuple[int, int]:
+def _count_requests_and_errors(response: SourceRecord) -> tuple[int, int]:
     """Return how many requests a response covers, and how many of them were rejected or not answered."""
     if response.kind != "ok":
         return 1, 1
@@ -95,13 +97,13 @@ def _count_requests(response: SourceRecord) -> tuple[int, int]:
     return total, total - counters["served"]
 
 
-def _requests(responses: Sequence[_Response]) -> float:
-    return float(sum(response.requests for response in responses))
+def _total_requests(responses: Sequence[_Response]) -> float:
+    return float(sum(response.request_count for response in responses))
 
 
 def _error_percent(responses: Sequence[_Response]) -> float | None:
-    total = _requests(responses)
-    return 100 * sum(response.errors for response in responses) / total if total else None
+    total = _total_requests(responses)
+    return 100 * sum(response.error_count for response in responses) / total if total else None
 
 
 def _p99_ms(responses: Sequence[_Response]) -> float | None:

@@ -10,10 +10,10 @@ import msgspec
 from scenarios.drill.log import DrillLog
 
 # The targets at difficulty level 2 and time scale 1. An incident's own ack or recovery target applies if it is longer.
-ACK_S = 30.0
-SEVERITY_S = 120.0
-UPDATE_INTERVAL_S = 180.0
-INVESTIGATION_S = 180.0
+ACK_TARGET_S = 30.0
+SEVERITY_TARGET_S = 120.0
+UPDATE_INTERVAL_TARGET_S = 180.0
+INVESTIGATION_TARGET_S = 180.0
 
 
 class Targets(msgspec.Struct, frozen=True):
@@ -37,8 +37,8 @@ def target_times(log: DrillLog) -> Targets:
     """Return the targets of a drill, adjusted for its difficulty level and time scale."""
     multiplier = log.target_multiplier
     return Targets(
-        ack_s=max(ACK_S, log.rubric.ack_target_s) * multiplier,
-        severity_s=SEVERITY_S * multiplier,
-        update_interval_s=UPDATE_INTERVAL_S * multiplier,
-        recovery_s=max(INVESTIGATION_S, log.rubric.recovery_target_s) * multiplier,
+        ack_s=max(ACK_TARGET_S, log.rubric.ack_target_s) * multiplier,
+        severity_s=SEVERITY_TARGET_S * multiplier,
+        update_interval_s=UPDATE_INTERVAL_TARGET_S * multiplier,
+        recovery_s=max(INVESTIGATION_TARGET_S, log.rubric.recovery_target_s) * multiplier,
     )

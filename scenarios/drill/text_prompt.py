@@ -46,23 +46,26 @@ class TextPrompt:
         self._queries: dict[str, Callable[[str], list[str]]] = {
             "help": lambda rest: queries.HELP.splitlines(),
             "?": lambda rest: queries.HELP.splitlines(),
-            "service": lambda rest: self._service(),
-            "alerts": lambda rest: self._alerts(),
+            "service": lambda rest: self._query_service(),
+            "alerts": lambda rest: self._query_alerts(),
             "metrics": lambda rest: queries.format_metrics(observed_batches(session), rest),
-            "ps": lambda rest: [f"  {session.progress}", *queries.format_processes(self._last_batch().observation)],
-            "log": self._log,
-            "find": self._find,
+            "ps": lambda rest: [
+                f"  {session.progress}",
+                *queries.format_processes(self._last_completed_batch().observation),
+            ],
+            "log": self._query_log,
+            "find": self._query_find,
             "changes": lambda rest: queries.format_changes(session.changes, plan),
             "settings": lambda rest: queries.format_settings(plan.ordered_settings(spec), session.settings),
-            "causes": lambda rest: [*queries.format_causes(plan), *self._detail_question()],
+            "causes": lambda rest: [*queries.format_causes(plan), *self._format_detail_question()],
             "pins": lambda rest: queries.format_pins(session.pins),
         }
         # Without an argument, these actions list their choices.
         self._listings: dict[str, Callable[[], list[str]]] = {
-            Verb.PIN: lambda: [f"  {' '.join(self._last_batch().observation.files)}"],
+            Verb.PIN: lambda: [f"  {' '.join(self._last_completed_batch().observation.files)}"],
             Verb.UNPIN: lambda: queries.format_pins(session.pins),
             Verb.SEVERITY: lambda: [f"  {level}  {meaning}" for level, meaning in SEVERITIES.items()],
-            Verb.DETAIL: lambda: self._detail_question() or ["  this drill has no detail question"],
+            Verb.DETAIL: lambda: self._format_detail_question() or ["  this drill has no detail question"],
         }
 
     def execute(self, line: str) -> list[str]:
@@ -86,37 +89,37 @@ class TextPrompt:
         if action.verb == Verb.STATUS:
             return [f"  {result}"]
         if action.verb == Verb.DIAGNOSE and not session.detail:
-            return self._detail_question()
+            return self._format_detail_question()
         next_verb, suggestion = _NEXT_STEPS.get(action.verb, (action.verb, ""))
         if self._member is not None and not self._member.may_perform(next_verb):
             return []
         return [] if any(record.action.verb == next_verb for record in session.actions) else [f"  {suggestion}"]
 
-    def _detail_question(self) -> list[str]:
+    def _format_detail_question(self) -> list[str]:
         question = self._session.detail_question
         return [f"  {question} Answer with `detail TEXT`."] if question else []
 
-    def _service(self) -> list[str]:
+    def _query_service(self) -> list[str]:
         observations = (batch.observation for batch in observed_batches(self._session))
         return queries.format_service(describe_service(self._spec.drill.service, observations), self._spec.report.task)
 
-    def _alerts(self) -> list[str]:
+    def _query_alerts(self) -> list[str]:
         session = self._session
         alerts = list_alerts(session.alerts, session.alert_states, session.batches)
         return queries.format_alerts(alerts, is_batch_running=session.live_observation is not None)
 
-    def _last_batch(self) -> ObservedBatch:
+    def _last_completed_batch(self) -> ObservedBatch:
         completed = [batch for batch in observed_batches(self._session) if batch.state != BatchState.RUNNING]
         if not completed:
             raise UsageError("no request batch has completed yet")
         return completed[-1]
 
-    def _log(self, rest: str) -> list[str]:
-        name, _, phrase = rest.partition(" ")
-        batch = self._last_batch()
+    def _query_log(self, argument: str) -> list[str]:
+        name, _, phrase = argument.partition(" ")
+        batch = self._last_completed_batch()
         return [f"  {self._session.progress}", *queries.format_log(batch, name, phrase)]
 
-    def _find(self, phrase: str) -> list[str]:
+    def _query_find(self, phrase: str) -> list[str]:
         """Search the completed batches and the running one."""
         session = self._session
         result = self._archive.search(session.batches, phrase)

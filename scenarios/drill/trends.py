@@ -18,7 +18,8 @@ from typing import NamedTuple
 from scenarios.drill.observations import ERRORS, LATENCY, TRAFFIC, BatchObservation, Signal
 
 BASELINE_BATCHES_MIN = 2  # fewer batches give no estimate of the normal range
-# Measured rates and latencies are noisy, so their normal range is widened by (a share of the baseline, a constant).
+# Measured rates and latencies are noisy, so their normal range is widened. Each tolerance is a pair: a share of the
+# baseline value, and a constant in the signal's unit.
 _TOLERANCES = {TRAFFIC: (0.25, 0.0), ERRORS: (0.25, 1.0), LATENCY: (1.0, 20.0)}
 _BUSINESS_TOLERANCE = (0.05, 0.0)
 
@@ -98,7 +99,7 @@ def signal_trends(batches: Sequence[ObservedBatch]) -> list[SignalTrend]:
         signals = tuple(batch.observation.signal(name) for batch in batches)
         directions: list[int] = []
         for signal, batch in zip(signals, batches, strict=True):
-            direction = _direction(signal, normal)
+            direction = _compare_with_normal_range(signal, normal)
             # In a running batch, totals are incomplete and traffic comes in bursts. A low value or high traffic is
             # therefore marked only if the previous batch had it too.
             is_provisional = batch.state == BatchState.RUNNING and (direction < 0 or name == TRAFFIC)
@@ -107,15 +108,15 @@ def signal_trends(batches: Sequence[ObservedBatch]) -> list[SignalTrend]:
     return trends
 
 
-def _direction(signal: Signal | None, normal: Sequence[float]) -> int:
-    """Return 1 if a signal is above the range of its `normal` values, -1 if it is below, and otherwise 0."""
-    if signal is None or signal.value is None or len(normal) < BASELINE_BATCHES_MIN:
+def _compare_with_normal_range(signal: Signal | None, baseline_values: Sequence[float]) -> int:
+    """Return 1 if a signal is above the range of its `baseline_values` values, -1 if it is below, and otherwise 0."""
+    if signal is None or signal.value is None or len(baseline_values) < BASELINE_BATCHES_MIN:
         return 0
     share, constant = _TOLERANCES.get(signal.name, _BUSINESS_TOLERANCE)
-    margin = max(normal) - min(normal) + share * abs(fmean(normal)) + constant
-    if signal.value > max(normal) + margin:
+    margin = max(baseline_values) - min(baseline_values) + share * abs(fmean(baseline_values)) + constant
+    if signal.value > max(baseline_values) + margin:
         return 1
-    return -1 if signal.value < min(normal) - margin else 0
+    return -1 if signal.value < min(baseline_values) - margin else 0
 
 
 def format_measurement(value: float | None, unit: str = "") -> str:
@@ -137,28 +138,28 @@ def event_trends(batches: Sequence[ObservedBatch]) -> list[EventTrend]:
             name,
             tuple(batch.observation.counts.get(name, 0) for batch in batches),
             # The counts of a running batch are incomplete, so only an excess is a deviation.
-            max(0.0, _deviation(name, baseline, running)) or _deviation(name, baseline, last),
+            max(0.0, _event_count_deviation(name, baseline, running)) or _event_count_deviation(name, baseline, last),
             fmean(observation.counts.get(name, 0) for observation in baseline) if baseline else None,
         )
         for name in names
     ]
-    return sorted(trends, key=lambda trend: (-abs(trend.deviation), _natural_key(trend.name)))
+    return sorted(trends, key=lambda trend: (-abs(trend.deviation), _natural_sort_key(trend.name)))
 
 
-def _natural_key(name: str) -> list[tuple[int, str]]:
+def _natural_sort_key(name: str) -> list[tuple[int, str]]:
     """Return a natural sort key, so that s2 sorts before s10."""
     return [(int(part), "") if part.isdecimal() else (-1, part) for part in re.split(r"(\d+)", name)]
 
 
-def _deviation(name: str, baseline: Sequence[BatchObservation], batch: BatchObservation | None) -> float:
+def _event_count_deviation(event: str, baseline: Sequence[BatchObservation], batch: BatchObservation | None) -> float:
     """Return how far an event's count in `batch` lies outside its normal range, relative to its baseline maximum.
 
     The normal range is the baseline's minimum to maximum, widened on each side by the difference between the two.
     """
     if batch is None or len(baseline) < BASELINE_BATCHES_MIN:
         return 0.0
-    baseline_counts = [observation.counts.get(name, 0) for observation in baseline]
-    count = batch.counts.get(name, 0)
+    baseline_counts = [observation.counts.get(event, 0) for observation in baseline]
+    count = batch.counts.get(event, 0)
     highest = max(baseline_counts)
     lowest = min(baseline_counts)
     spread = highest - lowest

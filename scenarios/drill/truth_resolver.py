@@ -102,7 +102,7 @@ class TruthResolver:
             return list(self._find_lines_around_faults())
         if rule.gap:
             return list(self._find_lines_around_longest_gap(rule.gap))
-        return self._select(rule)
+        return self._select_lines(rule)
 
     def _choose_example(self, rule: EvidenceRule, lines: list[LineId]) -> EvidenceExample:
         """Return the first selected line. For a gap, return the line that ends it: earlier lines show no symptom."""
@@ -161,14 +161,16 @@ class TruthResolver:
 
     # ---- record selection
 
-    def _select(self, selection: RecordSelection) -> list[LineId]:
+    def _select_lines(self, selection: RecordSelection) -> list[LineId]:
         """Return the selected lines in time order."""
         source = parse_conditioned_source(selection.source)
         groups: dict[str, list[LineId]] = {}
         for line, record in self._lines.items():
             if matches_source(source, record) and self._passes_filters(selection, line):
                 groups.setdefault(format_value(_field_values(record, selection.per)), []).append(line)
-        kept = {line for group in groups.values() for line in _keep_ends(group, selection.first, selection.last)}
+        kept = {
+            line for group in groups.values() for line in _keep_first_and_last(group, selection.first, selection.last)
+        }
         return [line for line in self._lines if line in kept]
 
     def _passes_filters(self, selection: RecordSelection, line: LineId) -> bool:
@@ -194,7 +196,9 @@ class TruthResolver:
 
     def _find_details(self, detail: DetailQuestion) -> Iterable[str]:
         if detail.source:
-            return (value for line in self._select(detail) for value in _field_values(self._lines[line], detail.field))
+            return (
+                value for line in self._select_lines(detail) for value in _field_values(self._lines[line], detail.field)
+            )
         match detail.answer:
             case "subject":
                 return (
@@ -207,7 +211,11 @@ class TruthResolver:
         return ()  # the drill's plan has the release ids
 
     def _add_raft_names(self, details: Iterable[str]) -> tuple[str, ...]:
-        """Remove duplicates, and add the name by which a Raft member's peers and clients log it: "n4" for "kv4"."""
+        """Return the details without duplicates, and with the node ID of each Raft server added, such as "n4" for
+        "kv4".
+
+        Peers and clients use the node ID in their logs, so the trainee may answer with it.
+        """
         raft_names = {
             server: f"n{number}"
             for name, backend in self._spec.backends.items()
@@ -221,7 +229,10 @@ class TruthResolver:
         return [violation for violation in self._violations if rule in ("", violation.rule)]
 
     def _count_impact(self, unit: ImpactUnit) -> int | None:
-        """Count the impact. A run without violations can have some, if the unit is not a count of violations."""
+        """Count the run's customer impact in `unit`.
+
+        If the unit has its own metric, a run without violations can have some.
+        """
         if unit.expression:
             return max(0, round(evaluate_metric(unit.expression, self._records)))
         if unit.oracle_metric:
@@ -251,10 +262,10 @@ def _field_values(record: SourceRecord, name: str) -> list[str]:
     return [format_value(item) for item in (value if isinstance(value, list) else [value])]
 
 
-def _keep_ends(lines: list[LineId], first: int, last: int) -> list[LineId]:
-    if not first and not last:
+def _keep_first_and_last(lines: list[LineId], first_count: int, last_count: int) -> list[LineId]:
+    if not first_count and not last_count:
         return lines
-    return lines[:first] + (lines[-last:] if last else [])
+    return lines[:first_count] + (lines[-last_count:] if last_count else [])
 
 
 def _group_by_file(lines: Iterable[LineId]) -> dict[str, tuple[int, ...]]:

@@ -31,21 +31,21 @@ ALERT_NAMES: Final = {
 }
 # How long a condition must hold before its alert fires.
 FIRES_AFTER_US: Final[dict[str, Micros]] = {
-    "errors": 0,  # already measured over `WINDOW_US`
+    "errors": 0,  # already measured over `SUCCESS_RATE_WINDOW_US`
     "latency": 3 * SECOND,
     "throughput": 3 * SECOND,
     "suspected": 2 * SECOND,
     "lag": 2 * SECOND,
 }
-WINDOW_US: Final[Micros] = 3 * SECOND
+SUCCESS_RATE_WINDOW_US: Final[Micros] = 3 * SECOND
 SUCCESS_RATE_MIN = 0.5  # the lowest acceptable success rate within the window
 HIGH_LATENCY_US: Final[Micros] = 150 * MS
 LATENCY_FACTOR_MAX = 3  # the highest acceptable p99 latency, as a multiple of the baseline
 # The lowest acceptable share of baseline throughput. Blocked clients send less, so the error rate can stay low.
 THROUGHPUT_SHARE_MIN = 0.6
-LAG_MAX = 80  # the highest acceptable lag in log entries, which is a few seconds of writes
+REPLICATION_LAG_MAX = 80  # in log entries; this many are a few seconds of writes
 # Node states older than this are ignored.
-_STALE_US: Final[Micros] = 1_500 * MS
+_NODE_STATE_MAX_AGE_US: Final[Micros] = 1_500 * MS
 
 
 class LabAlert(msgspec.Struct, frozen=True):
@@ -68,7 +68,7 @@ class LabAlertMonitor:
         self._firing_since_us: dict[str, Micros] = {}
         self._op_samples: deque[OpsCounted] = deque()
         self._baseline_p99_us: list[Micros] = []
-        self._baseline_succeeded: list[int] = []  # successful requests per `WINDOW_US`
+        self._baseline_succeeded: list[int] = []  # successful requests per `SUCCESS_RATE_WINDOW_US`
         self._states: dict[str, AlertState] = {}  # by kind
 
     @property
@@ -80,7 +80,7 @@ class LabAlertMonitor:
         """Add the current latency and throughput to the baseline. Call this after `evaluate`."""
         if view.ops is not None and view.ops.p99_us:
             self._baseline_p99_us.append(view.ops.p99_us)
-            sent, succeeded = self._window_counts(view.ops)
+            sent, succeeded = self._count_requests_in_window(view.ops)
             self._baseline_succeeded += [succeeded] if sent else []
 
     def evaluate(self, view: ClusterView) -> list[LabAlert]:
@@ -98,21 +98,21 @@ class LabAlertMonitor:
         """Yield an alert for each condition that holds at this instant."""
         if view.ops is not None and view.ops.rate:
             yield from self._client_alerts(view.ops)
-        if suspected := suspicions(view):
+        if suspected := count_suspicions(view):
             most = max(suspected.values())
             nodes = [node for node, count in suspected.items() if count == most]
             yield LabAlert("suspected", most, f"{join_nodes(nodes)} suspected by {most} nodes")
-        if behind := {node: count for node, count in entries_behind(view).items() if count > LAG_MAX}:
+        if behind := {node: count for node, count in entries_behind(view).items() if count > REPLICATION_LAG_MAX}:
             node, count = max(behind.items(), key=lambda item: item[1])
             yield LabAlert("lag", count, f"{node} is {count} log entries behind the leader")
 
     def _client_alerts(self, ops: OpsCounted) -> Iterator[LabAlert]:
-        sent, succeeded = self._window_counts(ops)
+        sent, succeeded = self._count_requests_in_window(ops)
         if sent and succeeded < sent * SUCCESS_RATE_MIN:
             yield LabAlert(
                 "errors",
                 sent - succeeded,
-                f"{succeeded} of {sent} requests succeeded in the last {WINDOW_US // SECOND} s",
+                f"{succeeded} of {sent} requests succeeded in the last {SUCCESS_RATE_WINDOW_US // SECOND} s",
             )
             return
         if ops.p99_us > max(
@@ -124,26 +124,34 @@ class LabAlertMonitor:
             yield LabAlert(
                 "throughput",
                 succeeded,
-                f"{succeeded} successful requests in {WINDOW_US // SECOND} s (baseline {baseline_succeeded:.0f})",
+                f"{succeeded} successful requests in {SUCCESS_RATE_WINDOW_US // SECOND} s (baseline "
+                f"{baseline_succeeded:.0f})",
             )
 
-    def _window_counts(self, ops: OpsCounted) -> tuple[int, int]:
-        """Return the requests sent and succeeded in the last `WINDOW_US`; (0, 0) until a full window has passed."""
+    def _count_requests_in_window(self, ops: OpsCounted) -> tuple[int, int]:
+        """Count the (sent, succeeded) requests in the last `SUCCESS_RATE_WINDOW_US`.
+
+        Return (0, 0) until a full window has passed.
+        """
         samples = self._op_samples
         if not samples or samples[-1] != ops:
             samples.append(ops)
-        while len(samples) > 1 and samples[1].at_us <= ops.at_us - WINDOW_US:
+        while len(samples) > 1 and samples[1].at_us <= ops.at_us - SUCCESS_RATE_WINDOW_US:
             samples.popleft()
         first = samples[0]
-        return (0, 0) if ops.at_us - first.at_us < WINDOW_US else (ops.invoked - first.invoked, ops.ok - first.ok)
+        return (
+            (0, 0)
+            if ops.at_us - first.at_us < SUCCESS_RATE_WINDOW_US
+            else (ops.invoked - first.invoked, ops.ok - first.ok)
+        )
 
 
-def suspicions(view: ClusterView) -> Counter[NodeId]:
-    """Count how many nodes suspect each voter, for voters that at least two suspect."""
+def count_suspicions(view: ClusterView) -> Counter[NodeId]:
+    """Return the number of nodes that suspect each voter. Omit a voter that fewer than two nodes suspect."""
     voters = frozenset(view.lab.voters) if view.lab is not None else frozenset()
     suspected = Counter(
         belief.node
-        for state in recent_states(view)
+        for state in recent_node_states(view)
         for belief in state.beliefs
         if not belief.alive and belief.node in voters
     )
@@ -152,7 +160,7 @@ def suspicions(view: ClusterView) -> Counter[NodeId]:
 
 def entries_behind(view: ClusterView) -> dict[NodeId, int]:
     """Return the number of entries that each voter has not acknowledged, according to the newest leader."""
-    leaders = [state for state in recent_states(view) if state.role == "leader"]
+    leaders = [state for state in recent_node_states(view) if state.role == "leader"]
     leader = max(leaders, key=lambda state: state.term, default=None)
     voters = view.lab.voters if view.lab is not None else ()
     if leader is None:
@@ -160,10 +168,10 @@ def entries_behind(view: ClusterView) -> dict[NodeId, int]:
     return {peer.node: leader.last_index - peer.match_index for peer in leader.progress if peer.node in voters}
 
 
-def recent_states(view: ClusterView) -> list[NodeState]:
+def recent_node_states(view: ClusterView) -> list[NodeState]:
     """Return the state of each node that has reported recently."""
     states = (node.state for node in view.nodes.values())
-    return [state for state in states if state is not None and view.now_us - state.at_us < _STALE_US]
+    return [state for state in states if state is not None and view.now_us - state.at_us < _NODE_STATE_MAX_AGE_US]
 
 
 def join_nodes(nodes: Sequence[NodeId]) -> str:

@@ -47,9 +47,9 @@ from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 
 LEADER_TIMEOUT_S = 20.0
-SETTLE_S = 2.0  # time for the clients to find the first leader
-TRANSFERS_MAX = 5
-TRANSFER_WAIT_S = 1.0
+CLIENT_WARMUP_S = 2.0  # time for the clients to find the first leader
+LEADER_TRANSFER_ATTEMPTS_MAX = 5
+LEADER_TRANSFER_WAIT_S = 1.0
 FAULT_STEP_INTERVAL_S = 0.5  # between the steps of a fault that is injected gradually
 REPAIR_DURATION_S = 10.0  # how long a repair takes, whether or not the diagnosis is right
 RESTART_DOWNTIME = "300ms"
@@ -142,14 +142,14 @@ class LabDriver:
                     f"cannot start the drill: the cluster elected no leader within {LEADER_TIMEOUT_S:.0f} s"
                 )
             await asyncio.sleep(0.05)
-        await asyncio.sleep(SETTLE_S)
+        await asyncio.sleep(CLIENT_WARMUP_S)
 
     async def _follow_lab(self) -> None:
         """Update the cluster view from the lab's events. Raise `EnvironmentFailed` if the lab stops."""
         async for events in self._session.events():
             before_us = self._view.now_us
             self._view = fold_all(self._view, events)
-            if self._journal.running:
+            if self._journal.is_batch_running:
                 self._observer.update(self._view)
                 self._check_alerts(self._view.now_us - before_us)
         raise EnvironmentFailed(f"the lab stopped: {self._view.closed or 'reason unknown'}")
@@ -157,7 +157,7 @@ class LabDriver:
     def _check_alerts(self, elapsed_us: Micros) -> None:
         """Page once for each alert that starts firing. Baseline batches never page; they set the alert baselines."""
         firing = self._monitor.evaluate(self._view)
-        baseline = self._journal.current is None or not self._journal.current.affected
+        baseline = self._journal.current_batch is None or not self._journal.current_batch.affected
         if baseline:
             self._monitor.update_baseline(self._view)
         if firing:
@@ -212,15 +212,15 @@ class LabDriver:
     async def _make_target_leader(self) -> None:
         """For a slow leader, transfer the leadership to the fault's target. A transfer can fail, so it is retried."""
         node = self._fault.nodes[0]
-        for _ in range(TRANSFERS_MAX if self._fault.kind == SLOW_LEADER else 0):
+        for _ in range(LEADER_TRANSFER_ATTEMPTS_MAX if self._fault.kind == SLOW_LEADER else 0):
             if any(term.node == node for term in self._view.leader_terms if not term.ended_us):
                 break
             await self._session.submit(f"transfer {node}")
-            await asyncio.sleep(TRANSFER_WAIT_S)
+            await asyncio.sleep(LEADER_TRANSFER_WAIT_S)
 
     async def _inject_planned_fault(self) -> None:
         self._fault_injected = True
-        for _ in range(self._fault.steps):
+        for _ in range(self._fault.injection_count):
             await self._session.submit(self._fault.command)
             await asyncio.sleep(FAULT_STEP_INTERVAL_S)
 
@@ -248,27 +248,27 @@ class LabDriver:
                 )
             nodes = detail.action.argument if detail is not None else ""
             self._repairs_in_progress.add(len(self._journal.actions))
-            self._spawn(self._repair(diagnosis.action, nodes, len(self._journal.actions)))
+            self._run_in_background(self._repair(diagnosis.action, nodes, len(self._journal.actions)))
             return f"repair crew dispatched, ETA {REPAIR_DURATION_S * self._scale:.0f} s"
-        self._spawn(self._submit_operation(name, value))
+        self._run_in_background(self._submit_operation(name, value))
         return "applied immediately"
 
     def restart(self, name: str) -> str:
         self._require_running()
-        self._spawn(self._submit_operation("restart", name))
+        self._run_in_background(self._submit_operation("restart", name))
         return "applied immediately"
 
     def inject(self, line: str, on_result: ResultCallback, actor: str = "") -> str:
         self._require_running()
         parse(line)  # raises on a syntax error, before the command is submitted
-        self._spawn(self._submit_injection(line, on_result, actor))
+        self._run_in_background(self._submit_injection(line, on_result, actor))
         return f"injecting: {line}"
 
     def _require_running(self) -> None:
         if not self._is_running:
             raise UsageError("the cluster is not running")
 
-    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
+    def _run_in_background(self, work: Coroutine[Any, Any, None]) -> None:
         self._background.append(self._tasks.create_task(work))
 
     async def _submit_injection(self, line: str, on_result: ResultCallback, actor: str) -> None:
@@ -276,11 +276,11 @@ class LabDriver:
         on_result(f"sent to the lab: {line}")
         self._journal.add_remark("inject", line, actor)
 
-    async def _repair(self, diagnosis: DrillAction, nodes: str, index: int) -> None:
+    async def _repair(self, diagnosis: DrillAction, nodes: str, action_index: int) -> None:
         """Simulate a repair crew: wait, then heal the lab if the diagnosis is right.
 
-        `nodes` is the trainee's detail, or "" if none is required.
-        The result is stored in the journal's action number `index`.
+        `nodes` is the trainee's answer to the question of which nodes are affected, or "" if it is not asked.
+        The result is stored in the journal's action number `action_index`.
         """
         await asyncio.sleep(REPAIR_DURATION_S * self._scale)
         is_right_place = not nodes or matches_detail(nodes, [" ".join(self._fault.nodes)])
@@ -289,23 +289,26 @@ class LabDriver:
             await self._session.submit("heal")
         result = "fault repaired" if correct else "diagnosed fault not found"
         self._observer.write("crew", f"{result}: {diagnosis.argument}{nodes and f' ({nodes})'}", self._view.now_us)
-        self._end_repair(index, result, ActionOutcome.REPAIRED if correct else ActionOutcome.WRONG_REPAIR)
+        self._end_repair(action_index, result, ActionOutcome.REPAIRED if correct else ActionOutcome.WRONG_REPAIR)
 
     def finish(self) -> None:
         """Record each repair whose crew is still working as unfinished."""
         for index in sorted(self._repairs_in_progress):
             self._end_repair(index, "unfinished when the drill ended", ActionOutcome.NONE)
 
-    def _end_repair(self, index: int, result: str, outcome: ActionOutcome) -> None:
-        self._repairs_in_progress.discard(index)
+    def _end_repair(self, action_index: int, result: str, outcome: ActionOutcome) -> None:
+        self._repairs_in_progress.discard(action_index)
         actions = self._journal.actions
-        actions[index] = replace(
-            actions[index], result=f"repair crew: {result}", delayed_until_s=self._journal.now_s(), outcome=outcome
+        actions[action_index] = replace(
+            actions[action_index],
+            result=f"repair crew: {result}",
+            delayed_until_s=self._journal.now_s(),
+            outcome=outcome,
         )
         self._journal.announce(f"repair crew: {result}")
 
-    async def _submit_operation(self, name: str, node: str) -> None:
-        match name:
+    async def _submit_operation(self, operation: str, node: str) -> None:
+        match operation:
             case "restart" if self._view.nodes[node].process == "down":
                 line = f"restart {node}"
             case "restart":
@@ -314,5 +317,5 @@ class LabDriver:
                 self._last_node_number += 1
                 line = f"replace {node} n{self._last_node_number}"
             case _:
-                line = f"{name} {node}"
+                line = f"{operation} {node}"
         await self._session.submit(line)

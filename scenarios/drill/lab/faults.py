@@ -44,26 +44,26 @@ class FaultKind(msgspec.Struct, frozen=True):
     """A type of fault.
 
     Attributes:
-        event: The template of the clause that describes its start.
+        event_template: The clause that describes its start, for the post-mortem.
         follow_ups: The action items for the post-mortem.
         singular_text: The root cause text for one node.
         plural_text: The root cause text for several nodes; empty if the fault affects only one.
-        command: The template of the lab command that injects it.
+        command_template: The lab command that injects it.
         fixing_actions: What fixes it, for the debrief.
         node_counts: The numbers of nodes that it can affect.
-        steps: How many times the command is repeated, for a fault that builds up gradually.
+        injection_count: How many times the command is repeated, for a fault that builds up gradually.
     """
 
     cause: causes.Cause
-    event: str
+    event_template: str
     follow_ups: tuple[ActionItem, ...]
     singular_text: str
     plural_text: str
-    command: str
+    command_template: str
     lesson: str
     fixing_actions: tuple[str, ...]
     node_counts: tuple[int, ...] = (1, 3)
-    steps: int = 1
+    injection_count: int = 1
 
 
 # The kinds of fault. Saved drills and drill scripts contain these values in their root cause ids.
@@ -76,7 +76,7 @@ SLOW_LEADER = "far"
 KINDS = {
     HUNG_PROCESS: FaultKind(
         cause=causes.HUNG_PROCESS,
-        event="{nodes} hung without exiting",
+        event_template="{nodes} hung without exiting",
         follow_ups=(
             ActionItem(
                 text="Find out why the process hung: a debugger, a frozen container or memory exhaustion",
@@ -87,7 +87,7 @@ KINDS = {
         ),
         singular_text="Hung process on {nodes}",
         plural_text="Hung processes on {nodes}",
-        command=f"pause {{list}} {_FAULT_DURATION}",
+        command_template=f"pause {{list}} {_FAULT_DURATION}",
         lesson="""A hung process is not down: its port and connections stay open, so callers wait instead of getting an
 error. The process stops responding, and callers can detect the failure only with a timeout.""",
         fixing_actions=(
@@ -97,7 +97,7 @@ error. The process stops responding, and callers can detect the failure only wit
     ),
     CRASHED_PROCESS: FaultKind(
         cause=causes.CRASHED_PROCESS,
-        event="{nodes} crashed and stayed down",
+        event_template="{nodes} crashed and stayed down",
         follow_ups=(
             ActionItem(text="Find out why the process crashed", kind="prevent"),
             ActionItem(text="Run each node under a supervisor that restarts it", kind="mitigate"),
@@ -105,7 +105,7 @@ error. The process stops responding, and callers can detect the failure only wit
         ),
         singular_text="Crashed process on {nodes}",
         plural_text="Crashed processes on {nodes}",
-        command=f"crash {{list}} for {_FAULT_DURATION}",
+        command_template=f"crash {{list}} for {_FAULT_DURATION}",
         lesson="""The cluster stays available while a majority is up, but each lost node reduces the number of further
 failures that it can tolerate. Alert on every node that is down.""",
         fixing_actions=(
@@ -115,7 +115,7 @@ failures that it can tolerate. Alert on every node that is down.""",
     ),
     STALLED_DISK: FaultKind(
         cause=causes.STALLED_DISK,
-        event="disk writes on {nodes} stopped completing",
+        event_template="disk writes on {nodes} stopped completing",
         follow_ups=(
             ActionItem(text="Find out why the disk stalled, and check other disks of the same model", kind="prevent"),
             ActionItem(text="Alert on the age of the oldest pending write", kind="detect"),
@@ -123,7 +123,7 @@ failures that it can tolerate. Alert on every node that is down.""",
         ),
         singular_text="Stalled disk on {nodes}",
         plural_text="Stalled disks on {nodes}",
-        command=f"disk {{list}} hang for {_FAULT_DURATION}",
+        command_template=f"disk {{list}} hang for {_FAULT_DURATION}",
         lesson="""A node that responds to pings is not necessarily healthy. Raft counts only persisted state, so a node
 with a stalled disk cannot acknowledge entries or vote, and falls behind. Monitor the age of the oldest pending
 write.""",
@@ -131,7 +131,7 @@ write.""",
     ),
     PARTITION: FaultKind(
         cause=causes.PARTITION,
-        event="a network partition separated {nodes} from {others}",
+        event_template="a network partition separated {nodes} from {others}",
         follow_ups=(
             ActionItem(text="Find the network device or change that caused the partition", kind="prevent"),
             ActionItem(
@@ -142,7 +142,7 @@ write.""",
         ),
         singular_text="Network partition isolating {nodes}",
         plural_text="Network partition separating {nodes} from {others}",
-        command=f"cut {{list}} | {{rest}} for {_FAULT_DURATION}",
+        command_template=f"cut {{list}} | {{rest}} for {_FAULT_DURATION}",
         lesson="""Both sides of a partition see the same symptom: the other side is unreachable. The quorum decides
 which side continues: only a majority of all voters can commit.""",
         fixing_actions=(
@@ -153,7 +153,7 @@ which side continues: only a majority of all voters can commit.""",
     ),
     SLOW_LEADER: FaultKind(
         cause=causes.SLOW_LEADER,
-        event="latency rose on all links of the leader, {nodes}",
+        event_template="latency rose on all links of the leader, {nodes}",
         follow_ups=(
             ActionItem(text="Find out why the links were slow", kind="prevent"),
             ActionItem(text="Transfer leadership automatically when the leader has a high peer RTT", kind="mitigate"),
@@ -161,8 +161,8 @@ which side continues: only a majority of all voters can commit.""",
         ),
         singular_text="High latency on all links of the leader, {nodes}",
         plural_text="",
-        command=f"slow {{list}} 30ms for {_FAULT_DURATION}",
-        steps=5,  # a sudden delay would trigger an election, which removes the symptom
+        command_template=f"slow {{list}} 30ms for {_FAULT_DURATION}",
+        injection_count=5,  # a sudden delay would trigger an election, which removes the symptom
         lesson="""A slow leader can be worse than a dead one: its heartbeats arrive in time to prevent an election, yet
 every write waits for it. Transfer leadership to a healthy node.""",
         fixing_actions=("First transfer leadership to another node", "Then repair the links"),
@@ -194,31 +194,33 @@ class LabFault(msgspec.Struct, frozen=True):
     @property
     def event(self) -> str:
         """The start of the fault, as a clause."""
-        return KINDS[self.kind].event.format(nodes=join_nodes(self.nodes), others=join_nodes(self._others))
+        return KINDS[self.kind].event_template.format(
+            nodes=join_nodes(self.nodes), others=join_nodes(self._healthy_nodes)
+        )
 
     @property
     def former_choice(self) -> Choice:
-        """The fault as earlier releases offered it: its kind and its nodes in one choice."""
-        return Choice(self.id, self.description, former_wordings(self.kind, self.nodes, self._others))
+        """The fault as a candidate root cause of earlier releases, whose text named both the kind and the nodes."""
+        return Choice(self.id, self.description, former_wordings(self.kind, self.nodes, self._healthy_nodes))
 
     @property
     def description(self) -> str:
         kind = KINDS[self.kind]
         return (kind.singular_text if len(self.nodes) == 1 else kind.plural_text).format(
-            nodes=join_nodes(self.nodes), others=join_nodes(self._others)
+            nodes=join_nodes(self.nodes), others=join_nodes(self._healthy_nodes)
         )
 
     @property
     def command(self) -> str:
         """The lab command that injects the fault."""
-        return KINDS[self.kind].command.format(list=",".join(self.nodes), rest=",".join(self._others))
+        return KINDS[self.kind].command_template.format(list=",".join(self.nodes), rest=",".join(self._healthy_nodes))
 
     @property
-    def steps(self) -> int:
-        return KINDS[self.kind].steps
+    def injection_count(self) -> int:
+        return KINDS[self.kind].injection_count
 
     @property
-    def _others(self) -> tuple[NodeId, ...]:
+    def _healthy_nodes(self) -> tuple[NodeId, ...]:
         return tuple(node for node in NODES if node not in self.nodes)
 
 
@@ -246,7 +248,7 @@ def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
     count = max(batches or difficulty.max_batches, baseline_batches + 1)
     former = [fault.former_choice, *_former_wrong_choices(fault, rng)[: difficulty.choice_count - 2], FALSE_ALARM]
     former[0] = replace(former[0], id=fault.cause.id, former_ids=(fault.id,))
-    choices, former_choices = shuffle_choices(_choices(fault, seed, level), former, rng)
+    choices, former_choices = shuffle_choices(_build_choices(fault, seed, level), former, rng)
     batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > baseline_batches) for k in range(1, count + 1))
     return Plan(
         LAB,
@@ -262,7 +264,7 @@ def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
     )
 
 
-def _choices(fault: LabFault, seed: int, level: int) -> list[Choice]:
+def _build_choices(fault: LabFault, seed: int, level: int) -> list[Choice]:
     """Return the root causes to offer, the true one first. At level 1, all of them name the affected nodes."""
     wrong = [cause for cause in causes.CAUSES if cause != fault.cause]
     suffix = ""
@@ -311,11 +313,11 @@ def build_spec(seed: int) -> IncidentSpec:
             "", "", "A five-node cluster serves low-latency writes for four clients", "", "", (), (), ()
         ),
         processes=tuple(ProcessSpec(node, "cluster.node") for node in NODES),
-        settings=_operator_settings(),
+        settings=_build_operator_settings(),
         verdict=VerdictRule("each second in which an alert is firing", 1),
         drill=DrillSpec(
             alert_descriptions=(),
-            diagnoses=tuple(_diagnoses(fault)),
+            diagnoses=tuple(_build_diagnoses(fault)),
             fixing_actions=kind.fixing_actions,
             key_evidence=symptom,
             hints=(
@@ -330,7 +332,7 @@ def build_spec(seed: int) -> IncidentSpec:
             target_recover_s=25.0,
             service=describe_cluster(NODES),
             trigger=f"During normal operation, {fault.event}.",
-            severity=_severity(fault),
+            severity=_rate_severity(fault),
             impact=ImpactUnit(one="second of degraded service", many="seconds of degraded service"),
             detail=DetailQuestion(question="Which nodes are faulty, or isolated from the majority?"),
             action_items=kind.follow_ups,
@@ -338,17 +340,17 @@ def build_spec(seed: int) -> IncidentSpec:
     )
 
 
-def _severity(fault: LabFault) -> Literal[1, 2, 3]:
+def _rate_severity(fault: LabFault) -> Literal[1, 2, 3]:
     """Return 1 for an outage, 2 for slow requests, and 3 for lost redundancy."""
     if fault.loses_quorum:
         return 1
     return 2 if fault.kind == SLOW_LEADER else 3
 
 
-def _diagnoses(fault: LabFault) -> Iterator[Diagnosis]:
-    """Yield every candidate root cause, followed by those that earlier releases offered and saved drills refer to.
+def _build_diagnoses(fault: LabFault) -> Iterator[Diagnosis]:
+    """Yield every candidate root cause, and then those of earlier releases, to which saved drills still refer.
 
-    A wrong one is ruled out by the symptom that it would have caused.
+    The `why_not` of a wrong diagnosis is the symptom that the trainee would have seen if it were true.
     """
     yield Diagnosis(id=fault.cause.id, text=fault.description, right=True, formerly=fault.former_choice.formerly)
     for cause in causes.CAUSES:
@@ -361,16 +363,16 @@ def _diagnoses(fault: LabFault) -> Iterator[Diagnosis]:
                 yield Diagnosis(id=other.id, text=other.description, why_not=other.cause.symptom, formerly=formerly)
 
 
-def _operator_settings() -> tuple[SettingSpec, ...]:
+def _build_operator_settings() -> tuple[SettingSpec, ...]:
     """Return the operator's actions as settings. Each is a one-off operation, and its value stays "no"."""
     return (
-        _operator_setting(
+        _build_operator_setting(
             "repair", ("yes",), "send a crew to repair the fault you diagnosed; no effect if the diagnosis is wrong"
         ),
-        _operator_setting("transfer", NODES, "transfer leadership to this node"),
-        _operator_setting("replace", NODES, "replace this voter with a new node"),
+        _build_operator_setting("transfer", NODES, "transfer leadership to this node"),
+        _build_operator_setting("replace", NODES, "replace this voter with a new node"),
     )
 
 
-def _operator_setting(name: str, values: tuple[str, ...], help: str) -> SettingSpec:
+def _build_operator_setting(name: str, values: tuple[str, ...], help: str) -> SettingSpec:
     return SettingSpec(name, (IDLE_VALUE, *values), IDLE_VALUE, IDLE_VALUE, help, is_live=True)

@@ -24,13 +24,17 @@ _TEMPLATES = {
 }
 
 
-def former_wordings(kind: str, nodes: Sequence[str], others: Sequence[str]) -> tuple[str, ...]:
+def former_wordings(kind: str, nodes: Sequence[str], healthy_nodes: Sequence[str]) -> tuple[str, ...]:
     """Return the released wordings of a fault on `nodes`; none for a kind that was added later."""
     if kind not in _TEMPLATES:
         return ()
     one, several = _TEMPLATES[kind]
-    return ((one if len(nodes) == 1 else several).format(nodes=_join(nodes), others=_join(others)),)
+    return (
+        (one if len(nodes) == 1 else several).format(
+            nodes=_join_node_names(nodes), others=_join_node_names(healthy_nodes)
+        ),
+    )
 
 
-def _join(nodes: Sequence[str]) -> str:
+def _join_node_names(nodes: Sequence[str]) -> str:
     return nodes[0] if len(nodes) == 1 else f"{', '.join(nodes[:-1])} and {nodes[-1]}"

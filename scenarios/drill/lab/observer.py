@@ -17,7 +17,7 @@ from typing import Final
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import NodeState, OpsCounted
 from cluster.telemetry.view import ClusterView, LogLine
-from scenarios.drill.lab.alerts import entries_behind, recent_states
+from scenarios.drill.lab.alerts import entries_behind, recent_node_states
 from scenarios.drill.observations import (
     ERRORS,
     LATENCY,
@@ -29,8 +29,8 @@ from scenarios.drill.observations import (
     Signal,
 )
 
-CLIENTS = "clients"
-NODE_SERVICE = "kv"
+CLIENTS = "clients"  # the process name under which the clients' log lines and metrics appear
+NODE_SERVICE = "kv"  # the service name in the nodes' log lines
 # Log line kind -> the message in a node's own log. Other kinds are hidden.
 _MESSAGE_BY_KIND: Final = {
     "LEADER": "became leader",
@@ -48,7 +48,7 @@ _MESSAGE_BY_KIND: Final = {
     "TRUNC": "log truncated",
     "SNAP": "snapshot",
 }
-_LEVELS: Final[dict[str, Level]] = {
+_LOG_LEVEL_BY_KIND: Final[dict[str, Level]] = {
     "ELECT": "WARN",
     "RESIGN": "WARN",
     "SUSPECT": "WARN",
@@ -113,13 +113,13 @@ class LabObserver:
                 )
         if view.now_us - self._sampled_us >= SECOND:
             self._sampled_us = view.now_us
-            self._measure(view)
+            self._sample_metrics(view)
 
     def write(self, process: str, text: str, at_us: Micros) -> None:
         """Add a log line from a source other than a node, such as the repair crew."""
-        self._append(process, text, at_us)
+        self._append_line(process, text, at_us)
 
-    def _append(self, process: str, text: str, at_us: Micros, kind: str = "", value: float | None = None) -> None:
+    def _append_line(self, process: str, text: str, at_us: Micros, kind: str = "", value: float | None = None) -> None:
         """Add a line to a process's log and number it. A line with a `value` is a periodic sample of a metric."""
         self._line_counts[process] += 1
         self._lines.append(
@@ -129,7 +129,7 @@ class LabObserver:
                 text,
                 is_periodic=value is not None,
                 number=self._line_counts[process],
-                level=_LEVELS.get(kind, "INFO") if value is None else "DEBUG",
+                level=_LOG_LEVEL_BY_KIND.get(kind, "INFO") if value is None else "DEBUG",
                 kind=kind,
                 value=value,
                 service=NODE_SERVICE if process in self._view.nodes else "",
@@ -147,13 +147,13 @@ class LabObserver:
             return
         # The text of a start or exit names the fault that caused it, which would reveal the root cause.
         text = f"pid {line.pid}" if line.kind in ("UP", "DOWN") else line.node_text or line.text
-        self._append(line.node, f"{verb}: {text}", line.at_us, line.kind)
+        self._append_line(line.node, f"{verb}: {text}", line.at_us, line.kind)
         self._counts[f"{line.node} {verb}"] += 1
 
-    def _measure(self, view: ClusterView) -> None:
+    def _sample_metrics(self, view: ClusterView) -> None:
         """Sample the metrics, and log each node's Raft status every few samples."""
         metrics = {f"{node} {REPLICATION_LAG}": count for node, count in entries_behind(view).items()}
-        for state in recent_states(view):
+        for state in recent_node_states(view):
             disk_us = max(state.disk_busy_us, state.fsync_us)
             rtt_us = sorted(us for _, us in state.rtt)[len(state.rtt) // 2] if state.rtt else 0
             metrics |= {f"{state.node} {DISK_LATENCY}": disk_us // MS, f"{state.node} {PEER_RTT}": rtt_us // MS}
@@ -162,11 +162,11 @@ class LabObserver:
             self._op_samples.append(view.ops)
         for name, value in metrics.items():
             process, _, metric = name.partition(" ")
-            self._append(process, f"{metric}={value}", view.now_us, metric, value)
+            self._append_line(process, f"{metric}={value}", view.now_us, metric, value)
             self._samples.setdefault(name, []).append(value)
         if len(self._samples.get(_P99_METRIC, ())) % _STATUS_INTERVAL_S == 1:
-            for state in recent_states(view):
-                self._append(state.node, _format_status(state), state.at_us, "status")
+            for state in recent_node_states(view):
+                self._append_line(state.node, _format_status(state), state.at_us, "status")
 
     def snapshot(self) -> BatchObservation:
         """Summarize the batch so far."""

@@ -29,10 +29,11 @@ from scenarios.drill.log import Rubric
 from scenarios.drill.observations import BatchObservation, ObservedLine
 from scenarios.drill.rubric import build_rubric
 
-# The lowest values of the sampled metrics that a healthy cluster does not reach.
-LAG_MIN = 20  # replication lag, in log entries
-DISK_LATENCY_MIN_MS = 250
-RTT_MIN_MS = 50
+# A sampled metric counts as evidence from these values upward. A healthy cluster stays below them. The lag is the
+# replication lag, in log entries.
+ABNORMAL_LAG_MIN = 20
+ABNORMAL_DISK_LATENCY_MIN_MS = 250
+ABNORMAL_RTT_MIN_MS = 50
 
 
 def find_lab_truth(
@@ -66,15 +67,17 @@ def _explain_evidence(fault: LabFault, line: ObservedLine) -> str:
     match line.kind:
         case "DOWN" if is_faulty and fault.kind == CRASHED_PROCESS:
             return "the process exited"
-        case "SUSPECT" if fault.kind != STALLED_DISK and _crosses_fault(fault, line):
+        case "SUSPECT" if fault.kind != STALLED_DISK and _is_suspicion_across_fault(fault, line):
             return "a peer stopped receiving heartbeats"
         case "STALL" if is_faulty and fault.kind == STALLED_DISK:
             return "a write did not complete"
-        case observer.DISK_LATENCY if is_faulty and fault.kind == STALLED_DISK and value >= DISK_LATENCY_MIN_MS:
+        case observer.DISK_LATENCY if (
+            is_faulty and fault.kind == STALLED_DISK and value >= ABNORMAL_DISK_LATENCY_MIN_MS
+        ):
             return "the oldest pending write keeps getting older"
-        case observer.PEER_RTT if is_faulty and fault.kind == SLOW_LEADER and value >= RTT_MIN_MS:
+        case observer.PEER_RTT if is_faulty and fault.kind == SLOW_LEADER and value >= ABNORMAL_RTT_MIN_MS:
             return "the leader's round trips are slow"
-        case observer.REPLICATION_LAG if is_faulty and value >= LAG_MIN:
+        case observer.REPLICATION_LAG if is_faulty and value >= ABNORMAL_LAG_MIN:
             return "the node is behind the leader"
         case observer.CLIENT_LATENCY if value >= HIGH_LATENCY_US / MS:
             return "client requests are slow"
@@ -83,7 +86,7 @@ def _explain_evidence(fault: LabFault, line: ObservedLine) -> str:
     return ""
 
 
-def _crosses_fault(fault: LabFault, line: ObservedLine) -> bool:
+def _is_suspicion_across_fault(fault: LabFault, line: ObservedLine) -> bool:
     """Return whether a suspicion is between a faulty node and a healthy one."""
     named = set(re.findall(r"\bn[0-9]+\b", line.text)) - {line.process}
     return any((node in fault.nodes) != (line.process in fault.nodes) for node in named)
@@ -99,7 +102,10 @@ def _status_shows_fault(fault: LabFault, line: ObservedLine) -> bool:
 
 
 def build_lab_rubric(seed: int, level: int) -> Rubric:
-    """Build the rubric of a lab drill. Besides a repair, some restarts, replacements and transfers fix the fault."""
+    """Build the facts that scoring needs (`Rubric`), including the operations that fix the fault.
+
+    A repair always does. Depending on the fault, so do some restarts, replacements and leadership transfers.
+    """
     fault = pick_fault(seed)
     fixes: list[tuple[str, ...]] = [("repair=yes",)]
     if not fault.loses_quorum:  # a membership change needs a quorum

@@ -25,7 +25,7 @@ from scenarios.drill.score import Assessment
 from scenarios.spec.drill import ActionItem
 
 _ASSIGNMENT = re.compile(r"\b\w+=[\w+.-]*\w")
-_KINDS = ("mitigate", "remediate", "prevent", "detect")  # by urgency
+_KINDS_BY_URGENCY = ("mitigate", "remediate", "prevent", "detect")
 
 
 class FollowUp(msgspec.Struct, frozen=True):
@@ -41,18 +41,18 @@ def list_follow_ups(facts: IncidentFacts) -> list[FollowUp]:
     """Return the action items: completed ones first, then open ones by urgency."""
     changed = _responder_settings(facts)
     in_effect = _settings_in_effect(facts, changed)
-    recommended = _substitute_equivalents(facts, _recommended_items(facts), changed)
-    items = [_resolve_item(facts, item, in_effect, changed) for item in recommended]
+    recommended = _accept_equivalent_values(facts, _recommended_items(facts), changed)
+    items = [_build_follow_up(facts, item, in_effect, changed) for item in recommended]
     covered = {setting for item in items for setting in item.settings}
     if facts.is_lab:
-        items.insert(0, _lab_repair(facts))
+        items.insert(0, _follow_up_for_lab_fault(facts))
     else:
-        items += _responder_changes(facts, [setting for setting in changed if setting not in covered], in_effect)
-        items += _missing_fix(facts, covered | in_effect)
-        items += _remediation(facts, items)
-    if facts.impacted and not facts.log.alerts and all(item.kind != "detect" for item in items):
+        items += _follow_ups_for_changes(facts, [setting for setting in changed if setting not in covered], in_effect)
+        items += _follow_ups_for_missing_fix(facts, covered | in_effect)
+        items += _follow_ups_for_remediation(facts, items)
+    if facts.impacted_batches and not facts.log.alerts and all(item.kind != "detect" for item in items):
         items.append(FollowUp("detect", "Add an alert for this failure, because no alert fired."))
-    return sorted(items, key=lambda item: (not item.done, _KINDS.index(item.kind)))
+    return sorted(items, key=lambda item: (not item.done, _KINDS_BY_URGENCY.index(item.kind)))
 
 
 def list_untracked_remedies(facts: IncidentFacts) -> list[str]:
@@ -60,22 +60,25 @@ def list_untracked_remedies(facts: IncidentFacts) -> list[str]:
     drill = facts.spec.drill
     if drill.action_items:
         return []
-    return [text for text in drill.fixing_actions if not _named_settings(facts, text)]
+    return [text for text in drill.fixing_actions if not _find_settings_in_text(facts, text)]
 
 
 def _recommended_items(facts: IncidentFacts) -> list[ActionItem]:
     drill = facts.spec.drill
     if drill.action_items:
-        may_need_remediation = facts.impacted or facts.is_impact_unknown
+        may_need_remediation = facts.impacted_batches or facts.is_impact_unknown
         return [item for item in drill.action_items if item.kind != "remediate" or may_need_remediation]
-    items = [ActionItem(text=text, settings=_named_settings(facts, text)) for text in drill.fixing_actions]
+    items = [ActionItem(text=text, settings=_find_settings_in_text(facts, text)) for text in drill.fixing_actions]
     return [item for item in items if item.settings]
 
 
-def _substitute_equivalents(facts: IncidentFacts, items: list[ActionItem], changed: list[str]) -> list[ActionItem]:
-    """Accept the responder's value for an item's setting if it is a measured fix that no item names.
+def _accept_equivalent_values(
+    facts: IncidentFacts, items: list[ActionItem], responder_settings: list[str]
+) -> list[ActionItem]:
+    """Replace the value that an item recommends for a setting with the responder's value, if that works as well.
 
-    This applies only to a setting that belongs to a fix itself. An item with another purpose stays open.
+    The responder's value must be a measured fix that no item names. The recommended value must also belong to a fix, so
+    an item with another purpose stays open.
     """
     fixing = {
         setting for fix in build_rubric(facts.spec, facts.log.plan.level, facts.drill.effects).fixes for setting in fix
@@ -83,7 +86,7 @@ def _substitute_equivalents(facts: IncidentFacts, items: list[ActionItem], chang
     named = {setting for item in items for setting in item.settings}
     equivalents = {
         setting.partition("=")[0]: setting
-        for setting in changed
+        for setting in responder_settings
         if setting not in named and rate_setting(facts.drill.effects, setting)[0] is Rating.FIXES
     }
     substituted = []
@@ -96,7 +99,7 @@ def _substitute_equivalents(facts: IncidentFacts, items: list[ActionItem], chang
     return substituted
 
 
-def _named_settings(facts: IncidentFacts, text: str) -> tuple[str, ...]:
+def _find_settings_in_text(facts: IncidentFacts, text: str) -> tuple[str, ...]:
     known = {f"{setting.name}={value}" for setting in facts.spec.settings for value in setting.values}
     return tuple(found for found in _ASSIGNMENT.findall(text) if found in known)
 
@@ -120,31 +123,35 @@ def _unmitigated_setting(facts: IncidentFacts, name: str) -> str:
     return next(released, "") or next(broken, "")
 
 
-def _settings_in_effect(facts: IncidentFacts, changed: Iterable[str]) -> set[str]:
+def _settings_in_effect(facts: IncidentFacts, responder_settings: Iterable[str]) -> set[str]:
     final = {setting.name: _unmitigated_setting(facts, setting.name) for setting in facts.spec.settings}
-    final |= {setting.partition("=")[0]: setting for setting in changed}
+    final |= {setting.partition("=")[0]: setting for setting in responder_settings}
     return set(final.values())
 
 
-def _resolve_item(facts: IncidentFacts, item: ActionItem, in_effect: set[str], changed: list[str]) -> FollowUp:
+def _build_follow_up(
+    facts: IncidentFacts, item: ActionItem, in_effect: set[str], responder_settings: list[str]
+) -> FollowUp:
     missing = [setting for setting in item.settings if setting not in in_effect]
-    applied = [setting for setting in item.settings if setting in changed]
+    applied = [setting for setting in item.settings if setting in responder_settings]
     done = bool(item.settings) and not missing
     notes = [as_sentence(item.text)]
     if done and not applied:
-        notes.append(f"Already in place: {_join(item.settings)}.")
+        notes.append(f"Already in place: {_join_settings(item.settings)}.")
     if applied:
-        notes.append(f"Applied during the incident: {_join(applied)}.")
+        notes.append(f"Applied during the incident: {_join_settings(applied)}.")
     if missing:
-        notes.append(_describe_missing(missing, changed))
+        notes.append(_describe_missing(missing, responder_settings))
     notes += [note for setting in item.settings if (note := _explain_harm(facts, setting, in_effect))]
     return FollowUp(item.kind, " ".join(notes), done, item.settings)
 
 
-def _describe_missing(missing: list[str], changed: list[str]) -> str:
+def _describe_missing(missing: list[str], responder_settings: list[str]) -> str:
     names = {setting.partition("=")[0] for setting in missing}
-    replaced = [setting for setting in changed if setting.partition("=")[0] in names]
-    return f"Not yet applied: {_join(missing)}{f' in place of {_join(replaced)}' if replaced else ''}."
+    replaced = [setting for setting in responder_settings if setting.partition("=")[0] in names]
+    return (
+        f"Not yet applied: {_join_settings(missing)}{f' in place of {_join_settings(replaced)}' if replaced else ''}."
+    )
 
 
 def _explain_harm(facts: IncidentFacts, setting: str, in_effect: set[str]) -> str:
@@ -152,7 +159,7 @@ def _explain_harm(facts: IncidentFacts, setting: str, in_effect: set[str]) -> st
     effects = facts.drill.effects
     rating, served_note = rate_setting(effects, setting)
     if effects is None or rating is not Rating.WORSENS:
-        was_harmful = _assessment(facts, setting) is Assessment.HARMFUL
+        was_harmful = _find_assessment(facts, setting) is Assessment.HARMFUL
         return f"{setting} increased the impact in this drill; test it first." if was_harmful else ""
     measured = f"On its own, {setting} worsens the impact{f' ({served_note})' if served_note else ''}"
     if was_clean_with(facts.log, setting):
@@ -160,11 +167,11 @@ def _explain_harm(facts: IncidentFacts, setting: str, in_effect: set[str]) -> st
     if not effects.minimal_fix:
         return f"{measured}, so use it only after the root cause is fixed."
     if in_effect.issuperset(effects.minimal_fix):
-        return f"{measured}, so keep the minimal fix in place: {_join(effects.minimal_fix)}."
-    return f"{measured}, so the minimal fix must come first: {_join(effects.minimal_fix)}."
+        return f"{measured}, so keep the minimal fix in place: {_join_settings(effects.minimal_fix)}."
+    return f"{measured}, so the minimal fix must come first: {_join_settings(effects.minimal_fix)}."
 
 
-def _assessment(facts: IncidentFacts, setting: str) -> Assessment | None:
+def _find_assessment(facts: IncidentFacts, setting: str) -> Assessment | None:
     """Return how the score assessed a change of the responder, or else what the measured effects say about it."""
     for change in facts.drill.score.changes:
         action = facts.log.actions[change.action].action
@@ -176,13 +183,16 @@ def _assessment(facts: IncidentFacts, setting: str) -> Assessment | None:
     return {Rating.NONE: Assessment.NEEDLESS, Rating.WORSENS: Assessment.HARMFUL}.get(rating, Assessment.HELPFUL)
 
 
-def _responder_changes(facts: IncidentFacts, settings: Iterable[str], in_effect: set[str]) -> Iterator[FollowUp]:
-    """Yield an item for each remaining change: done if it helped, and otherwise a request to revert or review it."""
+def _follow_ups_for_changes(facts: IncidentFacts, settings: Iterable[str], in_effect: set[str]) -> Iterator[FollowUp]:
+    """Yield an item for each change of the responder in `settings`.
+
+    The item is done if the change helped. Otherwise it asks to revert or review the change.
+    """
     for setting in settings:
-        assessment = _assessment(facts, setting)
+        assessment = _find_assessment(facts, setting)
         if assessment in (Assessment.NEEDLESS, Assessment.HARMFUL):
             yield FollowUp("mitigate", f"Revert {setting}: the change was {assessment}.")
-        elif decoy := _rolled_back_decoy(facts, setting):
+        elif decoy := _find_rolled_back_decoy(facts, setting):
             yield FollowUp("mitigate", f"Decide whether to release {decoy} again: it did not cause the incident.")
         elif (warning := _explain_harm(facts, setting, in_effect)) and not was_clean_with(facts.log, setting):
             yield FollowUp("mitigate", f"Decide whether to keep {setting}. {warning}")
@@ -192,32 +202,32 @@ def _responder_changes(facts: IncidentFacts, settings: Iterable[str], in_effect:
             yield FollowUp("mitigate", f"Set {setting}. {warning}".strip(), done=True, settings=(setting,))
 
 
-def _rolled_back_decoy(facts: IncidentFacts, setting: str) -> str:
+def _find_rolled_back_decoy(facts: IncidentFacts, setting: str) -> str:
     """Return the unrelated release that a change of the responder rolled back, or ""."""
-    if _assessment(facts, setting) is not Assessment.ROLLBACK:
+    if _find_assessment(facts, setting) is not Assessment.ROLLBACK:
         return ""
     released = _unmitigated_setting(facts, setting.partition("=")[0])
     is_decoy = any(release.is_unrelated and released in release.settings for release in list_releases(facts.log))
     return released if is_decoy else ""
 
 
-def _missing_fix(facts: IncidentFacts, accounted_for: set[str]) -> Iterator[FollowUp]:
+def _follow_ups_for_missing_fix(facts: IncidentFacts, accounted_for: set[str]) -> Iterator[FollowUp]:
     """Yield the rest of the minimal fix if the service has not recovered and no other item asks for it."""
     fix = facts.drill.effects.minimal_fix if facts.drill.effects is not None else ()
     missing = tuple(setting for setting in fix if setting not in accounted_for)
-    if missing and facts.impacted and not facts.recovery_batches:
+    if missing and facts.impacted_batches and not facts.recovery_batches:
         extent = "the minimal fix" if missing == fix else "part of the minimal fix"
-        yield FollowUp("mitigate", f"Set {_join(missing)}, {extent}.", settings=missing)
+        yield FollowUp("mitigate", f"Set {_join_settings(missing)}, {extent}.", settings=missing)
 
 
-def _remediation(facts: IncidentFacts, items: list[FollowUp]) -> list[FollowUp]:
-    if not facts.meter.count(facts.impacted) or any(item.kind == "remediate" for item in items):
+def _follow_ups_for_remediation(facts: IncidentFacts, items: list[FollowUp]) -> list[FollowUp]:
+    if not facts.meter.count(facts.impacted_batches) or any(item.kind == "remediate" for item in items):
         return []
-    impact = facts.meter.format(facts.meter.count(facts.impacted))
+    impact = facts.meter.format(facts.meter.count(facts.impacted_batches))
     return [FollowUp("remediate", f"Remediate the customer impact: {impact}. Changing a setting does not undo it.")]
 
 
-def _lab_repair(facts: IncidentFacts) -> FollowUp:
+def _follow_up_for_lab_fault(facts: IncidentFacts) -> FollowUp:
     """Return the item for the fault itself. A restart or replacement restores the service, but may leave the fault."""
     fault = as_sentence(facts.log.plan.root_cause)
     if facts.recovery_batches and not facts.is_repaired:
@@ -227,5 +237,5 @@ def _lab_repair(facts: IncidentFacts) -> FollowUp:
     return FollowUp("mitigate", f"Repair the fault: {fault}", facts.is_repaired)
 
 
-def _join(settings: Iterable[str]) -> str:
+def _join_settings(settings: Iterable[str]) -> str:
     return ", ".join(settings)

@@ -1,4 +1,7 @@
-"""Assembles the sections of a post-mortem. Each section function yields Markdown blocks; an empty one is omitted."""
+"""Renders the post-mortem of a drill as Markdown.
+
+Each `*_section` function yields the Markdown blocks of one section. A section without blocks is omitted.
+"""
 
 from __future__ import annotations
 
@@ -40,44 +43,47 @@ def render_postmortem(drill: SavedDrill, spec: IncidentSpec) -> str:
     """Render the post-mortem of a drill as Markdown."""
     facts = IncidentFacts(drill, spec)
     sections: dict[str, Section] = {
-        "Summary": _summary,
-        "Participants": _participants,
-        "Impact": _impact,
-        "Trigger": _trigger,
-        "Root cause": _root_cause,
-        "Detection": _detection,
-        "Response times": _response_times,
-        "Timeline": _timeline,
-        "Evidence": _evidence,
-        "What was tried": _changes,
-        "Action items": _action_items,
-        "Lessons learned": _lessons,
-        "Drill score": _score,
+        "Summary": _summary_section,
+        "Participants": _participants_section,
+        "Impact": _impact_section,
+        "Trigger": _trigger_section,
+        "Root cause": _root_cause_section,
+        "Detection": _detection_section,
+        "Response times": _response_times_section,
+        "Timeline": _timeline_section,
+        "Evidence": _evidence_section,
+        "What was tried": _changes_section,
+        "Action items": _action_items_section,
+        "Lessons learned": _lessons_section,
+        "Drill score": _score_section,
     }
     if not drill.log.valid_affected:  # nothing was observed that the other sections could describe
-        sections = {"Summary": _summary, "Participants": _participants, "Timeline": _timeline}
-    return _render("Post-mortem", facts, sections)
+        sections = {"Summary": _summary_section, "Participants": _participants_section, "Timeline": _timeline_section}
+    return _render_document("Post-mortem", facts, sections)
 
 
 def render_timeline(drill: SavedDrill, spec: IncidentSpec) -> str:
     """Render the timeline of a drill as a Markdown document. Unlike the post-mortem's, it lists every action."""
-    sections: dict[str, Section] = {"Participants": _participants, "Events": partial(_timeline, complete=True)}
-    return _render("Timeline", IncidentFacts(drill, spec), sections)
+    sections: dict[str, Section] = {
+        "Participants": _participants_section,
+        "Events": partial(_timeline_section, complete=True),
+    }
+    return _render_document("Timeline", IncidentFacts(drill, spec), sections)
 
 
-def _render(kind: str, facts: IncidentFacts, sections: Mapping[str, Section]) -> str:
-    blocks = [f"# {kind}: {escape_markdown(facts.spec.scenario.title)}", _header(facts)]
+def _render_document(document_type: str, facts: IncidentFacts, sections: Mapping[str, Section]) -> str:
+    blocks = [f"# {document_type}: {escape_markdown(facts.spec.scenario.title)}", _format_header(facts)]
     for title, section in sections.items():
         if content := list(section(facts)):
             blocks += [f"## {title}", *content]
     return "\n\n".join(blocks) + "\n"
 
 
-def _bullets(items: Iterable[str]) -> str:
+def _format_bullets(items: Iterable[str]) -> str:
     return "\n".join(f"- {item}" for item in items)
 
 
-def _table(headings: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+def _format_table(headings: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     """Format a table whose cells are plain text."""
     lines = [headings, ["---"] * len(headings), *([escape_markdown(cell) for cell in row] for row in rows)]
     return "\n".join(f"| {' | '.join(line)} |" for line in lines)
@@ -86,47 +92,47 @@ def _table(headings: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
 # ---- overview
 
 
-def _header(facts: IncidentFacts) -> str:
+def _format_header(facts: IncidentFacts) -> str:
     plan = facts.log.plan
     service = facts.spec.drill.service
     fields = {
         "Date": time.strftime("%Y-%m-%d %H:%M %Z", time.localtime(facts.drill.at_s)),
         "Service": service.name if service is not None else "",
-        "Severity": _severity(facts),
-        capitalize(facts.responder): facts.drill.responder_label or "not named",
-        "Status": _status(facts),
+        "Severity": _describe_severity(facts),
+        capitalize(facts.responder_noun): facts.drill.responder_label or "not named",
+        "Status": _describe_status(facts),
         "Drill": f"{plan.slug}, level {plan.level}, seed {plan.seed}",
     }
-    return _bullets(f"**{label}:** {escape_markdown(value)}" for label, value in fields.items() if value)
+    return _format_bullets(f"**{label}:** {escape_markdown(value)}" for label, value in fields.items() if value)
 
 
-def _severity(facts: IncidentFacts) -> str:
+def _describe_severity(facts: IncidentFacts) -> str:
     rated = f"SEV{facts.spec.drill.severity}"
     declared = last_action(facts.log.actions, Verb.SEVERITY)
     if declared is None:
-        return rated if facts.log.rules == 1 else f"{rated} (the {facts.responder} declared no severity)"
+        return rated if facts.log.rules == 1 else f"{rated} (the {facts.responder_noun} declared no severity)"
     if f"SEV{declared.action.argument}" == rated:
         return rated
-    return f"{rated} (the {facts.responder} declared SEV{declared.action.argument})"
+    return f"{rated} (the {facts.responder_noun} declared SEV{declared.action.argument})"
 
 
-def _status(facts: IncidentFacts) -> str:
+def _describe_status(facts: IncidentFacts) -> str:
     if not facts.log.valid_affected:
         status = "not observed"
     elif facts.is_impact_unknown:
         status = "impact unknown"
-    elif not facts.impacted:
-        status = "correctness checks passed" if facts.tolerated else "no impact measured"
+    elif not facts.impacted_batches:
+        status = "correctness checks passed" if facts.tolerated_impact_batches else "no impact measured"
     elif facts.resolved_s is not None:
         status = "resolved"
     elif facts.recovery_batches:
         status = "recovered, but not marked as resolved"
     else:
-        status = "ongoing" if facts.log.valid_affected[-1] in facts.impacted else "recovery not confirmed"
+        status = "ongoing" if facts.log.valid_affected[-1] in facts.impacted_batches else "recovery not confirmed"
     return status if facts.drill.ended else f"{status} (the drill was interrupted)"
 
 
-def _summary(facts: IncidentFacts) -> Iterator[str]:
+def _summary_section(facts: IncidentFacts) -> Iterator[str]:
     if not facts.log.valid_affected:
         began = any(batch.affected for batch in facts.log.batches)
         yield (
@@ -139,46 +145,48 @@ def _summary(facts: IncidentFacts) -> Iterator[str]:
         yield escape_markdown(" ".join([_summarize_impact(facts), cause, _summarize_outcome(facts)]).strip())
     if note := last_note(facts.log):
         yield escape_markdown(
-            f"{capitalize(facts.responder)}'s summary{format_actor(last_action(facts.log.actions, Verb.NOTE))}:"
+            f"{capitalize(facts.responder_noun)}'s summary{format_actor(last_action(facts.log.actions, Verb.NOTE))}:"
         )
         yield f"> {escape_markdown(note)}"
 
 
-def _participants(facts: IncidentFacts) -> Iterator[str]:
+def _participants_section(facts: IncidentFacts) -> Iterator[str]:
     if participants := list_participants(facts.log):
-        yield _table(("Name", "Role", "Actions"), ((one.name, one.role_label, one.activity) for one in participants))
+        yield _format_table(
+            ("Name", "Role", "Actions"), ((one.name, one.role_label, one.activity) for one in participants)
+        )
 
 
 def _summarize_impact(facts: IncidentFacts) -> str:
-    runs = format_count(len(facts.unmeasured), "run")
+    runs = format_count(len(facts.unmeasured_batches), "run")
     if facts.is_impact_unknown:
         return f"The customer impact is unknown: {runs} had no valid result, and the other batches were clean."
-    if not facts.impacted:
-        if facts.tolerated:
-            return f"The service {facts.meter.describe_clean(facts.tolerated)}."
+    if not facts.impacted_batches:
+        if facts.tolerated_impact_batches:
+            return f"The service {facts.meter.describe_clean(facts.tolerated_impact_batches)}."
         return "No customer impact was measured."
     period = format_duration(facts.impact_duration_s)
-    text = f"Impact: {facts.meter.describe(facts.impacted)}, within a period of {period}."
-    return f"{text} This excludes {runs} without a valid result." if facts.unmeasured else text
+    text = f"Impact: {facts.meter.describe(facts.impacted_batches)}, within a period of {period}."
+    return f"{text} This excludes {runs} without a valid result." if facts.unmeasured_batches else text
 
 
 def _summarize_outcome(facts: IncidentFacts) -> str:
-    if not facts.impacted:
+    if not facts.impacted_batches:
         return ""
     if facts.mitigated_s is None:
         if facts.log.valid_affected[-1].clean:
             return "The last batch of requests was clean, but one batch does not confirm a recovery."
-        if facts.log.valid_affected[-1] in facts.degraded:
+        if facts.log.valid_affected[-1] in facts.degraded_batches:
             return "A verified fix was in place, but throughput in the last batch was too low to confirm a recovery."
         return "The service had not recovered when the drill ended."
     if not any(is_change(record) and record.at_s <= facts.mitigated_s for record in facts.log.actions):
-        return f"The service recovered without any change by the {facts.responder}."
+        return f"The service recovered without any change by the {facts.responder_noun}."
     if facts.page_s is None:
-        return f"The {facts.responder} mitigated the incident, although no alert fired."
-    return f"The incident was mitigated {_relative_to_page(facts, facts.mitigated_s)}."
+        return f"The {facts.responder_noun} mitigated the incident, although no alert fired."
+    return f"The incident was mitigated {_format_time_from_page(facts, facts.mitigated_s)}."
 
 
-def _relative_to_page(facts: IncidentFacts, at_s: float) -> str:
+def _format_time_from_page(facts: IncidentFacts, at_s: float) -> str:
     assert facts.page_s is not None
     if at_s < facts.page_s:
         return f"{format_duration(facts.page_s - at_s)} before the page"
@@ -188,20 +196,20 @@ def _relative_to_page(facts: IncidentFacts, at_s: float) -> str:
 # ---- the incident
 
 
-def _impact(facts: IncidentFacts) -> Iterator[str]:
+def _impact_section(facts: IncidentFacts) -> Iterator[str]:
     items = []
-    if impacted := facts.impacted:
+    if impacted := facts.impacted_batches:
         began = facts.format_time(impacted[0].began_s)
         ended = facts.format_time(impacted[-1].ended_s)
         measured = format_count(len(facts.log.valid_affected), "batch", "batches")
         ongoing = ", and still ongoing when the drill ended" if impacted[-1] is facts.log.valid_affected[-1] else ""
-        at_least = "at least " if facts.unmeasured else ""
+        at_least = "at least " if facts.unmeasured_batches else ""
         items += [
             f"Total: {facts.meter.describe(impacted)}",
             f"Duration: {at_least}{format_duration(facts.impact_duration_s)}, from {began} to {ended}{ongoing}",
             f"Extent: {len(impacted)} of {measured} of requests since the incident began ({format_batches(impacted)})",
         ]
-        if facts.meter.is_independent:
+        if facts.meter.is_independent_of_violations:
             items.append("Method: the total covers only the batches that failed the service's correctness checks")
         if not (facts.meter.is_business_unit or facts.is_lab) and facts.meter.count(impacted):
             unit = facts.spec.drill.impact
@@ -209,19 +217,21 @@ def _impact(facts: IncidentFacts) -> Iterator[str]:
             items.append(f"Unit: a violation is one failed correctness check.{missing}")
     else:
         items.append("Total: unknown" if facts.is_impact_unknown else "Total: none measured")
-    if tolerated := facts.tolerated:
+    if tolerated := facts.tolerated_impact_batches:
         items.append(f"Not counted: {format_batches(tolerated)} {facts.meter.describe_clean(tolerated)}")
-    if facts.degraded:
-        items.append(f"Not counted: {facts.describe_degraded(facts.degraded)} ({format_batches(facts.degraded)})")
-    if facts.unmeasured:
-        runs = format_count(len(facts.unmeasured), "run")
-        items.append(f"Not counted: {runs} without a valid result ({format_batches(facts.unmeasured)})")
+    if facts.degraded_batches:
+        items.append(
+            f"Not counted: {facts.describe_degraded(facts.degraded_batches)} ({format_batches(facts.degraded_batches)})"
+        )
+    if facts.unmeasured_batches:
+        runs = format_count(len(facts.unmeasured_batches), "run")
+        items.append(f"Not counted: {runs} without a valid result ({format_batches(facts.unmeasured_batches)})")
     if facts.spec.report.task:
         items.append(f"Service objective: {facts.spec.report.task}")
-    yield _bullets(map(escape_markdown, items))
+    yield _format_bullets(map(escape_markdown, items))
 
 
-def _trigger(facts: IncidentFacts) -> Iterator[str]:
+def _trigger_section(facts: IncidentFacts) -> Iterator[str]:
     items = [
         f"{facts.format_time(release.at_s)}: {name_releases(facts.log, release)}"
         for release in list_releases(facts.log)
@@ -244,10 +254,10 @@ def _trigger(facts: IncidentFacts) -> Iterator[str]:
     elif not items:
         yield "The drill's log does not record a fault or release that started the incident."
     if items:
-        yield _bullets(map(escape_markdown, items))
+        yield _format_bullets(map(escape_markdown, items))
 
 
-def _root_cause(facts: IncidentFacts) -> Iterator[str]:
+def _root_cause_section(facts: IncidentFacts) -> Iterator[str]:
     score = facts.drill.score
     yield escape_markdown(as_sentence(facts.log.plan.root_cause))
     diagnosed_by = format_actor(last_diagnosis(facts.log.actions))
@@ -257,19 +267,20 @@ def _root_cause(facts: IncidentFacts) -> Iterator[str]:
     if score.correct_details:
         items.append(_describe_detail(facts))
     if not score.diagnosis:
-        items.append(f"The {facts.responder} submitted no diagnosis.")
+        items.append(f"The {facts.responder_noun} submitted no diagnosis.")
     elif score.is_diagnosis_correct:
-        items.append(f"The {facts.responder} identified this root cause{diagnosed_by}.")
+        items.append(f"The {facts.responder_noun} identified this root cause{diagnosed_by}.")
     else:
         reason = explain_wrong_diagnosis(facts.spec, score.diagnosis_id)
         label = "That cause has a different symptom" if facts.is_lab else "Why it is ruled out"
         ruled_out = f" {as_sentence(f'{label}: {reason}')}" if reason else ""
         items.append(
-            as_sentence(f"The {facts.responder}'s diagnosis{diagnosed_by} was incorrect: {score.diagnosis}") + ruled_out
+            as_sentence(f"The {facts.responder_noun}'s diagnosis{diagnosed_by} was incorrect: {score.diagnosis}")
+            + ruled_out
         )
     if score.detail and score.is_detail_correct is False:
-        items.append(f"The {facts.responder}'s answer to the detail question, “{score.detail}”, was not accepted.")
-    yield _bullets(map(escape_markdown, items))
+        items.append(f"The {facts.responder_noun}'s answer to the detail question, “{score.detail}”, was not accepted.")
+    yield _format_bullets(map(escape_markdown, items))
 
 
 def _describe_detail(facts: IncidentFacts) -> str:
@@ -284,60 +295,63 @@ def _describe_detail(facts: IncidentFacts) -> str:
     return f"{question}{mark} Answer: {format_details(facts.drill.score.correct_details)}."
 
 
-def _detection(facts: IncidentFacts) -> Iterator[str]:
+def _detection_section(facts: IncidentFacts) -> Iterator[str]:
     if not facts.log.alerts:
         yield "No alert fired."
         return
     first, *later = list_pages(facts.log)
     items = [describe_alert(first.name, first.message)]
     for onset in [batch for batch in facts.log.batches if batch.affected and (batch.invalid or not batch.clean)][:1]:
-        delay_s = -facts.offset_s(onset.began_s)
+        delay_s = -facts.seconds_from_page(onset.began_s)
         delay = f"{format_duration(abs(delay_s))} {'after' if delay_s >= 0 else 'before'}"
         which = "an affected batch with no valid result" if onset.invalid else "the first batch with customer impact"
         items.append(f"Time to detect: {delay} the start of {which} (batch {onset.number})")
     if others := dict.fromkeys(alert.name for alert in later if alert.name != first.name):
         items.append(f"Further alerts: {', '.join(others)}")
-    yield _bullets(map(escape_markdown, items))
+    yield _format_bullets(map(escape_markdown, items))
 
 
 # ---- the response
 
 
-def _response_times(facts: IncidentFacts) -> Iterator[str]:
+def _response_times_section(facts: IncidentFacts) -> Iterator[str]:
     if facts.page_s is None:
         return
     diagnosis = last_diagnosis(facts.log.actions)
-    moments = {"Time to acknowledge": _moment(facts.first_action(Verb.ACKNOWLEDGE))}
+    moments = {"Time to acknowledge": _action_time_s(facts.first_action(Verb.ACKNOWLEDGE))}
     if facts.log.rules > 1:
-        moments["Time to set a severity"] = _moment(facts.first_action(Verb.SEVERITY))
-        moments["Time to the first status update"] = _moment(facts.first_action(Verb.UPDATE))
-    moments["Time to the correct diagnosis"] = _moment(diagnosis) if facts.log.is_correct(diagnosis) else None
-    if facts.impacted:
+        moments["Time to set a severity"] = _action_time_s(facts.first_action(Verb.SEVERITY))
+        moments["Time to the first status update"] = _action_time_s(facts.first_action(Verb.UPDATE))
+    moments["Time to the correct diagnosis"] = _action_time_s(diagnosis) if facts.log.is_correct(diagnosis) else None
+    if facts.impacted_batches:
         moments["Time to mitigate"] = facts.mitigated_s
     moments["Time to resolve"] = facts.resolved_s
     rows = [
-        (label, "not reached" if at_s is None else _relative_to_page(facts, at_s)) for label, at_s in moments.items()
+        (label, "not reached" if at_s is None else _format_time_from_page(facts, at_s))
+        for label, at_s in moments.items()
     ]
-    yield _table(("Measure", "Result"), rows)
+    yield _format_table(("Measure", "Result"), rows)
     if facts.log.pauses:
         yield "These times exclude the instructor's pauses. The timeline and the duration of the impact include them."
 
 
-def _moment(record: ActionRecord | None) -> float | None:
+def _action_time_s(record: ActionRecord | None) -> float | None:
     return None if record is None else record.at_s
 
 
-def _timeline(facts: IncidentFacts, *, complete: bool = False) -> Iterator[str]:
+def _timeline_section(facts: IncidentFacts, *, complete: bool = False) -> Iterator[str]:
     origin = "the start of the drill" if facts.page_s is None else "the first page"
     yield f"Times are minutes and seconds from {origin} (T). Impact is measured per batch of requests."
     events = list_events(facts, complete=complete)
     if facts.log.members:
-        yield _table(("Time", "Who", "Event"), ((facts.format_time(at_s), actor, text) for at_s, text, actor in events))
+        yield _format_table(
+            ("Time", "Who", "Event"), ((facts.format_time(at_s), actor, text) for at_s, text, actor in events)
+        )
     else:
-        yield _table(("Time", "Event"), ((facts.format_time(at_s), text) for at_s, text, _ in events))
+        yield _format_table(("Time", "Event"), ((facts.format_time(at_s), text) for at_s, text, _ in events))
 
 
-def _evidence(facts: IncidentFacts) -> Iterator[str]:
+def _evidence_section(facts: IncidentFacts) -> Iterator[str]:
     relevant = {pin.target: pin.relevant for pin in facts.drill.score.pins}
     pins = sorted(current_pins(facts.log.actions).items(), key=lambda pin: not relevant.get(pin[0], True))
     items = []
@@ -348,23 +362,23 @@ def _evidence(facts: IncidentFacts) -> Iterator[str]:
         items.append(f"{markdown_code(target)}{text}{pinned_by}{caveat}")
     if len(pins) > _PINS_SHOWN_MAX:
         items.append(f"{len(pins) - _PINS_SHOWN_MAX} more")
-    yield f"Pinned by the {facts.responder}:" if pins else f"The {facts.responder} pinned no evidence."
+    yield f"Pinned by the {facts.responder_noun}:" if pins else f"The {facts.responder_noun} pinned no evidence."
     if pins:
-        yield _bullets(items)
-    for batch in [batch for batch in facts.impacted if batch.truth.examples][:1]:
+        yield _format_bullets(items)
+    for batch in [batch for batch in facts.impacted_batches if batch.truth.examples][:1]:
         yield "An example log line for each symptom (batch:file:line):"
-        yield _bullets(
+        yield _format_bullets(
             f"{markdown_code(f'{batch.number}:{example.file}:{example.number}')}: {escape_markdown(example.shows)}"
             for example in distinct_examples(batch.truth.examples)
         )
 
 
-def _changes(facts: IncidentFacts) -> Iterator[str]:
+def _changes_section(facts: IncidentFacts) -> Iterator[str]:
     rows: list[tuple[float, str, str, str]] = []
     for group in group_changes(facts.log):
         for record in group.records:
             effect = group.describe(facts.meter)
-            if len(group.records) > 1 and group.after is not None:
+            if len(group.records) > 1 and group.batch_after is not None:
                 effect = f"{len(group.records)} changes combined: {effect}"
             rows.append(
                 (
@@ -379,9 +393,9 @@ def _changes(facts: IncidentFacts) -> Iterator[str]:
             change = f"Restarted {record.action.argument}{format_actor(record)}"
             rows.append((record.at_s, change, "not measured separately", assess_change(facts.drill, record)))
     if not rows:
-        yield f"The {facts.responder} changed nothing."
+        yield f"The {facts.responder_noun} changed nothing."
         return
-    yield _table(
+    yield _format_table(
         ("Time", "Change", "Observed effect", "Assessment"),
         (
             (facts.format_time(at_s), change, effect, assessment or "not assessed")
@@ -393,23 +407,23 @@ def _changes(facts: IncidentFacts) -> Iterator[str]:
 # ---- follow-up
 
 
-def _action_items(facts: IncidentFacts) -> Iterator[str]:
+def _action_items_section(facts: IncidentFacts) -> Iterator[str]:
     if items := list_follow_ups(facts):
-        yield _bullets(
+        yield _format_bullets(
             f"[{'x' if item.done else ' '}] **{item.kind.capitalize()}:** {escape_markdown(item.text)}"
             for item in items
         )
     if remedies := list_untracked_remedies(facts):
         yield "For reference, the usual remedies for this failure are:"
-        yield _bullets(map(escape_markdown, remedies))
+        yield _format_bullets(map(escape_markdown, remedies))
 
 
-def _lessons(facts: IncidentFacts) -> Iterator[str]:
+def _lessons_section(facts: IncidentFacts) -> Iterator[str]:
     if lesson := " ".join(facts.spec.drill.lesson.split()):
         yield escape_markdown(lesson)
 
 
-def _score(facts: IncidentFacts) -> Iterator[str]:
+def _score_section(facts: IncidentFacts) -> Iterator[str]:
     score = facts.drill.score
     if score.unscored_reason:
         yield escape_markdown(as_sentence(f"Not scored: {score.unscored_reason}"))
@@ -424,4 +438,4 @@ def _score(facts: IncidentFacts) -> Iterator[str]:
         for part in explain_parts(facts.drill, facts.spec)
     ]
     rows += [("Penalty", f"−{points:g}", reason) for points, reason in explain_penalties(facts.drill)]
-    yield _table(("Part", "Points", "Reason"), rows)
+    yield _format_table(("Part", "Points", "Reason"), rows)

@@ -1,4 +1,4 @@
-"""The moments and quantities of a drill that several sections of its post-mortem state, each computed once.
+"""Computes the times and quantities of a drill that several sections of its post-mortem use.
 
 A batch is one run of the service's workload. It is clean if it had no violations and served enough requests. The
 responder is the drill's trainee.
@@ -36,11 +36,11 @@ class IncidentFacts:
     """A saved drill, read as the history of an incident. Times are seconds since the drill started.
 
     Attributes:
-        impacted: The batches with customer impact.
-        degraded: The batches that did too little work for a reason other than the incident, such as host load.
-        unmeasured: The batches of the incident that have no valid result.
+        impacted_batches: The batches with customer impact.
+        degraded_batches: The batches that did too little work for a reason other than the incident, such as host load.
+        unmeasured_batches: The batches of the incident that have no valid result.
         page_s: When the first alert fired, if one did.
-        responder: How a sentence refers to those who responded: "responder" or "team".
+        responder_noun: How a sentence refers to those who responded: "responder" or "team".
         recovery_batches: The final run of clean batches, if it is long enough to count as recovery.
     """
 
@@ -49,11 +49,11 @@ class IncidentFacts:
         self.spec = spec
         self.log = log = drill.log
         self.is_lab = log.plan.slug == LAB
-        self.responder = "team" if log.is_team_effort else "responder"
+        self.responder_noun = "team" if log.is_team_effort else "responder"
         self.meter = ImpactMeter.for_drill(log, spec.drill)
-        self.degraded = [batch for batch in impacted_batches(log) if self._is_degraded_despite_fix(batch)]
-        self.impacted = [batch for batch in impacted_batches(log) if batch not in self.degraded]
-        self.unmeasured = [batch for batch in log.batches if batch.affected and batch.invalid]
+        self.degraded_batches = [batch for batch in impacted_batches(log) if self._is_degraded_despite_fix(batch)]
+        self.impacted_batches = [batch for batch in impacted_batches(log) if batch not in self.degraded_batches]
+        self.unmeasured_batches = [batch for batch in log.batches if batch.affected and batch.invalid]
         self.page_s = log.alerts[0].at_s if log.alerts else None
         since_s = clean_streak_start_s(log.valid_affected)
         self.recovery_batches = [
@@ -70,19 +70,22 @@ class IncidentFacts:
         disturbances_s += [remark.at_s for remark in self.log.remarks if remark.kind == "inject"]
         return not any(batch.began_s <= at_s <= batch.ended_s for at_s in disturbances_s)
 
-    def offset_s(self, at_s: float) -> int:
+    def seconds_from_page(self, at_s: float) -> int:
         """Return the whole seconds from the page to a moment, or from the drill's start if no alert fired."""
         return round(at_s - (self.page_s or 0.0))
 
     def format_time(self, at_s: float) -> str:
         """Format a moment relative to the page: `T+1:05`, `T−0:03`."""
-        offset_s = self.offset_s(at_s)
+        offset_s = self.seconds_from_page(at_s)
         minutes, seconds = divmod(abs(offset_s), 60)
         return f"T{'−' if offset_s < 0 else '+'}{minutes}:{seconds:02}"
 
     def describe_degraded(self, batches: Iterable[BatchResult]) -> str:
         share = min(batch.served for batch in batches)
-        return f"only {share:.0%} of {self.meter.work} despite a verified fix, probably because the host was overloaded"
+        return (
+            f"only {share:.0%} of {self.meter.work_noun} despite a verified fix, "
+            "probably because the host was overloaded"
+        )
 
     def first_action(self, verb: Verb) -> ActionRecord | None:
         return next((record for record in self.log.actions if record.action.verb == verb), None)
@@ -90,17 +93,19 @@ class IncidentFacts:
     @property
     def impact_duration_s(self) -> int:
         """The time from the start of the first impacted batch to the end of the last. Requires some impact."""
-        return self.offset_s(self.impacted[-1].ended_s) - self.offset_s(self.impacted[0].began_s)
+        return self.seconds_from_page(self.impacted_batches[-1].ended_s) - self.seconds_from_page(
+            self.impacted_batches[0].began_s
+        )
 
     @property
-    def tolerated(self) -> list[BatchResult]:
-        """The clean batches that had some impact in the incident's unit, within what the correctness checks allow."""
+    def tolerated_impact_batches(self) -> list[BatchResult]:
+        """The clean batches that still had some customer impact, but no more than the correctness checks allow."""
         return [batch for batch in self.log.valid_affected if batch.clean and self.meter.count([batch])]
 
     @property
     def is_impact_unknown(self) -> bool:
-        """Whether no impact was measured, although the incident may have had some in runs without a valid result."""
-        return bool(self.unmeasured) and not self.impacted
+        """Whether the impact is unknown: no valid batch shows any, but some batches have no valid result."""
+        return bool(self.unmeasured_batches) and not self.impacted_batches
 
     @property
     def faulted_batches(self) -> list[BatchResult]:
@@ -110,12 +115,12 @@ class IncidentFacts:
     @property
     def mitigated_s(self) -> float | None:
         """The moment that the score counts as the mitigation; None if there was no impact or no recovery."""
-        if not self.impacted:
+        if not self.impacted_batches:
             return None
         return recovered_at(self.log, self.log.valid_affected) if self.log.rules == 1 else mitigated_at(self.log)
 
     @property
-    def confirmed_s(self) -> float | None:
+    def recovery_confirmed_s(self) -> float | None:
         """When enough consecutive clean batches had ended to confirm the recovery."""
         batches = self.recovery_batches
         return batches[RECOVERY_BATCHES - 1].ended_s if len(batches) >= RECOVERY_BATCHES else None
@@ -124,11 +129,11 @@ class IncidentFacts:
     def resolved_s(self) -> float | None:
         """When the responder had resolved the incident and the recovery was confirmed."""
         request = last_action(self.log.actions, Verb.RESOLVE)
-        if request is None or self.confirmed_s is None or not self.is_resolve_accepted(request):
+        if request is None or self.recovery_confirmed_s is None or not self.is_resolve_accepted(request):
             return None
-        return max(self.accepted_s(request), self.confirmed_s)
+        return max(self.earliest_resolve_s(request), self.recovery_confirmed_s)
 
-    def accepted_s(self, request: ActionRecord) -> float:
+    def earliest_resolve_s(self, request: ActionRecord) -> float:
         """Return the earliest time at which a `resolve` can take effect: it waits for a running batch to end."""
         running = (batch.ended_s for batch in self.log.batches if batch.began_s < request.at_s < batch.ended_s)
         return next(running, request.at_s)

@@ -16,7 +16,7 @@ from scenarios.drill.impact_units import format_count, format_duration
 from scenarios.drill.log import RECOVERY_BATCHES, ActionRecord, BatchResult, last_action
 from scenarios.drill.postmortem.facts import IncidentFacts, capitalize, format_batches
 
-_Entry = tuple[float, str]  # seconds since the drill started, and what happened
+_TimedText = tuple[float, str]  # seconds since the drill started, and what happened
 
 _ACTION_TEXTS: dict[str, str] = {
     Verb.ACKNOWLEDGE: "Page acknowledged",
@@ -56,14 +56,16 @@ def list_events(facts: IncidentFacts, *, complete: bool = False) -> list[Event]:
         Event(pause.began_s, f"Instructor paused the drill for {format_duration(pause.ended_s - pause.began_s)}")
         for pause in log.pauses
     ]
-    if facts.impacted and facts.confirmed_s is not None:
-        events.append(Event(facts.confirmed_s, f"Recovery confirmed by {RECOVERY_BATCHES} consecutive clean batches"))
+    if facts.impacted_batches and facts.recovery_confirmed_s is not None:
+        events.append(
+            Event(facts.recovery_confirmed_s, f"Recovery confirmed by {RECOVERY_BATCHES} consecutive clean batches")
+        )
     request = last_action(log.actions, Verb.RESOLVE)
     if request is not None and facts.resolved_s is not None and facts.resolved_s > request.at_s:
         events.append(Event(facts.resolved_s, "Incident resolved"))
     if not facts.drill.ended:
         events.append(Event(log.duration_s, "Last event recorded before the drill was interrupted"))
-    elif facts.impacted and facts.confirmed_s is None:
+    elif facts.impacted_batches and facts.recovery_confirmed_s is None:
         events.append(Event(log.duration_s, "Drill ended without a confirmed recovery"))
     return sorted(events, key=lambda event: event.at_s)
 
@@ -72,24 +74,24 @@ def describe_alert(name: str, message: str) -> str:
     return f"Alert {name} fired{f': {message}' if message else ''}"
 
 
-def _release_events(facts: IncidentFacts) -> Iterator[_Entry]:
+def _release_events(facts: IncidentFacts) -> Iterator[_TimedText]:
     for release in list_releases(facts.log):
         yield release.at_s, capitalize(describe_release(facts.log, release))
 
 
-def _fault_events(facts: IncidentFacts) -> Iterator[_Entry]:
+def _fault_events(facts: IncidentFacts) -> Iterator[_TimedText]:
     """Yield the faults of the first batch that had any. The trigger section says whether they recurred."""
     for batch in facts.faulted_batches[:1]:
         for fault in batch.truth.faults:
             yield batch.began_s + fault.after_s, f"Fault: {fault.text}"
 
 
-def _batch_events(facts: IncidentFacts) -> Iterator[_Entry]:
+def _batch_events(facts: IncidentFacts) -> Iterator[_TimedText]:
     """Yield one event for each series of consecutive batches with the same state and no change by the responder."""
     changes_s = [record.effective_s for record in facts.log.actions if record.action.verb == Verb.MITIGATE]
 
     def similarity(batch: BatchResult) -> tuple[bool, bool, bool, int]:
-        if batch.invalid or batch in facts.degraded:
+        if batch.invalid or batch in facts.degraded_batches:
             return True, batch.invalid, False, 0
         change_count = 0 if batch.clean else sum(at_s <= batch.began_s for at_s in changes_s)
         return False, batch.affected, batch.clean, change_count
@@ -97,16 +99,16 @@ def _batch_events(facts: IncidentFacts) -> Iterator[_Entry]:
     for _, group in groupby(facts.log.batches, key=similarity):
         batches = list(group)
         span = f"{capitalize(format_batches(batches))} (until {facts.format_time(batches[-1].ended_s)})"
-        yield batches[0].began_s, f"{span}: {_describe_run(facts, batches)}"
+        yield batches[0].began_s, f"{span}: {_describe_batch_series(facts, batches)}"
 
 
-def _describe_run(facts: IncidentFacts, batches: Sequence[BatchResult]) -> str:
+def _describe_batch_series(facts: IncidentFacts, batches: Sequence[BatchResult]) -> str:
     first = batches[0]
     if first.invalid:
         return f"no valid result, {format_count(len(batches), 'run')} excluded"
     if not first.affected:
         return "normal operation"
-    if first in facts.degraded:
+    if first in facts.degraded_batches:
         return facts.describe_degraded(batches)
     return facts.meter.describe_clean(batches) if first.clean else facts.meter.describe(batches)
 
@@ -129,7 +131,7 @@ def _describe_action(facts: IncidentFacts, record: ActionRecord, *, complete: bo
     if verb == Verb.DIAGNOSE:
         return f"Diagnosis ({'correct' if facts.log.is_correct(record) else 'incorrect'}): {argument}"
     if verb == Verb.DETAIL:
-        return f"Diagnosis detail ({_assess_detail(facts, record)}): “{argument}”"
+        return f"Diagnosis detail ({_describe_detail_result(facts, record)}): “{argument}”"
     if verb == Verb.RESOLVE:
         return _describe_resolve(facts, record)
     if verb in _SECONDARY_ACTION_TEXTS:
@@ -140,8 +142,8 @@ def _describe_action(facts: IncidentFacts, record: ActionRecord, *, complete: bo
     return _ACTION_TEXTS.get(verb, "").format(argument)
 
 
-def _assess_detail(facts: IncidentFacts, answer: ActionRecord) -> str:
-    """Say how an answer to the detail question was scored. Only the last answer is."""
+def _describe_detail_result(facts: IncidentFacts, answer: ActionRecord) -> str:
+    """Describe how an answer to the drill's detail question was scored. Only the last answer is scored."""
     if answer is not last_action(facts.log.actions, Verb.DETAIL):
         return "replaced later"
     return {True: "correct", False: "not accepted", None: "not scored"}[facts.drill.score.is_detail_correct]
@@ -150,7 +152,9 @@ def _assess_detail(facts: IncidentFacts, answer: ActionRecord) -> str:
 def _describe_resolve(facts: IncidentFacts, request: ActionRecord) -> str:
     if not facts.is_resolve_accepted(request):
         return "Attempt to resolve rejected: recovery had not been observed"
-    is_pending = facts.confirmed_s is None or request.at_s < max(facts.confirmed_s, facts.accepted_s(request))
+    is_pending = facts.recovery_confirmed_s is None or request.at_s < max(
+        facts.recovery_confirmed_s, facts.earliest_resolve_s(request)
+    )
     return "Marked as resolved, pending confirmation" if is_pending else "Incident resolved"
 
 

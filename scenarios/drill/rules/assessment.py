@@ -17,8 +17,10 @@ from scenarios.drill.log import ActionOutcome, ActionRecord, BatchResult, DrillL
 from scenarios.drill.rules.impact import relative_impact
 from scenarios.drill.score import AssessedChange, Assessment
 
-IMPROVED_MAX = 0.8  # the impact after a change, relative to the impact before it, that counts as a reduction
-WORSENED_MIN = 1.5  # the ratio that counts as an increase; the margin is wider because violation counts vary
+# Thresholds for the impact after a change, divided by the impact before it. The margin for an increase is wider,
+# because violation counts vary.
+IMPROVED_IMPACT_RATIO_MAX = 0.8
+WORSENED_IMPACT_RATIO_MIN = 1.5
 _ASSESSMENT_BY_OUTCOME = {
     ActionOutcome.WAS_DOWN: Assessment.HELPFUL,
     ActionOutcome.REPAIRED: Assessment.HELPFUL,
@@ -36,7 +38,7 @@ def is_change(record: ActionRecord) -> bool:
 def assess_changes(log: DrillLog) -> tuple[AssessedChange, ...]:
     """Assess every action that changed the service, in order."""
     return tuple(
-        AssessedChange(index, _assess(log, record, log.actions[:index]))
+        AssessedChange(index, _assess_change(log, record, log.actions[:index]))
         for index, record in enumerate(log.actions)
         if is_change(record)
     )
@@ -45,9 +47,11 @@ def assess_changes(log: DrillLog) -> tuple[AssessedChange, ...]:
 def mitigated_at(log: DrillLog) -> float | None:
     """Return when the change that led to the recovery took effect, or None if the service did not recover.
 
-    That is the last useful change between the start of the last impacted batch and the start of the first clean one.
-    Failing that, it is the first useful change during the clean batch, since a live setting applies immediately.
-    Without either, the start of the clean batch counts.
+    The first of these that exists counts:
+
+    1. The last useful change between the start of the last impacted batch and the start of the first clean one.
+    2. The first useful change during that clean batch, since a live setting applies immediately.
+    3. The start of that clean batch.
     """
     since_s = clean_streak_start_s(log.valid_affected)
     if since_s is None:
@@ -67,10 +71,12 @@ def _batch_end_s(log: DrillLog, began_s: float) -> float:
     return next(batch.ended_s for batch in log.valid_affected if batch.began_s == began_s)
 
 
-def _assess(log: DrillLog, record: ActionRecord, earlier: Sequence[ActionRecord]) -> Assessment:
+def _assess_change(log: DrillLog, record: ActionRecord, earlier_changes: Sequence[ActionRecord]) -> Assessment:
     if record.outcome in _ASSESSMENT_BY_OUTCOME:
         return _ASSESSMENT_BY_OUTCOME[record.outcome]
-    if record.action.verb == Verb.MITIGATE and (assessment := _assess_known_value(log, record, earlier)):
+    if record.action.verb == Verb.MITIGATE and (
+        assessment := _assess_previously_used_value(log, record, earlier_changes)
+    ):
         return assessment
     if not any(batch.affected and batch.began_s <= record.at_s for batch in log.batches):
         return Assessment.NEEDLESS  # nothing was wrong yet
@@ -79,19 +85,21 @@ def _assess(log: DrillLog, record: ActionRecord, earlier: Sequence[ActionRecord]
         batch.clean and change in _changes_in_force(log, batch.began_s) for batch in log.valid_affected
     ):
         return Assessment.HARMFUL
-    if change in log.rubric.helpful or _reduced_impact(log, record) or _may_belong_to_fix(log, change):
+    if change in log.rubric.helpful or _did_reduce_impact(log, record) or _may_belong_to_fix(log, change):
         return Assessment.HELPFUL
-    if change not in log.rubric.neutral and _increased_impact(log, record):
+    if change not in log.rubric.neutral and _did_increase_impact(log, record):
         return Assessment.HARMFUL
     return Assessment.NEEDLESS
 
 
-def _assess_known_value(log: DrillLog, record: ActionRecord, earlier: Sequence[ActionRecord]) -> Assessment | None:
+def _assess_previously_used_value(
+    log: DrillLog, record: ActionRecord, earlier_changes: Sequence[ActionRecord]
+) -> Assessment | None:
     """Assess a change to a value that the setting has had before. Return None for a new value."""
     name, _, value = record.action.argument.partition("=")
     own = [
         other.action.argument
-        for other in earlier
+        for other in earlier_changes
         if other.action.verb == Verb.MITIGATE and other.action.argument.startswith(f"{name}=")
     ]
     if record.action.argument in own:
@@ -142,13 +150,13 @@ def _surrounding_batches(log: DrillLog, record: ActionRecord) -> tuple[BatchResu
     return (before[-1], after[0]) if before and after else None
 
 
-def _reduced_impact(log: DrillLog, record: ActionRecord) -> bool:
+def _did_reduce_impact(log: DrillLog, record: ActionRecord) -> bool:
     """Return whether the impact fell after a change, and no change that is known to help explains the fall."""
     batches = _surrounding_batches(log, record)
     if batches is None:
         return False
     before, after = batches
-    if before.clean or relative_impact(log, after) > IMPROVED_MAX * relative_impact(log, before):
+    if before.clean or relative_impact(log, after) > IMPROVED_IMPACT_RATIO_MAX * relative_impact(log, before):
         return False
     if after.clean:  # a live fix made during that batch is a better explanation than a change measured to do nothing
         return not _has_known_fix(log, after.ended_s if _format_change(record) in log.rubric.neutral else after.began_s)
@@ -156,7 +164,7 @@ def _reduced_impact(log: DrillLog, record: ActionRecord) -> bool:
     return not any(_format_change(other) in log.rubric.helpful for other in others)
 
 
-def _increased_impact(log: DrillLog, record: ActionRecord) -> bool:
+def _did_increase_impact(log: DrillLog, record: ActionRecord) -> bool:
     """Return whether the impact rose well above the unmitigated level after a change that was made alone."""
     batches = _surrounding_batches(log, record)
     if batches is None:
@@ -164,15 +172,17 @@ def _increased_impact(log: DrillLog, record: ActionRecord) -> bool:
     before, after = batches
     if _changes_between(log, before.began_s, after.ended_s) != [record]:
         return False
-    more_violations = after.violations >= WORSENED_MIN * max(1, before.violations, log.unmitigated_violations)
-    return more_violations or after.served * WORSENED_MIN < before.served
+    more_violations = after.violations >= WORSENED_IMPACT_RATIO_MIN * max(
+        1, before.violations, log.unmitigated_violations
+    )
+    return more_violations or after.served * WORSENED_IMPACT_RATIO_MIN < before.served
 
 
 def _may_belong_to_fix(log: DrillLog, change: str) -> bool:
-    """Return whether a change may be one step of a fix that was never measured.
+    """Return whether a change may be one step of a fix that was never measured. Both of these must hold:
 
-    It must have been in force when the service recovered without any known fix. It must also have been measured only
-    alone, or change a setting that a known fix changes too.
+    - The change was in force when the service recovered, and no known fix explains the recovery.
+    - The change was measured only on its own, or it is to a setting that a known fix also changes.
     """
     since_s = clean_streak_start_s(log.valid_affected)
     if since_s is None or change.startswith("restart="):

@@ -12,9 +12,9 @@ from scenarios.drill.actions import LineId
 from scenarios.drill.log import DrillLog, current_pins
 from scenarios.drill.score import AssessedPin
 
-LINES_MIN = 2  # the relevant lines that earn full points
-LINES_MAX = 5  # further pins lower the precision, even if they are relevant
-FILE_WEIGHT = 0.25  # a relevant file, as a share of a relevant line
+RELEVANT_LINES_REQUIRED = 2  # for full points
+RELEVANT_LINES_COUNTED_MAX = 5  # further pins lower the precision, even if they are relevant
+FILE_PIN_WEIGHT = 0.25  # a relevant file, as a share of a relevant line
 
 
 def assess_pins(log: DrillLog) -> tuple[AssessedPin, ...]:
@@ -32,32 +32,33 @@ def evidence_share(log: DrillLog, pins: Sequence[AssessedPin]) -> float:
     if not pins:
         return 0.0
     if log.is_basic_script:  # it can pin only files
-        return min(sum(pin.relevant for pin in pins), LINES_MAX) / len(pins)
-    relevant = sum(1.0 if LineId.parse(pin.target) else FILE_WEIGHT for pin in pins if pin.relevant)
-    needed = min(LINES_MIN, _relevant_line_count(log) or LINES_MIN)
-    return min(relevant, LINES_MAX) / len(pins) * min(1.0, relevant / needed)
+        return min(sum(pin.relevant for pin in pins), RELEVANT_LINES_COUNTED_MAX) / len(pins)
+    relevant = sum(1.0 if LineId.parse(pin.target) else FILE_PIN_WEIGHT for pin in pins if pin.relevant)
+    needed = min(RELEVANT_LINES_REQUIRED, _relevant_line_count(log) or RELEVANT_LINES_REQUIRED)
+    return min(relevant, RELEVANT_LINES_COUNTED_MAX) / len(pins) * min(1.0, relevant / needed)
 
 
 def supports_diagnosis(log: DrillLog, pins: Sequence[AssessedPin]) -> bool:
-    """Return whether the pins point at a relevant log line. A line among many irrelevant pins was found by chance.
+    """Return whether the pins support the trainee's diagnosis, which requires a relevant log line.
 
-    A basic script (see `actions.is_basic_script`) can pin only files. It must pin only a few, including a relevant one.
+    One relevant line among many irrelevant pins counts as a guess. A basic script (see `actions.is_basic_script`) can
+    pin only files. It must pin only a few, including a relevant one.
     """
     if log.is_basic_script:
-        return any(pin.relevant for pin in pins) and len(pins) < LINES_MAX
+        return any(pin.relevant for pin in pins) and len(pins) < RELEVANT_LINES_COUNTED_MAX
     has_relevant_line = any(pin.relevant and LineId.parse(pin.target) for pin in pins)
-    return has_relevant_line and sum(not pin.relevant for pin in pins) < LINES_MAX
+    return has_relevant_line and sum(not pin.relevant for pin in pins) < RELEVANT_LINES_COUNTED_MAX
 
 
 def _relevant_line_count(log: DrillLog) -> int:
     return sum(len(numbers) for batch in log.batches if batch.affected for numbers in batch.truth.evidence.values())
 
 
-def _is_relevant(log: DrillLog, target: str) -> bool:
+def _is_relevant(log: DrillLog, pin: str) -> bool:
     """Return whether a pin shows the incident. If the incident marks no lines, any line of a relevant file does."""
-    line = LineId.parse(target)
+    line = LineId.parse(pin)
     batches = [batch for batch in log.batches if batch.affected and (line is None or batch.number == line.batch)]
     if line is not None and _relevant_line_count(log):
         return any(line.number in batch.truth.evidence.get(line.file, ()) for batch in batches)
-    file = target if line is None else line.file
+    file = pin if line is None else line.file
     return any(file.startswith(batch.evidence_files) or file in batch.truth.evidence for batch in batches)

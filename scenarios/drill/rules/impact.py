@@ -16,10 +16,11 @@ from scenarios.drill.targets import target_times
 
 # Bounds on the impact of a batch that is not clean, relative to an unmitigated batch. The lower bound keeps a
 # stopgap from counting as a fix: one double payment per batch is still an incident.
-IMPACT_MIN = 0.25
-IMPACT_MAX = 2.0
-# Unmitigated impact for this multiple of the investigation time, after that time has passed, costs all impact points.
-BUDGET_FACTOR = 2
+RELATIVE_IMPACT_MIN = 0.25
+RELATIVE_IMPACT_MAX = 2.0
+# All impact points are lost if unmitigated impact continues after the investigation time for this multiple of that
+# time.
+IMPACT_BUDGET_FACTOR = 2
 
 
 def response_start_s(log: DrillLog) -> float:
@@ -31,7 +32,7 @@ def response_start_s(log: DrillLog) -> float:
 
 def relative_impact(log: DrillLog, batch: BatchResult) -> float:
     """Return a batch's violations relative to an unmitigated batch, or its unserved share if that is larger."""
-    return max(min(IMPACT_MAX, batch.violations / max(1, log.unmitigated_violations)), batch.unserved)
+    return max(min(RELATIVE_IMPACT_MAX, batch.violations / max(1, log.unmitigated_violations)), batch.unserved)
 
 
 def preventable_batches(log: DrillLog) -> list[BatchResult]:
@@ -46,11 +47,11 @@ def late_impact_loss(log: DrillLog) -> float:
     counted = [batch for batch in preventable_batches(log) if not batch.clean]
     next_start_s = {batch.began_s: following.began_s for batch, following in pairwise(log.batches)}
     impact_s = sum(
-        max(IMPACT_MIN, relative_impact(log, batch))
+        max(RELATIVE_IMPACT_MIN, relative_impact(log, batch))
         * log.elapsed_s(batch.began_s, next_start_s.get(batch.began_s, batch.ended_s))
         for batch in counted
     )
-    return impact_s / (BUDGET_FACTOR * target_times(log).recovery_s)
+    return impact_s / (IMPACT_BUDGET_FACTOR * target_times(log).recovery_s)
 
 
 def ongoing_impact_loss(log: DrillLog) -> float:
@@ -58,4 +59,4 @@ def ongoing_impact_loss(log: DrillLog) -> float:
     affected = log.valid_affected
     if clean_streak_start_s(affected) is not None:
         return 0.0
-    return max(IMPACT_MIN, relative_impact(log, affected[-1])) if affected else 1.0
+    return max(RELATIVE_IMPACT_MIN, relative_impact(log, affected[-1])) if affected else 1.0

@@ -10,7 +10,7 @@ from scenarios.drill.log import DrillLog, is_resolve_accepted
 from scenarios.drill.score import HINT_COST, AssessedChange, Assessment, Deduction, Reason
 
 # The points subtracted per occurrence.
-COSTS = {
+PENALTY_POINTS = {
     Reason.NEEDLESS_CHANGE: 4,
     Reason.HARMFUL_CHANGE: 8,
     Reason.NEEDLESS_RESTART: 3,
@@ -24,8 +24,13 @@ FREE_DIAGNOSIS_CHANGES = 2  # how often the trainee may switch to another root c
 
 def list_penalties(log: DrillLog, changes: Sequence[AssessedChange]) -> list[Deduction]:
     """Return the penalties in the order of the actions that incurred them."""
-    found = [*_change_penalties(log, changes), *_diagnosis_penalties(log), *_resolve_penalties(log), *_hints(log)]
-    return [Deduction(code, COSTS[code], text, action=index) for index, code, text in sorted(found)]
+    found = [
+        *_change_penalties(log, changes),
+        *_diagnosis_penalties(log),
+        *_resolve_penalties(log),
+        *_hint_penalties(log),
+    ]
+    return [Deduction(code, PENALTY_POINTS[code], text, action=index) for index, code, text in sorted(found)]
 
 
 # The index of an action, the reason for its penalty, and the reason as text.
@@ -69,5 +74,5 @@ def _resolve_penalties(log: DrillLog) -> Iterator[_Penalty]:
             yield index, Reason.PREMATURE_RESOLVE, "attempt to resolve before recovery"
 
 
-def _hints(log: DrillLog) -> Iterator[_Penalty]:
+def _hint_penalties(log: DrillLog) -> Iterator[_Penalty]:
     return ((index, Reason.HINT, "hint") for index, record in enumerate(log.actions) if record.action.verb == Verb.HINT)

@@ -34,7 +34,7 @@ from scenarios.drill.score import (
 )
 from scenarios.spec.drill import DrillSpec
 
-IMPACT_MAX = 2.0  # the cap on one batch's violations, relative to an unmitigated batch
+RELATIVE_IMPACT_MAX = 2.0  # the cap on one batch's violations, relative to an unmitigated batch
 # Full recovery points allow this multiple of the spec's recovery target.
 RECOVERY_TARGET_FACTOR = 4
 
@@ -47,7 +47,7 @@ def score_drill(log: DrillLog, drill: DrillSpec) -> Score:
     since_s = clean_streak_start_s(affected)
     diagnosis = last_diagnosis(log.actions)
     correct = diagnosis is not None and diagnosis.action.root_cause_id == log.plan.root_cause_id
-    times = _times(log, page_s, recovered_at(log, affected), diagnosis.at_s if diagnosis and correct else None)
+    times = _response_times(log, page_s, recovered_at(log, affected), diagnosis.at_s if diagnosis and correct else None)
     preventable = preventable_batches(log, drill)
     impact = _customer_impact(log, affected, preventable)
     evidence_files = tuple({file for batch in affected for file in batch.evidence_files})
@@ -82,7 +82,9 @@ def _pinned_files(log: DrillLog) -> list[str]:
     return [line.file if (line := LineId.parse(target)) else target for target in current_pins(log.actions)]
 
 
-def _times(log: DrillLog, page_s: float | None, recovered_s: float | None, diagnosed_s: float | None) -> ResponseTimes:
+def _response_times(
+    log: DrillLog, page_s: float | None, recovered_s: float | None, diagnosed_s: float | None
+) -> ResponseTimes:
     if page_s is None:
         return ResponseTimes()
     acked_s = next((record.at_s for record in log.actions if record.action.verb == Verb.ACKNOWLEDGE), None)
@@ -105,12 +107,12 @@ def preventable_batches(log: DrillLog, drill: DrillSpec) -> list[BatchResult]:
 
 
 def _customer_impact(
-    log: DrillLog, affected: Sequence[BatchResult], preventable: Sequence[BatchResult]
+    log: DrillLog, affected_batches: Sequence[BatchResult], preventable: Sequence[BatchResult]
 ) -> CustomerImpact:
     """Average the impact of the preventable batches: relative violations or unserved share, whichever is larger."""
     shares = [
-        max(min(IMPACT_MAX, batch.violations / max(1, log.unmitigated_violations)), batch.unserved)
+        max(min(RELATIVE_IMPACT_MAX, batch.violations / max(1, log.unmitigated_violations)), batch.unserved)
         for batch in preventable
     ]
-    count = sum(batch.violations for batch in affected)
+    count = sum(batch.violations for batch in affected_batches)
     return CustomerImpact(count, log.unmitigated_violations, round(sum(shares) / len(shares), 3) if shares else 0.0)

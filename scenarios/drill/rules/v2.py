@@ -30,7 +30,13 @@ from scenarios.drill.log import (
     unscored_reason,
 )
 from scenarios.drill.rules.assessment import assess_changes, mitigated_at
-from scenarios.drill.rules.evidence import LINES_MAX, LINES_MIN, assess_pins, evidence_share, supports_diagnosis
+from scenarios.drill.rules.evidence import (
+    RELEVANT_LINES_COUNTED_MAX,
+    RELEVANT_LINES_REQUIRED,
+    assess_pins,
+    evidence_share,
+    supports_diagnosis,
+)
 from scenarios.drill.rules.impact import (
     late_impact_loss,
     ongoing_impact_loss,
@@ -68,10 +74,12 @@ MAX_POINTS = {
 # move to the diagnosis.
 BASIC_SCRIPT_MAX_POINTS = {IMPACT_PART: 25, RECOVERY_PART: 20, DIAGNOSIS_PART: 35, EVIDENCE_PART: 15, ACK_PART: 5}
 DETAIL_POINTS = 10  # of the diagnosis points
-UNSUPPORTED_SHARE = 1 / 2  # of the diagnosis points, lost if no evidence supports the right root cause
+# The share of the diagnosis points that is lost if no evidence supports the correct root cause.
+UNSUPPORTED_DIAGNOSIS_LOSS = 1 / 2
 SEVERITY_POINTS = 2  # of the communication points
-UPDATE_POINTS = 3
-UNEXPLAINED_SHARE = 2 / 3  # of the impact and recovery points, lost if the fix was not understood
+UPDATE_POINTS = 3  # of the communication points
+# The share of the impact and recovery points that is lost if the trainee fixed the incident without understanding it.
+UNEXPLAINED_FIX_LOSS = 2 / 3
 
 
 def score_drill(log: DrillLog) -> Score:
@@ -92,7 +100,7 @@ def score_drill(log: DrillLog) -> Score:
         part: round(max(0.0, points - sum(item.points for item in shortfalls if item.part == part)), 1)
         for part, points in max_points.items()
     }
-    penalties = _round_deductions(*_unexplained_fix(log, parts, pins), *list_penalties(log, changes))
+    penalties = _round_deductions(*_unexplained_fix_penalty(log, parts, pins), *list_penalties(log, changes))
     diagnosis = last_diagnosis(log.actions)
     return Score(
         total=max(0, round(sum(parts.values()) - sum(penalty.points for penalty in penalties))),
@@ -109,7 +117,7 @@ def score_drill(log: DrillLog) -> Score:
         deductions=(*shortfalls, *penalties),
         changes=changes,
         pins=pins,
-        detail=_detail(log),
+        detail=_last_detail_answer(log),
         is_detail_correct=_is_detail_correct(log),
         correct_details=_correct_details(log),
         incomparable_reason=_incomparable_reason(log),
@@ -156,8 +164,10 @@ def _response_times(log: DrillLog) -> ResponseTimes:
     )
 
 
-def _lateness(code: Reason, part: str, points: float, event: str, elapsed_s: float, target_s: float) -> Deduction:
-    lost = points * (1 - score_for_time(elapsed_s, target_s))
+def _late_deduction(
+    code: Reason, part: str, max_points: float, event: str, elapsed_s: float, target_s: float
+) -> Deduction:
+    lost = max_points * (1 - score_for_time(elapsed_s, target_s))
     return Deduction(code, lost, f"{event} {elapsed_s:.0f} s (target {target_s:.0f} s)", part)
 
 
@@ -188,10 +198,12 @@ def _recovery_shortfalls(log: DrillLog, times: ResponseTimes) -> Iterator[Deduct
         yield Deduction(Reason.NOT_RECOVERED, points, "the service did not recover", RECOVERY_PART)
     else:
         target_s = target_times(log).recovery_s
-        yield _lateness(Reason.LATE_RECOVERY, RECOVERY_PART, points, "mitigated after", times.recover_s, target_s)
+        yield _late_deduction(Reason.LATE_RECOVERY, RECOVERY_PART, points, "mitigated after", times.recover_s, target_s)
 
 
-def _unexplained_fix(log: DrillLog, parts: dict[str, float], pins: Sequence[AssessedPin]) -> Iterator[Deduction]:
+def _unexplained_fix_penalty(
+    log: DrillLog, points_by_part: dict[str, float], pins: Sequence[AssessedPin]
+) -> Iterator[Deduction]:
     """Yield the penalty for a wrong root cause, or for a right one that neither the detail nor a log line supports."""
     if not _is_root_cause_correct(log):
         missing = "the correct root cause"
@@ -199,7 +211,7 @@ def _unexplained_fix(log: DrillLog, parts: dict[str, float], pins: Sequence[Asse
         missing = "the correct detail or supporting evidence"
     else:
         return
-    lost = UNEXPLAINED_SHARE * (parts[IMPACT_PART] + parts[RECOVERY_PART])
+    lost = UNEXPLAINED_FIX_LOSS * (points_by_part[IMPACT_PART] + points_by_part[RECOVERY_PART])
     yield Deduction(
         Reason.UNEXPLAINED_FIX, lost, f"impact and recovery points reduced by two thirds: the diagnosis lacks {missing}"
     )
@@ -212,7 +224,7 @@ def _is_root_cause_correct(log: DrillLog) -> bool:
     return log.is_correct(last_diagnosis(log.actions))
 
 
-def _detail(log: DrillLog) -> str:
+def _last_detail_answer(log: DrillLog) -> str:
     record = last_action(log.actions, Verb.DETAIL)
     return record.action.argument if record is not None else ""
 
@@ -220,8 +232,12 @@ def _detail(log: DrillLog) -> str:
 def _correct_details(log: DrillLog) -> tuple[str, ...]:
     """Return the accepted answers to the detail question; none if the drill does not score a detail.
 
-    The answer can differ between batches, and all batches together would accept almost any guess. Only these count:
-    the first that has an answer, those on screen when the trainee answered, and those of the most recent pins.
+    The answer can differ between batches, and all batches together would accept almost any guess. Only the answers of
+    these batches are accepted:
+
+    - The first batch that has an answer.
+    - The batches that were on screen when the trainee answered.
+    - The batches of the most recent pins.
     """
     if log.is_basic_script or not log.rubric.detail_question:
         return ()
@@ -230,7 +246,7 @@ def _correct_details(log: DrillLog) -> tuple[str, ...]:
     latest = [batch for batch in batches if batch.ended_s <= answered_s][-1:]
     latest += [batch for batch in batches if batch.began_s <= answered_s < batch.ended_s]
     pinned = dict.fromkeys(line.batch for line in map(LineId.parse, reversed(current_pins(log.actions))) if line)
-    numbers = {*(batch.number for batch in (*batches[:1], *latest)), *[*pinned][:LINES_MAX]}
+    numbers = {*(batch.number for batch in (*batches[:1], *latest)), *[*pinned][:RELEVANT_LINES_COUNTED_MAX]}
     return tuple(
         dict.fromkeys(detail for batch in batches if batch.number in numbers for detail in batch.truth.details)
     )
@@ -238,30 +254,32 @@ def _correct_details(log: DrillLog) -> tuple[str, ...]:
 
 def _is_detail_correct(log: DrillLog) -> bool | None:
     details = _correct_details(log)
-    return matches_detail(_detail(log), details, log.rubric.detail_question) if details else None
+    return matches_detail(_last_detail_answer(log), details, log.rubric.detail_question) if details else None
 
 
-def _diagnosis_shortfalls(log: DrillLog, points: float, pins: Sequence[AssessedPin]) -> Iterator[Deduction]:
+def _diagnosis_shortfalls(log: DrillLog, max_points: float, pins: Sequence[AssessedPin]) -> Iterator[Deduction]:
     """Yield the loss for a missing or wrong root cause, or else the losses for its detail and its evidence."""
     if last_diagnosis(log.actions) is None:
-        yield Deduction(Reason.NO_DIAGNOSIS, points, "no diagnosis", DIAGNOSIS_PART)
+        yield Deduction(Reason.NO_DIAGNOSIS, max_points, "no diagnosis", DIAGNOSIS_PART)
         return
-    index = _last_index(log, Verb.DIAGNOSE)
+    index = _last_action_index(log, Verb.DIAGNOSE)
     if not _is_root_cause_correct(log):
-        yield Deduction(Reason.WRONG_DIAGNOSIS, points, "wrong root cause", DIAGNOSIS_PART, index)
+        yield Deduction(Reason.WRONG_DIAGNOSIS, max_points, "wrong root cause", DIAGNOSIS_PART, index)
         return
     if _is_detail_correct(log) is False:
-        points -= DETAIL_POINTS
+        max_points -= DETAIL_POINTS
         yield _detail_shortfall(log)
     if not supports_diagnosis(log, pins):
         is_buried = any(pin.relevant and (log.is_basic_script or LineId.parse(pin.target)) for pin in pins)
         flaw = "too many irrelevant log lines are pinned" if is_buried else "no relevant log line is pinned"
         text = f"correct root cause, but {flaw}"
-        yield Deduction(Reason.UNSUPPORTED_DIAGNOSIS, UNSUPPORTED_SHARE * points, text, DIAGNOSIS_PART, index)
+        yield Deduction(
+            Reason.UNSUPPORTED_DIAGNOSIS, UNSUPPORTED_DIAGNOSIS_LOSS * max_points, text, DIAGNOSIS_PART, index
+        )
 
 
 def _detail_shortfall(log: DrillLog) -> Deduction:
-    answer = _detail(log)
+    answer = _last_detail_answer(log)
     if not answer:
         return Deduction(Reason.NO_DETAIL, DETAIL_POINTS, "no answer to the detail question", DIAGNOSIS_PART)
     question = log.rubric.detail_question
@@ -272,10 +290,10 @@ def _detail_shortfall(log: DrillLog) -> Deduction:
             f"detail not accepted: {answer} applies to batch {fitting.number}, but no line from that batch was "
             "recently pinned"
         )
-    return Deduction(Reason.WRONG_DETAIL, DETAIL_POINTS, text, DIAGNOSIS_PART, _last_index(log, Verb.DETAIL))
+    return Deduction(Reason.WRONG_DETAIL, DETAIL_POINTS, text, DIAGNOSIS_PART, _last_action_index(log, Verb.DETAIL))
 
 
-def _last_index(log: DrillLog, verb: Verb) -> int:
+def _last_action_index(log: DrillLog, verb: Verb) -> int:
     return max(index for index, record in enumerate(log.actions) if record.action.verb == verb)
 
 
@@ -285,7 +303,11 @@ def _evidence_shortfalls(log: DrillLog, pins: Sequence[AssessedPin]) -> Iterator
         yield Deduction(Reason.NO_EVIDENCE, lost, "no evidence pinned", EVIDENCE_PART)
         return
     text = f"relevant pins: {sum(pin.relevant for pin in pins)} of {len(pins)}"
-    target = f"at most {LINES_MAX} files" if log.is_basic_script else f"{LINES_MIN} to {LINES_MAX} log lines"
+    target = (
+        f"at most {RELEVANT_LINES_COUNTED_MAX} files"
+        if log.is_basic_script
+        else f"{RELEVANT_LINES_REQUIRED} to {RELEVANT_LINES_COUNTED_MAX} log lines"
+    )
     text += f" (target: {target}, all relevant)"
     yield Deduction(Reason.WEAK_EVIDENCE, lost, text, EVIDENCE_PART)
 
@@ -301,7 +323,7 @@ def _ack_shortfalls(log: DrillLog, times: ResponseTimes) -> Iterator[Deduction]:
         yield Deduction(Reason.NO_ACK, points, "no page was acknowledged", ACK_PART)
     else:
         target_s = target_times(log).ack_s
-        yield _lateness(Reason.LATE_ACK, ACK_PART, points, "acknowledged after", times.acknowledge_s, target_s)
+        yield _late_deduction(Reason.LATE_ACK, ACK_PART, points, "acknowledged after", times.acknowledge_s, target_s)
 
 
 def _communication_shortfalls(log: DrillLog, times: ResponseTimes) -> Iterator[Deduction]:
@@ -312,20 +334,23 @@ def _communication_shortfalls(log: DrillLog, times: ResponseTimes) -> Iterator[D
     if times.severity_s is None:
         yield Deduction(Reason.NO_SEVERITY, SEVERITY_POINTS, "no severity set", part)
     else:
-        yield _lateness(
+        yield _late_deduction(
             Reason.LATE_SEVERITY, part, SEVERITY_POINTS, "severity set after", times.severity_s, targets.severity_s
         )
     if times.update_s is None:
         yield Deduction(Reason.NO_UPDATE, UPDATE_POINTS, "no status update", part)
     else:
         gap_s = _longest_update_gap_s(log)
-        yield _lateness(
+        yield _late_deduction(
             Reason.LATE_UPDATE, part, UPDATE_POINTS, "no status update for", gap_s, targets.update_interval_s
         )
 
 
 def _longest_update_gap_s(log: DrillLog) -> float:
-    """Return the longest time without an update, from the page until both the first update and the mitigation."""
+    """Return the longest time without a status update.
+
+    The period starts at the page. It ends at the mitigation or at the first update, whichever is later.
+    """
     updates = _action_times(log, Verb.UPDATE)
     recovered_s = mitigated_at(log)
     end_s = max(updates[0], log.duration_s if recovered_s is None else recovered_s)

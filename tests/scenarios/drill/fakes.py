@@ -82,7 +82,7 @@ class FakeSession(DrillSession):
 class LoadSampledSession(FakeSession):
     """A session in which each batch lasts until three load samples have been taken."""
 
-    async def _run_sampling_load(self, batch: Batch) -> BatchResult:
+    async def _run_batch_and_sample_load(self, batch: Batch) -> BatchResult:
         measure = self.required_scale
         loop = asyncio.get_running_loop()
         may_finish = self.driver.may_finish = asyncio.Event()
@@ -95,6 +95,6 @@ class LoadSampledSession(FakeSession):
 
         self.required_scale = sample
         try:
-            return await super()._run_sampling_load(batch)
+            return await super()._run_batch_and_sample_load(batch)
         finally:
             self.required_scale = measure

@@ -107,10 +107,10 @@ async def test_instructor_injects_a_fault_and_sees_the_result(shift: FakeSession
         assert not lines
         shift.driver._enter_phase("running", 1)
         assert lines == ["pause payd 3s"]
-        shift.driver._handle_event(CommandResponse(1, True, "pause payd"), baseline=False)
+        shift.driver._handle_run_update(CommandResponse(1, True, "pause payd"), is_baseline=False)
         await heard(role, until="injected: pause payd")
         await asked(role, "inject crash nobody", "injecting: crash nobody")
-        shift.driver._handle_event(CommandResponse(2, False, "nobody has not started"), baseline=False)
+        shift.driver._handle_run_update(CommandResponse(2, False, "nobody has not started"), is_baseline=False)
         await heard(role, until="failed: nobody has not started")
         shift.driver._session = None
     assert lines == ["pause payd 3s", "crash nobody"]

@@ -90,8 +90,8 @@ def test_delayed_mitigation_is_measured_once_it_takes_effect() -> None:
     """Batches begin every 20 s. A repair that starts at 55 s is finished at 65 s."""
     played = log("..✖✖✓✓", (13, "set", "repair=yes"))
     crew = replace(played.actions[0], delayed_until_s=65.0)
-    assert [one.after for one in measure_effects(played)] == [10]
-    assert [one.after for one in measure_effects(replace(played, actions=(crew,)))] == [0]
+    assert [one.violations_after for one in measure_effects(played)] == [10]
+    assert [one.violations_after for one in measure_effects(replace(played, actions=(crew,)))] == [0]
 
 
 def test_repeated_alert_is_listed_once_until_a_clean_batch() -> None:

@@ -75,7 +75,7 @@ def test_release_applies_from_its_batch_until_the_trainee_overrides_it() -> None
     plan = replace(plan_incident_drill(card, CARDS, 7, 2), releases=(Release(3, "ttl_ms=2000"),))
     shift = FakeSession(card, plan)
     found = []
-    for shift.journal.current in plan.batches[1:4]:
+    for shift.journal.current_batch in plan.batches[1:4]:
         found.append(shift.settings["ttl_ms"])
     assert found == ["1000", "2000", "2000"]
     shift.perform(DrillAction("set", "ttl_ms=500"))

@@ -44,7 +44,7 @@ def test_outcome_of_resolve(verdicts: str, counts: bool, told: str) -> None:
 def test_pending_extra_batch_is_announced() -> None:
     """The extra batch runs when the first affected batch does not show the impact of doing nothing."""
     shift = paged("..✖✓✓")
-    shift.journal.running = True
+    shift.journal.is_batch_running = True
     for changed, told in (
         (False, "pending: waiting for the current request batch to confirm recovery"),
         (True, f"pending: waiting for the current request batch to confirm recovery; {COMPARISON_NOTICE}"),

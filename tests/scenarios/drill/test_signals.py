@@ -137,7 +137,7 @@ def test_alert_follows_its_value_and_clears_after_a_whole_batch() -> None:
     monitor.start_workload(NS)
     assert run_until(1) == AlertState("Charges", is_firing=True, message="charges: 5", current=1)
     monitor.end_workload(3 * NS)
-    monitor.finish(baseline=False)
+    monitor.finish(is_baseline=False)
     assert not monitor.states[0].is_firing
 
 

@@ -157,7 +157,7 @@ def test_injected_fault_names_the_instructor() -> None:
     Instructor(session, IDA).execute("inject pause payd 3s", ignore)
     session.driver._session = cast(Any, SimpleNamespace(submit=lambda line: 1))
     session.driver._enter_phase("running", 1)
-    session.driver._handle_event(CommandResponse(1, True, "pause payd"), baseline=False)
+    session.driver._handle_run_update(CommandResponse(1, True, "pause payd"), is_baseline=False)
     assert [(remark.kind, remark.actor) for remark in session.remarks] == [("inject", "Ida")]
 
 

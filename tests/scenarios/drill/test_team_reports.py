@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from scenarios.drill.actions import Verb
 from scenarios.drill.changes import list_changes
-from scenarios.drill.comparison import TEAM_RESULT, compare, exclusion_reason
+from scenarios.drill.comparison import TEAM_EXCLUSION_REASON, compare, exclusion_reason
 from scenarios.drill.debrief import build_timeline
 from scenarios.drill.history import SavedDrill, due_times_by_slug, read, score_and_save, write
 from scenarios.drill.log import Remark
@@ -111,7 +111,7 @@ def test_team_result_is_no_persons_result(tmp_path: Path) -> None:
     write(tmp_path / "b.json", replace(SOLO, trainee="Ann"))
     results = read_results([str(tmp_path)]).results
     assert [result.person for result in results] == ["Ann (Ann + Bob)", "Ann"]
-    assert exclusion_reason(team) == TEAM_RESULT
+    assert exclusion_reason(team) == TEAM_EXCLUSION_REASON
     (comparison,) = compare(results)
     assert [(person.name, person.drills) for person in comparison.people] == [("Ann", 1)]
     assert due_times_by_slug([team]) == {}

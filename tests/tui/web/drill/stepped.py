@@ -55,7 +55,7 @@ class SteppedSession(FakeSession):
         self.driver.observe = lambda live=False: self._observation  # type: ignore[method-assign, misc]
         self.driver.load_observation = lambda batch: self._observation  # type: ignore[method-assign]
 
-    async def _run_sampling_load(self, batch: Batch) -> BatchResult:
+    async def _run_batch_and_sample_load(self, batch: Batch) -> BatchResult:
         self.journal.batch_began_s = time.monotonic()
         self._observation = seen("broken" if batch.affected else "canonical")
         if (error := await self.steps.get()) is not None:
