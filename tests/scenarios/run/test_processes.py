@@ -83,7 +83,7 @@ async def test_process_about_to_stop_itself_is_not_stopped_early(run: Run) -> No
     run.kernel.reach_failpoint("w1")
     await run.processes.wait_until_frozen()
     run.processes.resume(())
-    await run.merge_until()
+    await run.settle()
     assert (run.kernel.runs, run.heard) == (True, [])
 
 
@@ -94,10 +94,10 @@ async def test_process_frozen_just_before_its_failpoint_resumes_past_it(run: Run
     run.processes.expect_self_stop("w1")
     await run.processes.wait_until_frozen()
     run.processes.resume(())
-    await run.merge_until()
+    await run.settle()
     assert (run.kernel.runs, run.heard) == (True, [])
     run.kernel.signal("w1", signal.SIGSTOP)  # an external signal
-    await run.merge_until()
+    await run.settle()
     assert [type(report) for report in run.heard] == [Stopped]
 
 
@@ -105,8 +105,8 @@ async def test_process_that_sent_a_message_is_past_its_failpoint(run: Run) -> No
     run.processes.freeze(("w1",))
     run.processes.expect_self_stop("w1")
     run.processes.resume(())
-    await run.merge_until()
+    await run.settle()
     run.processes.handle_message("w1", FailpointFired("w1", 0, ""))
     run.kernel.signal("w1", signal.SIGSTOP)
-    await run.merge_until()
+    await run.settle()
     assert (run.kernel.runs, [type(report) for report in run.heard]) == (False, [Stopped])
