@@ -68,7 +68,7 @@ class Level(msgspec.Struct, frozen=True):
 
 
 DETAIL_LEVEL_MIN = 2  # from this level on, the trainee must also name a fact from the logs, such as the affected node
-# by difficulty level
+# Difficulty level -> its parameters.
 LEVELS = {1: Level(30.0, 24, 5, 1.5, 0), 2: Level(20.0, 30, 8, 1.0, 1), 3: Level(15.0, 36, 8, 0.75, 2)}
 
 

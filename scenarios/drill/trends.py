@@ -109,7 +109,7 @@ def signal_trends(batches: Sequence[ObservedBatch]) -> list[SignalTrend]:
 
 
 def _compare_with_normal_range(signal: Signal | None, baseline_values: Sequence[float]) -> int:
-    """Return 1 if a signal is above the range of its `baseline_values` values, -1 if it is below, and otherwise 0."""
+    """Return 1 if a signal is above the range of `baseline_values`, -1 if it is below, and otherwise 0."""
     if signal is None or signal.value is None or len(baseline_values) < BASELINE_BATCHES_MIN:
         return 0
     share, constant = _TOLERANCES.get(signal.name, _BUSINESS_TOLERANCE)

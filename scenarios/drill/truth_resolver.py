@@ -211,8 +211,7 @@ class TruthResolver:
         return ()  # the drill's plan has the release ids
 
     def _add_raft_names(self, details: Iterable[str]) -> tuple[str, ...]:
-        """Return the details without duplicates, and with the node ID of each Raft server added, such as "n4" for
-        "kv4".
+        """Remove duplicates from the details, and add the node ID of each Raft server, such as "n4" for "kv4".
 
         Peers and clients use the node ID in their logs, so the trainee may answer with it.
         """

@@ -225,10 +225,7 @@ class RunFreezer:
         await self._resume(lambda: self._record_phase("goes on", answer=text))
 
     async def _resume(self, before_processes_resume: Callable[[], None] = lambda: None) -> None:
-        """Resume the servers, the clock and the processes.
-
-        `before_processes_resume` runs just before the processes resume.
-        """
+        """Resume the servers, the clock and the processes."""
         await self._processes.wait_until_frozen()
         if self._frozen_since_ns:
             await self._servers_stopped.wait()

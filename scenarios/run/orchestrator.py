@@ -76,8 +76,7 @@ class Orchestrator:
 
     Args:
         workload: The input generated from the seed, which replaces `$workload` in process arguments.
-        supervisor_file, faults_file, phases_file: The files `supervisor_file.jsonl`, `faults_file.jsonl` and
-        `phases_file.jsonl`.
+        supervisor_file, faults_file, phases_file: The files `supervisor.jsonl`, `faults.jsonl` and `phases.jsonl`.
         failpoints: The failpoints that an operator may arm.
         freeze_options: Enables freezing. None for a run that cannot be frozen.
         waits_for_go: Whether to delay the workload until an attached UI sends the command `GO`.

@@ -90,8 +90,7 @@ class Proxies:
         return {proxy.link_proxy.dst: proxy.args["listen"] for proxy in own}
 
     def proxied_urls(self, process: str, urls: ServersByBackend) -> dict[str, tuple[str, ...]]:
-        """Return the backend URLs that `process` must use: a copy of `proxied_urls` in which proxies replace proxied
-        servers.
+        """Return a copy of `urls` for `process`, with a proxy's URL wherever its link to a server has a proxy.
 
         For a cluster member, this includes the links to the other members.
         """

@@ -57,7 +57,7 @@ _KEY_ALIASES: Final[dict[str, dict[str, str]]] = {
     "drill.diagnosis": {"correct": "right"},
 }
 _FAULT_TYPE_ALIASES: Final = {"partition": "cut", "latency": "slow"}
-# released value -> standard value
+# Released value -> standard value.
 _STANDARD_VALUES: Final = {stored: alias for alias, stored in (_FAULT_TYPE_ALIASES | {"fixed": "cured"}).items()}
 # The released path of a key -> standard value -> released value.
 _VALUE_ALIASES: Final[dict[str, dict[str, str]]] = {

@@ -42,8 +42,8 @@ def served_warning(drill: DrillSpec, fixed_run: Outcome, share_min: float) -> st
     if round(measured / drill.served.fixed, 3) >= share_min:
         return ""
     return (
-        f"drill.served: the fixed run measured {measured:g}, less than {share_min:.0%} of `fixed_run` "
-        f"({drill.served.fixed:g}), so it does not count as a fix; set `fixed_run` to the measured value"
+        f"drill.served: the fixed run measured {measured:g}, less than {share_min:.0%} of `fixed` "
+        f"({drill.served.fixed:g}), so it does not count as a fix; set `fixed` to the measured value"
     )
 
 

@@ -71,11 +71,11 @@ def _batch_end_s(log: DrillLog, began_s: float) -> float:
     return next(batch.ended_s for batch in log.valid_affected if batch.began_s == began_s)
 
 
-def _assess_change(log: DrillLog, record: ActionRecord, earlier_changes: Sequence[ActionRecord]) -> Assessment:
+def _assess_change(log: DrillLog, record: ActionRecord, earlier_actions: Sequence[ActionRecord]) -> Assessment:
     if record.outcome in _ASSESSMENT_BY_OUTCOME:
         return _ASSESSMENT_BY_OUTCOME[record.outcome]
     if record.action.verb == Verb.MITIGATE and (
-        assessment := _assess_previously_used_value(log, record, earlier_changes)
+        assessment := _assess_previously_used_value(log, record, earlier_actions)
     ):
         return assessment
     if not any(batch.affected and batch.began_s <= record.at_s for batch in log.batches):
@@ -93,13 +93,13 @@ def _assess_change(log: DrillLog, record: ActionRecord, earlier_changes: Sequenc
 
 
 def _assess_previously_used_value(
-    log: DrillLog, record: ActionRecord, earlier_changes: Sequence[ActionRecord]
+    log: DrillLog, record: ActionRecord, earlier_actions: Sequence[ActionRecord]
 ) -> Assessment | None:
     """Assess a change to a value that the setting has had before. Return None for a new value."""
     name, _, value = record.action.argument.partition("=")
     own = [
         other.action.argument
-        for other in earlier_changes
+        for other in earlier_actions
         if other.action.verb == Verb.MITIGATE and other.action.argument.startswith(f"{name}=")
     ]
     if record.action.argument in own:

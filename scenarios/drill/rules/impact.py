@@ -18,8 +18,8 @@ from scenarios.drill.targets import target_times
 # stopgap from counting as a fix: one double payment per batch is still an incident.
 RELATIVE_IMPACT_MIN = 0.25
 RELATIVE_IMPACT_MAX = 2.0
-# All impact points are lost if unmitigated impact continues after the investigation time for this multiple of that
-# time.
+# The impact budget, as a multiple of the investigation time. All impact points are lost once the preventable batches
+# have had unmitigated impact for that long.
 IMPACT_BUDGET_FACTOR = 2
 
 
