@@ -49,20 +49,20 @@ class Duration(click.ParamType[Micros]):
 class NumberRange(click.ParamType[tuple[int, int]]):
     """An inclusive range such as `0..99` or `0-99`, or a single number.
 
-    The range may span at most `most` numbers. `what` names them in error messages, such as "seeds".
+    The range may span at most `count_max` numbers. `noun` names them in error messages, such as "seeds".
     """
 
     name = "range"
 
-    def __init__(self, what: str, most: int) -> None:
-        self._what = what
-        self._most = most
+    def __init__(self, noun: str, count_max: int) -> None:
+        self._noun = noun
+        self._count_max = count_max
 
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> tuple[int, int]:
         first, last = read_range(str(value)) or (1, 0)
-        if not first <= last or last - first >= self._most:
+        if not first <= last or last - first >= self._count_max:
             self.fail(
-                f"expected a number or a range of {self._what} such as 0..1999, got {value!r}"
+                f"expected a number or a range of {self._noun} such as 0..1999, got {value!r}"
                 f"{_spellings_hint(str(value))}",
                 param,
                 ctx,
@@ -74,26 +74,26 @@ class DecimalNumber(click.FloatRange):
     """A finite number, written with a decimal point or a decimal comma."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
-        number = float(super().convert(self._number(value, param, ctx), param, ctx))
+        number = float(super().convert(self._parse_or_pass_through(value, param, ctx), param, ctx))
         if not math.isfinite(number):  # nan passes every range comparison
             self.fail(f"{value!r} is not a finite number", param, ctx)
         return number
 
-    def _number(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+    def _parse_or_pass_through(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         """Parse `value`, or return it unchanged for click to parse, as with "1e3"."""
-        read = self._read(str(value))
+        read = self._parse_text(str(value))
         if read is None and _spellings_hint(str(value)):
             self.fail(f"{value!r} is ambiguous{_spellings_hint(str(value))}", param, ctx)
         return value if read is None else read
 
-    def _read(self, text: str) -> float | None:
+    def _parse_text(self, text: str) -> float | None:
         return read_number(text)
 
 
 class OperationsPerSecond(DecimalNumber):
     """Operations per second: `40`, `40/s`."""
 
-    def _read(self, text: str) -> float | None:
+    def _parse_text(self, text: str) -> float | None:
         return read_ops_rate(text)
 
 

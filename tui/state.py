@@ -16,15 +16,13 @@ from msgspec.structs import replace
 HOME_SCREEN = "live"
 
 # A span is a piece of text and its style name, such as "leader" or "dim" (see `tui.widgets.drawing.glyphs`).
-# A piece of text and its style name, such as ("FAIL", "bad").
 Span = tuple[str, str]
 # One screen line. Rows are hashable, so that they can be cache keys.
 Row = tuple[Span, ...]
 
-# The length of the command history.
-HISTORY_MAX = 200
+COMMAND_HISTORY_MAX = 200
 # The number of recent keys shown in presentation mode.
-PRESSED_MAX = 3
+RECENT_KEYS_MAX = 3
 
 
 class PreviewLine(NamedTuple):

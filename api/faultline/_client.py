@@ -100,9 +100,9 @@ class LabClient(LabDriver):
     def _is_awaited(self, response: CommandDone) -> bool:
         return response.client_name == self.session.name and response.request in self._responses
 
-    async def wait_until(self, condition: Callable[[], object], deadline_s: float | None) -> None:
-        """Wait for `condition`. Raise `LabStopped` if the lab stops first, or `TimeoutError` after `deadline_s`."""
-        await super().wait_until(lambda: self.has_ended or condition(), deadline_s)
+    async def wait_until(self, condition: Callable[[], object], timeout_s: float | None) -> None:
+        """Wait for `condition`. Raise `LabStopped` if the lab stops first, or `TimeoutError` after `timeout_s`."""
+        await super().wait_until(lambda: self.has_ended or condition(), timeout_s)
         if self.has_ended and not condition():
             raise self.describe_end()
 
@@ -113,7 +113,7 @@ class LabClient(LabDriver):
         """
         if not self._receiver.cancelled() and (error := self._receiver.exception()) is not None:
             return error
-        reason = self.view.traffic.failure or self.lost or self.view.closed or "it was terminated"
+        reason = self.view.traffic.failure or self.connection_error or self.view.closed or "it was terminated"
         return LabStopped(f"the lab has stopped: {reason}")
 
     # ---- commands ---------------------------------------------------------------------------------------------------
@@ -156,7 +156,7 @@ class LabClient(LabDriver):
         """Wait until the cluster is ready. Raise `EnvironmentFailed` or `UsageError` if it cannot start."""
         if not self.view.is_own:
             if not await self.wait_until_ready():
-                raise EnvironmentFailed(f"the cluster did not start: {self.why_failed()}")
+                raise EnvironmentFailed(f"the cluster did not start: {self.describe_failure()}")
             return
         # The supervisor enforces the timeout.
         await self.wait_until(lambda: self.view.traffic.phase != traffic.STARTING, None)
@@ -174,7 +174,7 @@ class LabClient(LabDriver):
             return
         with suppress(TimeoutError):
             await self.resume_if_frozen()
-            await self.heal_and_audit()
+            await self.heal_and_check_writes()
             checked_by_us = now_us() + _CHECKER_LAG_US
             await self.wait_until(lambda: self._has_checked_history(checked_by_us), _CHECKER_TIMEOUT_S)
 

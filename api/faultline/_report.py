@@ -57,7 +57,9 @@ def build_report(driver: LabDriver) -> Report:
     reporter = driver.reporter
     view = reporter.view
     if view.is_own:
-        environment = driver.lost or ("" if view.clean else f"the lab did not shut down cleanly: {view.closed}")
+        environment = driver.connection_error or (
+            "" if view.clean else f"the lab did not shut down cleanly: {view.closed}"
+        )
         verdict = derive_own_verdict(view, (), environment_error=environment)
         details = build_own_document(reporter, verdict, int(verdict.code))
     else:

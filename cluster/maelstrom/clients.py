@@ -58,12 +58,14 @@ class Transport(Protocol):
 
 @dataclass(slots=True)
 class _Request:
+    """An operation that a client has sent to `node`, and whose response is outstanding."""
+
     client: Client
     node: NodeId
     process: int
     operation: Operation
-    is_final: bool
-    is_recorded: bool
+    is_final: bool  # one of the final reads, which end a run
+    is_recorded: bool  # whether it appears in the history
     sent_us: Micros
     on_done: OnDone | None  # None after the timeout
 
@@ -98,29 +100,29 @@ class Clients:
         self.timeouts = 0
 
     def create(self, node: NodeId) -> Client:
-        return Client(node, self._new_process())
+        return Client(node, self._next_process_number())
 
     def create_manual_client(self) -> str:
         """Create a client for the `send` command, and return its name. Its responses are not checked."""
-        name = f"c{self._new_process()}"
+        name = f"c{self._next_process_number()}"
         self._ignored.add(name)
         return name
 
-    def _new_process(self) -> int:
+    def _next_process_number(self) -> int:
         self._last_msg_ids.append(0)
         return len(self._last_msg_ids) - 1
 
-    def exists(self, name: str) -> bool:
-        if name in self._pending:
+    def exists(self, client_name: str) -> bool:
+        if client_name in self._pending:
             return True
-        return _CLIENT_NAME.match(name) is not None and int(name[1:]) < len(self._last_msg_ids)
+        return _CLIENT_NAME.match(client_name) is not None and int(client_name[1:]) < len(self._last_msg_ids)
 
     def count_pending(self, node: NodeId) -> int:
         return sum(request.node == node for request in self._pending.values())
 
-    def is_pending(self, name: str) -> bool:
+    def is_pending(self, client_name: str) -> bool:
         """Return whether the client still waits for a response, which may be a late one."""
-        return name in self._pending
+        return client_name in self._pending
 
     def invoke(
         self,
@@ -140,7 +142,7 @@ class Clients:
         request = _Request(
             client, node or client.node, client.process, operation, is_final, is_recorded, self._clock.lab_us, on_done
         )
-        self._record(request, "invoke", operation.value)
+        self._record_history_line(request, "invoke", operation.value)
         if operation.request is None:
             self._complete(request, "ok", operation.value)
         elif node is None:
@@ -214,24 +216,24 @@ class Clients:
 
     # ---- timeouts ---------------------------------------------------------------------------------------------------
 
-    def expire(self) -> None:
+    def time_out_overdue(self) -> None:
         """Time out the requests that have waited too long."""
         timed_out_before_us = self._clock.lab_us - self._workload.timeout_us
         for name, request in list(self._pending.items()):
             if request.on_done is not None and request.sent_us <= timed_out_before_us:
                 self._time_out(name, request, request.on_done)
             elif request.sent_us <= timed_out_before_us - LATE_RESPONSE_WINDOW_US:
-                self._abandon(name)
+                self._stop_waiting(name)
 
     def _time_out(self, name: str, request: _Request, on_done: OnDone) -> None:
         self.timeouts += 1
         request.on_done = None
-        request.client.process = self._new_process()
+        request.client.process = self._next_process_number()
         if request.operation.is_read:
-            self._abandon(name)
+            self._stop_waiting(name)
         on_done("fail" if request.operation.is_read else "info", "timeout")
 
-    def _abandon(self, name: str) -> None:
+    def _stop_waiting(self, name: str) -> None:
         request = self._pending.pop(name)
         self._unanswered.add(name)
         self._complete(request, "fail" if request.operation.is_read else "info", error="timeout")
@@ -239,20 +241,20 @@ class Clients:
     def abandon_timed_out(self) -> None:
         """Stop waiting for late responses."""
         for name in [name for name, request in self._pending.items() if request.on_done is None]:
-            self._abandon(name)
+            self._stop_waiting(name)
 
     # ---- history ----------------------------------------------------------------------------------------------------
 
     def _complete(self, request: _Request, outcome: str, value: Any = None, error: str = "") -> None:
-        self._record(request, outcome, value if outcome == "ok" else request.operation.value, error)
+        self._record_history_line(request, outcome, value if outcome == "ok" else request.operation.value, error)
         if outcome == "fail":
             self._workload.handle_failure(request.operation)
         if request.on_done is not None:
             if outcome == "info":
-                request.client.process = self._new_process()
+                request.client.process = self._next_process_number()
             request.on_done(outcome, value if outcome == "ok" else error)
 
-    def _record(self, request: _Request, kind: str, value: Any, error: str = "") -> None:
+    def _record_history_line(self, request: _Request, kind: str, value: Any, error: str = "") -> None:
         if not request.is_recorded:
             return
         operation = request.operation
@@ -275,7 +277,7 @@ class Clients:
             is_final=request.is_final,
         )
         is_measured = kind == "ok" and operation.request is not None and not request.is_final
-        self._outbox.record(line, self._clock.lab_us - request.sent_us if is_measured else None)
+        self._outbox.record_history(line, self._clock.lab_us - request.sent_us if is_measured else None)
 
 
 def decode_response(message: Message, request_type: str) -> Body:

@@ -68,7 +68,7 @@ class LaunchSpec(msgspec.Struct, frozen=True, kw_only=True):
     server: ServerSetup | None = None
 
 
-def adapter_of(server: str) -> str:
+def adapter_process_name(server: str) -> str:
     """Return the name of the process that translates the workload's requests for a server."""
     return f"{server}-adapter"
 
@@ -77,6 +77,8 @@ def adapter_of(server: str) -> str:
 
 
 class SetFrozen(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """Freezes or resumes the router's network and clients."""
+
     is_frozen: bool
 
 
@@ -169,6 +171,8 @@ class BreakpointHit(msgspec.Struct, frozen=True, array_like=True, tag=True):
 
 
 class Telemetry(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """An event for the supervisor to emit."""
+
     event: Event
 
 

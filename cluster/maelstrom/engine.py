@@ -5,6 +5,9 @@ buffers of `network.inboxes` to the nodes and sends `outbox` to the supervisor. 
 an exact time (`next_due_us`), and `tick` does the periodic checks.
 
 The *final reads* end a run: after `finish`, they are repeated until the nodes converge (see `generator.FinalReads`).
+
+The *router* is the process that carries all messages between user-supplied nodes, their clients and the built-in
+services.
 """
 
 from __future__ import annotations
@@ -100,19 +103,21 @@ class Engine:
     # ---- processes --------------------------------------------------------------------------------------------------
 
     def connect(self, node: NodeId, epoch: int, pid: int) -> None:
+        """Attach a node's new process, and start its `init` handshake. `epoch` counts the node's starts."""
         self.network.set_connected(node, True)
-        self._initializer.begin(node, epoch, pid)
+        self._initializer.begin_handshake(node, epoch, pid)
 
     def disconnect(self, node: NodeId) -> None:
         """Handle the end of a node's stdout. Its process may still be running."""
         self.network.set_connected(node, False)
         self._clients.ready.discard(node)
-        self._leaders.forget(node)
-        self._hangs.closed_us[node] = self._clock.lab_us
+        self._leaders.end_claim(node)
+        self._hangs.stdout_closed_us[node] = self._clock.lab_us
 
     def forget_process(self, node: NodeId) -> None:
-        self._initializer.end(node)
-        self._hangs.closed_us.pop(node, None)
+        """Cancel the handshake and the hang detection of a process that has exited."""
+        self._initializer.cancel_handshake(node)
+        self._hangs.stdout_closed_us.pop(node, None)
 
     def receive(self, node: NodeId, lines: list[bytes | None]) -> None:
         """Route the lines that a node wrote. None stands for a line that was too long."""
@@ -134,7 +139,7 @@ class Engine:
                     self._reject_line(node, "syntax", str(error))
                 continue
             if message.dest in self._destinations:
-                if message.type in self._leaders.types and message.dest in self._nodes:
+                if message.type in self._leaders.leader_message_types and message.dest in self._nodes:
                     self._leaders.observe(message)
                 network.send(message)
             elif handshake is not None and message.dest == SETUP_CLIENT:
@@ -207,14 +212,14 @@ class Engine:
 
     def tick(self, inspect_pipes: Callable[[NodeId], PipeState]) -> None:
         """Handle timeouts and report the message log. Call this about every 50 ms."""
-        self._clients.expire()
-        self._initializer.expire(self.paused, inspect_pipes)
-        self._leaders.expire()
+        self._clients.time_out_overdue()
+        self._initializer.time_out_overdue(self.paused, inspect_pipes)
+        self._leaders.expire_claims()
         is_intercepting = self.network.is_frozen or bool(self.network.held)
         self._hangs.check(self._nodes if is_intercepting else self.paused, inspect_pipes)
         self._report_congestion()
         self.outbox.flush_problems()
-        for event in self.network.log.take():
+        for event in self.network.log.take_changes():
             self.outbox.emit(event)
         if self._finish_request is not None and self._final_reads is None and self._generator.is_idle:
             self._clients.abandon_timed_out()  # a write must not be acknowledged after the final reads
@@ -264,23 +269,23 @@ class Engine:
         except UsageError as error:
             self.outbox.send(Response(request.request, False, str(error)))
 
-    def _execute(self, number: int, command: BaseCommand) -> None:
+    def _execute(self, request_id: int, command: BaseCommand) -> None:
         match command:
             case own.Finish():
                 self._generator.set_rate(0)
                 self._interceptor.clear()
                 self.network.end_delays()
-                self._finish_request = number
+                self._finish_request = request_id
             case model.Put() | model.Get():
-                self._run_operation(number, command)
+                self._run_operation(request_id, command)
             case own.Step():
                 message, text = self._interceptor.step(self.paused)
-                self.outbox.send(Response(number, True, text, message.dest))
+                self.outbox.send(Response(request_id, True, text, message.dest))
             case own.Send():
-                self.outbox.send(Response(number, True, self._send_manually(command)))
+                self.outbox.send(Response(request_id, True, self._send_manually(command)))
             case _:
                 assert isinstance(command, own.Interception), "the supervisor runs all other commands"
-                self.outbox.send(Response(number, True, self._interceptor.execute(command)))
+                self.outbox.send(Response(request_id, True, self._interceptor.execute(command)))
 
     def _end_final_reads(self) -> None:
         self._clients.abandon_timed_out()
@@ -306,7 +311,7 @@ class Engine:
             sent.append(f"m{message.id} to {node}")
         return f"{sender} sent {', '.join(sent)}"
 
-    def _run_operation(self, number: int, command: model.Put | model.Get) -> None:
+    def _run_operation(self, request_id: int, command: model.Put | model.Get) -> None:
         nodes = sorted_by_number(self._clients.ready - self.paused)
         if not nodes:
             raise UsageError("no node is running")
@@ -315,5 +320,5 @@ class Engine:
         self._clients.invoke(
             self._clients.create(node),
             build_operation(command),
-            lambda outcome, result: self.outbox.send(build_response(number, command, node, outcome, result)),
+            lambda outcome, result: self.outbox.send(build_response(request_id, command, node, outcome, result)),
         )

@@ -24,17 +24,17 @@ _BACKLOG_MAX_US: Micros = 20 * MS
 
 
 class Generator:
-    """Starts each operation on a random idle client. The `count` clients are assigned to nodes round-robin."""
+    """Starts each operation on a random idle client. The `client_count` clients are assigned to nodes round-robin."""
 
     def __init__(
-        self, workload: Workload, clients: Clients, nodes: Sequence[NodeId], count: int, clock: Clock, rng: Rng
+        self, workload: Workload, clients: Clients, nodes: Sequence[NodeId], client_count: int, clock: Clock, rng: Rng
     ) -> None:
         self._workload = workload
         self._clients = clients
         self._clock = clock
         self._rng = rng
-        self._count = count
-        self._idle = [clients.create(nodes[number % len(nodes)]) for number in range(count)]
+        self._count = client_count
+        self._idle = [clients.create(nodes[number % len(nodes)]) for number in range(client_count)]
         self._rate = 0.0
         self._due_us = 0.0
 
@@ -56,9 +56,9 @@ class Generator:
         while self._rate and self._idle and self._due_us <= now_us:
             self._due_us = max(self._due_us, now_us - _BACKLOG_MAX_US) + 2 * self._rng.random() * SECOND / self._rate
             client = self._idle.pop(self._rng.randrange(len(self._idle)))
-            self._clients.invoke(client, self._workload.next_operation(client), partial(self._release, client))
+            self._clients.invoke(client, self._workload.next_operation(client), partial(self._mark_idle, client))
 
-    def _release(self, client: Client, _outcome: str, _value: Any) -> None:
+    def _mark_idle(self, client: Client, _outcome: str, _value: Any) -> None:
         self._idle.append(client)
 
 

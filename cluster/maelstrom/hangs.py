@@ -25,8 +25,8 @@ class HangDetector:
     """Warns once per hang.
 
     Attributes:
-        closed_us: For each node whose stdout has ended but whose process has not exited, the lab time at which stdout
-            ended. The caller maintains it.
+        stdout_closed_us: For each node whose stdout has ended but whose process has not exited, the lab time at which
+            stdout ended. The caller maintains it.
     """
 
     def __init__(self, nodes: Sequence[NodeId], clients: Clients, clock: Clock, outbox: Outbox) -> None:
@@ -36,7 +36,7 @@ class HangDetector:
         self._last_exempt_us = dict.fromkeys(nodes, 0)  # when each node was last unable to work
         self._hung: set[NodeId] = set()
         self._due_us: Micros = 0
-        self.closed_us: dict[NodeId, Micros] = {}
+        self.stdout_closed_us: dict[NodeId, Micros] = {}
 
     def check(self, exempt: Collection[NodeId], inspect_pipes: Callable[[NodeId], PipeState]) -> None:
         """Report new hangs. Skip the `exempt` nodes, which are not expected to make progress, such as paused nodes."""
@@ -58,7 +58,7 @@ class HangDetector:
 
     def _diagnose(self, node: NodeId, inspect_pipes: Callable[[NodeId], PipeState]) -> str:
         """Return the symptom of a hang, or ""."""
-        if self._is_overdue(self.closed_us.get(node), _EXIT_DELAY_US):
+        if self._is_overdue(self.stdout_closed_us.get(node), _EXIT_DELAY_US):
             return "closed its stdout without exiting, and is treated as down"
         if node not in self._clients.ready:
             return ""

@@ -17,6 +17,8 @@ from cluster.telemetry.events import NodeReady
 
 @dataclass(slots=True)
 class _Handshake:
+    """The pending `init` or setup request of one node process."""
+
     epoch: int
     pid: int
     request_type: str = ""  # empty until `init` is sent
@@ -37,9 +39,10 @@ class PipeState:
 
 
 class Initializer:
-    """Tracks the handshakes. `init` is the first line that every process reads.
+    """Tracks the handshakes, and adds each node that completes one to `ready_nodes`.
 
-    A failed handshake is fatal at the start of a run, and a protocol violation after a restart.
+    `init` is the first line that every process reads. A failed handshake is fatal at the start of a run, and a protocol
+    violation after a restart.
     """
 
     def __init__(
@@ -50,7 +53,7 @@ class Initializer:
         network: Network,
         clock: Clock,
         outbox: Outbox,
-        ready: set[NodeId],
+        ready_nodes: set[NodeId],
     ) -> None:
         self._nodes = nodes
         self._setup_request = setup_request
@@ -58,13 +61,13 @@ class Initializer:
         self._network = network
         self._clock = clock
         self._outbox = outbox
-        self._ready = ready
+        self._ready = ready_nodes
         self._last_msg_id = 0
         self._has_sent_init = False
         self._has_started = False
         self.handshakes: dict[NodeId, _Handshake] = {}
 
-    def begin(self, node: NodeId, epoch: int, pid: int) -> None:
+    def begin_handshake(self, node: NodeId, epoch: int, pid: int) -> None:
         """Start the handshake with a new process.
 
         At the start of a run, `init` is sent only when all nodes have started, so that no node receives a peer's
@@ -76,7 +79,7 @@ class Initializer:
             for name in [name for name, handshake in self.handshakes.items() if not handshake.request_type]:
                 self._send(name, {"type": "init", "node_id": name, "node_ids": list(self._nodes)})
 
-    def end(self, node: NodeId) -> None:
+    def cancel_handshake(self, node: NodeId) -> None:
         """Cancel the handshake of a process that has exited."""
         self.handshakes.pop(node, None)
 
@@ -127,7 +130,7 @@ class Initializer:
         self._has_started |= len(self._ready) == len(self._nodes)
         self._outbox.emit(NodeReady(node, self._clock.machine_us, handshake.epoch, handshake.pid, 0, 0))
 
-    def expire(self, paused: set[NodeId], inspect_pipes: Callable[[NodeId], PipeState]) -> None:
+    def time_out_overdue(self, paused: set[NodeId], inspect_pipes: Callable[[NodeId], PipeState]) -> None:
         """Fail the handshakes that have timed out. The timeout restarts while a fault pauses the node."""
         for node, handshake in list(self.handshakes.items()):
             if node in paused:

@@ -1,4 +1,8 @@
-"""Executes the commands that hold, deliver, drop, delay, duplicate and edit single messages, and breakpoints."""
+"""Executes the commands that act on single messages: hold, deliver, drop, delay, duplicate, edit and break.
+
+A *rule* is a `hold` or `break` command that stays in force. A `hold` rule keeps matching messages from being delivered,
+and a `break` rule freezes the lab just before such a delivery.
+"""
 
 from __future__ import annotations
 
@@ -20,8 +24,10 @@ RULES_MAX = 32
 
 @dataclass(slots=True)
 class _ActiveRule:
+    """A `hold` or `break` command that is in force."""
+
     rule: own.Hold | own.Break
-    matched: int = 0
+    match_count: int = 0
 
     def matches(self, message: Message) -> bool:
         rule = self.rule
@@ -32,11 +38,12 @@ class _ActiveRule:
         )
 
     @property
-    def text(self) -> str:
-        return replace(self.rule, times=self.rule.times and self.rule.times - self.matched).canonical()
+    def remaining_command(self) -> str:
+        """The rule as a command, with the number of matches that are left."""
+        return replace(self.rule, times=self.rule.times and self.rule.times - self.match_count).canonical()
 
 
-def _describe(message: Message) -> str:
+def _describe_message(message: Message) -> str:
     return f"m{message.id} ({message.type or 'no type'} from {message.sender} to {message.dest})"
 
 
@@ -63,21 +70,21 @@ class Interceptor:
                     raise UsageError("no messages are held: first run a command such as 'hold * to n1'")
                 return f"messages delivered: {self._deliver_held()}"
             case own.Duplicate(message=number):
-                original = self._network.log.recent.get(number) or self._select(number)
+                original = self._network.log.recent.get(number) or self._select_message(number)
                 return self._deliver(self._network.duplicate(original, is_manual=True))
             case own.Edit():
-                return self._edit(self._select(command.message), command)
+                return self._edit(self._select_message(command.message), command)
         assert isinstance(command, own.MessageCommand), "the engine handles `send`"
-        message = self._select(command.message)
+        message = self._select_message(command.message)
         self._withdraw(message)
         message.is_manual = True
         if isinstance(command, own.Drop):
             self._network.drop_now(message)
-            return f"dropped {_describe(message)}"
+            return f"dropped {_describe_message(message)}"
         if isinstance(command, own.Delay):
             self._exempt.add(message.id)
             self._network.reschedule(message, command.delay_us)
-            return f"delayed {_describe(message)}"
+            return f"delayed {_describe_message(message)}"
         return self._deliver(message)
 
     def step(self, paused: set[str]) -> tuple[Message, str]:
@@ -120,7 +127,7 @@ class Interceptor:
 
     def _publish_state(self) -> None:
         self._network.should_hold = self._should_hold if self._rules else None
-        rules = tuple(active.text for active in self._rules)
+        rules = tuple(active.remaining_command for active in self._rules)
         self._outbox.emit(
             InterceptionChanged(self._clock.machine_us, rules, self._stopped_at.id if self._stopped_at else 0)
         )
@@ -135,8 +142,8 @@ class Interceptor:
         active = next((active for active in self._rules if active.matches(message)), None)
         if active is None:
             return False
-        active.matched += 1
-        if active.matched == active.rule.times:
+        active.match_count += 1
+        if active.match_count == active.rule.times:
             self._rules.remove(active)
         if isinstance(active.rule, own.Break):
             self._stopped_at = message
@@ -148,11 +155,15 @@ class Interceptor:
             self._publish_state()
         return True
 
-    def _select(self, number: int) -> Message:
-        if number:
-            message = self._network.find(number)
+    def _select_message(self, message_id: int) -> Message:
+        """Return the held or in-flight message with this ID.
+
+        For 0, return the one at the breakpoint, or else the oldest held one.
+        """
+        if message_id:
+            message = self._network.find(message_id)
             if message is None:
-                raise UsageError(f"m{number} is not held or in flight")
+                raise UsageError(f"m{message_id} is not held or in flight")
             return message
         if not self._network.held:
             raise UsageError(
@@ -168,9 +179,12 @@ class Interceptor:
 
     def _deliver(self, message: Message) -> str:
         reason = self._network.deliver_now(message)
-        return f"dropped {_describe(message)}: {reason}" if reason else f"delivered {_describe(message)}"
+        return (
+            f"dropped {_describe_message(message)}: {reason}" if reason else f"delivered {_describe_message(message)}"
+        )
 
     def _deliver_held(self) -> int:
+        """Deliver all held messages. Return how many arrived, rather than being dropped."""
         messages = self._network.withdraw_held()
         self._stopped_at = None
         self._publish_state()
@@ -180,10 +194,10 @@ class Interceptor:
         try:
             document = msgspec.json.decode(message.line)
         except UNDECODABLE as error:
-            raise UsageError(f"cannot edit {_describe(message)}: {error}") from error
+            raise UsageError(f"cannot edit {_describe_message(message)}: {error}") from error
         if not isinstance(document["body"], dict):
-            raise UsageError(f"cannot edit {_describe(message)}: its body is not a JSON object")
+            raise UsageError(f"cannot edit {_describe_message(message)}: its body is not a JSON object")
         document["body"][edit.field] = msgspec.json.decode(edit.value)
         message.is_manual = True
         self._network.rewrite(message, parse_line(message.id, message.sender, msgspec.json.encode(document)))
-        return f"set {edit.field}={edit.value} in {_describe(message)}"
+        return f"set {edit.field}={edit.value} in {_describe_message(message)}"

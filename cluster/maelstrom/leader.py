@@ -22,7 +22,7 @@ from cluster.telemetry.events import RoleReported
 # A claim ends after this long without a message. It is several times the slowest usual heartbeat interval.
 CLAIM_TIMEOUT_US: Final[Micros] = 3 * SECOND
 
-_DEFAULT_TYPES = frozenset(
+_DEFAULT_LEADER_MESSAGE_TYPES = frozenset(
     spelling
     for words in (("append", "entries"), ("append", "entries", "request"), ("append", "entries", "req"))
     for spelling in (
@@ -39,8 +39,10 @@ _TERM_MAX = 2**62
 
 @dataclass(slots=True)
 class _Claim:
+    """A node's leader messages in one term. The claim is established once at least half the nodes are `receivers`."""
+
     term: int
-    last_us: Micros
+    last_message_us: Micros
     receivers: set[str] = field(default_factory=set)
     is_established: bool = False
 
@@ -48,11 +50,11 @@ class _Claim:
 class LeaderTracker:
     """Emits `RoleReported` when the leader changes.
 
-    Call `observe` for each message between nodes whose type is in `types`.
+    Call `observe` for each message between nodes whose type is in `leader_message_types`.
     """
 
     def __init__(self, node_count: int, message_type: str, term_field: str, clock: Clock, outbox: Outbox) -> None:
-        self.types = frozenset((message_type,)) if message_type else _DEFAULT_TYPES
+        self.leader_message_types = frozenset((message_type,)) if message_type else _DEFAULT_LEADER_MESSAGE_TYPES
         self._node_count = node_count
         self._clock = clock
         self._outbox = outbox
@@ -78,12 +80,12 @@ class LeaderTracker:
         claim = self._claims.get(message.sender)
         if claim is None or claim.term != term:
             claim = self._claims[message.sender] = _Claim(term, 0)
-        claim.last_us = self._clock.lab_us
+        claim.last_message_us = self._clock.lab_us
         if not claim.is_established:
             claim.receivers.add(message.dest)
             if 2 * len(claim.receivers) >= self._node_count:
                 claim.is_established = True
-                self._establish(message.sender, term, f"sent {message.type} to {len(claim.receivers)} nodes")
+                self._accept_claim(message.sender, term, f"sent {message.type} to {len(claim.receivers)} nodes")
 
     def _read_term(self, message: Message) -> int:
         try:
@@ -93,7 +95,7 @@ class LeaderTracker:
         term = body.capitalized if body.term is None else body.term
         return term if type(term) is int and 0 < term < _TERM_MAX else 0
 
-    def _establish(self, node: NodeId, term: int, reason: str) -> None:
+    def _accept_claim(self, node: NodeId, term: int, reason: str) -> None:
         if term < self._term:
             return
         # Of two nodes, a follower that responds without `in_reply_to` would look like a second leader.
@@ -104,21 +106,21 @@ class LeaderTracker:
         self._term = term
         self._outbox.emit(RoleReported(node, self._clock.machine_us, Role.LEADER.value, term, node, reason))
 
-    def forget(self, node: NodeId) -> None:
+    def end_claim(self, node: NodeId) -> None:
         """End the claim of a node whose process has exited."""
         self._claims.pop(node, None)
         if node == self.leader:
             self.leader = None
 
-    def expire(self) -> None:
+    def expire_claims(self) -> None:
         """End the claims of silent nodes. Without terms, a remaining claimant becomes the leader."""
         for node, claim in list(self._claims.items()):
-            if self._clock.lab_us - claim.last_us > CLAIM_TIMEOUT_US:
-                self.forget(node)
+            if self._clock.lab_us - claim.last_message_us > CLAIM_TIMEOUT_US:
+                self.end_claim(node)
                 if claim.is_established:
                     reason = f"sent no leader message for {CLAIM_TIMEOUT_US // SECOND} s"
                     self._outbox.emit(
                         RoleReported(node, self._clock.machine_us, Role.FOLLOWER.value, claim.term, None, reason)
                     )
         if self.leader is None and not self._term and (remaining := self.stale_leaders):
-            self._establish(next(iter(remaining)), 0, "still sends leader messages")
+            self._accept_claim(next(iter(remaining)), 0, "still sends leader messages")

@@ -79,8 +79,8 @@ _decode_raw_envelope = msgspec.json.Decoder(_RawEnvelope).decode
 _encode_sorted = msgspec.json.Encoder(order="sorted").encode
 
 
-def parse_line(number: int, sender: str, line: bytes) -> Message:
-    """Parse one line of a process's output into a message with ID `number`. Raise `InvalidMessage` if malformed."""
+def parse_line(message_id: int, sender: str, line: bytes) -> Message:
+    """Parse one line of a process's output into a message with this ID. Raise `InvalidMessage` if malformed."""
     try:
         envelope = _decode_envelope(line)
         if not line.isascii():
@@ -89,7 +89,7 @@ def parse_line(number: int, sender: str, line: bytes) -> Message:
         envelope = _parse_unusual_line(line)
     header = envelope.body
     kind = header.type[:TYPE_CHARS_MAX] if type(header.type) is str else ""
-    return Message(number, line, sender, envelope.src, envelope.dest, kind, header)
+    return Message(message_id, line, sender, envelope.src, envelope.dest, kind, header)
 
 
 def _parse_unusual_line(line: bytes) -> Envelope:

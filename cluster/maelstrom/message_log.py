@@ -15,7 +15,7 @@ RECORDS_PER_S_MAX: Final = 2_000
 # A message is attributed to its sender's last input if it follows within this time, and otherwise to a timer.
 CAUSE_WINDOW_US: Final[Micros] = 50 * MS
 
-_RECENT_MAX = 2_000
+_RECENT_MESSAGES_MAX = 2_000
 _RECENT_LINE_BYTES_MAX = 4_096
 _BATCH_RECORDS_MAX = 500
 _ROUND_TRIP_WEIGHT = 8  # a new sample moves the smoothed response time by 1/8 of the difference
@@ -25,8 +25,8 @@ class MessageLog:
     """Records messages and their state changes.
 
     Attributes:
-        budget: How many more messages may be recorded before the next `take`.
-        skipped: The number of messages that were not recorded since the last `take`. The caller increments it.
+        budget: How many more messages may be recorded before the next `take_changes`.
+        skipped: The number of messages that were not recorded since the last `take_changes`. The caller increments it.
         recent: The last recorded messages of ordinary size, by ID, so that `dup` can repeat one.
         round_trip_us: The smoothed response time of each process.
     """
@@ -42,16 +42,16 @@ class MessageLog:
         self.recent: dict[int, Message] = {}
         self.round_trip_us: dict[str, Micros] = {}
 
-    def add(self, message: Message, cause: int = 0, cause_kind: str = "") -> None:
+    def add(self, message: Message, cause_id: int = 0, cause_kind: str = "") -> None:
         """Record a new message. A response gets its request as the cause, instead of the given one.
 
-        `cause` is the ID of the message that led to this one, or 0. `cause_kind` says why the message was sent:
+        `cause_id` is the ID of the message that led to this one, or 0. `cause_kind` says why the message was sent:
         "request", "input", "timer", "client", "manual" or "duplicate".
         """
         self.budget -= 1
         message.is_logged = True
         if (request := self._match_request(message)) and not message.is_manual:
-            cause = request
+            cause_id = request
             cause_kind = "request"
         self._undelivered[message.id] = self._changed[message.id] = MessageRecord(
             id=message.id,
@@ -64,7 +64,7 @@ class MessageLog:
             size_bytes=len(message.line) + 1,
             state=IN_FLIGHT,
             changed_us=self._clock.machine_us,
-            cause=cause,
+            cause=cause_id,
             cause_kind=cause_kind,
             is_manual=message.is_manual,
         )
@@ -100,15 +100,15 @@ class MessageLog:
         if state in (IN_FLIGHT, HELD):
             self._undelivered[message.id] = record
 
-    def take(self) -> list[MessagesLogged]:
+    def take_changes(self) -> list[MessagesLogged]:
         """Return the changes since the last call, and refill the budget."""
         now_us = self._clock.machine_us
         self.budget = min(RECORDS_PER_S_MAX, self.budget + (now_us - self._refilled_us) * RECORDS_PER_S_MAX // SECOND)
         self._refilled_us = now_us
-        if len(self.recent) > 2 * _RECENT_MAX:
-            self.recent = dict(list(self.recent.items())[-_RECENT_MAX:])
-        if len(self._requests) > 2 * _RECENT_MAX:
-            self._requests = dict(list(self._requests.items())[-_RECENT_MAX:])
+        if len(self.recent) > 2 * _RECENT_MESSAGES_MAX:
+            self.recent = dict(list(self.recent.items())[-_RECENT_MESSAGES_MAX:])
+        if len(self._requests) > 2 * _RECENT_MESSAGES_MAX:
+            self._requests = dict(list(self._requests.items())[-_RECENT_MESSAGES_MAX:])
         records = tuple(self._changed.values())
         self._changed.clear()
         events = [

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from cluster.core.types import NodeId, Rng
 
-NEMESES = ("partition", "pause", "kill")
+NEMESIS_KINDS = ("partition", "pause", "kill")
 # With more possible sets of peers than this, each partition picks a random set instead of an unused one.
 _ENUMERATED_PEER_SETS_MAX = 1_000
 
@@ -31,6 +31,7 @@ class Nemesis:
         self._unused_peers: dict[NodeId, list[tuple[NodeId, ...]]] = {}
 
     def next_fault(self, leader: NodeId | None) -> str:
+        """Return the command that injects the next fault."""
         kind = next(self._kinds)
         if kind != "partition":
             return f"{'crash' if kind == 'kill' else 'pause'} {next(self._rotations[kind])}"

@@ -54,8 +54,8 @@ class Inbox:
         self.last_input = 0
         self.last_input_us: Micros = 0
 
-    def has_room(self, factor: float = 1) -> bool:
-        return self.queued < QUEUE_MESSAGES_MAX * factor and self.queued_bytes < QUEUE_BYTES_MAX * factor
+    def has_room(self, limit_factor: float = 1) -> bool:
+        return self.queued < QUEUE_MESSAGES_MAX * limit_factor and self.queued_bytes < QUEUE_BYTES_MAX * limit_factor
 
     def consume(self, size_bytes: int, now_us: Micros) -> None:
         """Remove bytes from the start of `buffer`."""
@@ -141,6 +141,7 @@ class Network:
         self.has_duplicated = False
 
     def next_id(self) -> int:
+        """Return a new message ID."""
         self._last_id += 1
         return self._last_id
 
@@ -170,8 +171,8 @@ class Network:
             link.fault = self._faults.get((source, target))
         return link
 
-    def _counters_of(self, kind: str) -> Counters:
-        name = kind if kind in self.types or len(self.types) < TYPES_MAX - 1 else OTHER_TYPES
+    def _counters_of(self, message_type: str) -> Counters:
+        name = message_type if message_type in self.types or len(self.types) < TYPES_MAX - 1 else OTHER_TYPES
         return self.types.setdefault(name, Counters())
 
     # ---- sending ----------------------------------------------------------------------------------------------------
@@ -206,7 +207,7 @@ class Network:
             self._schedule(message, link, 0)
         else:
             message.due_us = self._clock.lab_us
-            self._arrive(message, link)
+            self._hold_or_deliver(message, link)
 
     def send_immediately(self, message: Message) -> None:
         """Deliver a message to or from a client at once, bypassing holds, freezes and queue limits."""
@@ -220,6 +221,7 @@ class Network:
         self._deliver(message, link)
 
     def _infer_cause(self, message: Message, source: Inbox) -> tuple[int, str]:
+        """Return the ID of the message that caused this one, or 0, and the kind of cause (see `MessageLog.add`)."""
         if message.is_manual:
             return 0, "manual"
         if source.name == CLIENTS:
@@ -308,9 +310,9 @@ class Network:
             message = heapq.heappop(self._in_flight)[2]
             link = self._link_of(message)
             link.in_flight -= 1
-            self._arrive(message, link)
+            self._hold_or_deliver(message, link)
 
-    def _arrive(self, message: Message, link: Link) -> None:
+    def _hold_or_deliver(self, message: Message, link: Link) -> None:
         if link.held or (self.should_hold is not None and self.should_hold(message)):
             self._hold(message, link)
         else:
@@ -362,9 +364,11 @@ class Network:
         if message.is_logged:
             self.log.update(message, HELD)
 
-    def find(self, number: int) -> Message | None:
+    def find(self, message_id: int) -> Message | None:
         """Return the held or in-flight message with this ID."""
-        return self.held.get(number) or next((entry[2] for entry in self._in_flight if entry[1] == number), None)
+        return self.held.get(message_id) or next(
+            (entry[2] for entry in self._in_flight if entry[1] == message_id), None
+        )
 
     def next_in_flight(self, is_eligible: Callable[[Message], bool]) -> Message | None:
         """Return the eligible message that is due first, unless a held one blocks it."""

@@ -14,9 +14,9 @@ _SHOWN_VALUE_CHARS_MAX = 60_000
 
 
 def build_operation(command: model.Put | model.Get) -> Operation:
-    key = lin_kv.read_scalar(command.key)
+    key = lin_kv.parse_key_or_value(command.key)
     if isinstance(command, model.Put):
-        return lin_kv.build_write(key, lin_kv.read_scalar(command.value))
+        return lin_kv.build_write(key, lin_kv.parse_key_or_value(command.value))
     return lin_kv.build_read(key)
 
 

@@ -53,7 +53,7 @@ class Outbox:
         """Queue a frequent event, which can wait for the next `take`."""
         self._reports.append(Telemetry(event))
 
-    def record(self, line: HistoryLine, latency_us: Micros | None = None) -> None:
+    def record_history(self, line: HistoryLine, latency_us: Micros | None = None) -> None:
         """Queue a line of the client history, and the operation's latency if given."""
         size_bytes = _LINE_OVERHEAD_BYTES + sum(len(part or "") for part in line.value)
         if self._history_bytes + size_bytes > _HISTORY_BATCH_BYTES_MAX:

@@ -92,12 +92,12 @@ class SeqKv:
         key = canonical_json(request["key"])
         oldest = max(self._observed.get(caller, 0), self._newest - SEQ_KV_STATES + 1)
         state = oldest + self._rng.randrange(self._newest - oldest + 1)
-        stale = self._value_in(state, key)
+        stale = self._value_in_state(state, key)
         response, value = _apply(request, stale)
         if _is_equal(value, stale):
             self._observed[caller] = state
             return response
-        current = self._value_in(self._newest, key)
+        current = self._value_in_state(self._newest, key)
         response, value = _apply(request, current)
         if not _is_equal(value, current):
             self._newest += 1
@@ -107,11 +107,13 @@ class SeqKv:
         self._observed[caller] = self._newest
         return response
 
-    def _value_in(self, state: int, key: str) -> Any:
-        return next((value for since, value in reversed(self._versions.get(key, ())) if since <= state), _ABSENT)
+    def _value_in_state(self, state_number: int, key: str) -> Any:
+        return next((value for since, value in reversed(self._versions.get(key, ())) if since <= state_number), _ABSENT)
 
 
 class _Replica:
+    """One of the two replicas of `LwwKv`."""
+
     def __init__(self) -> None:
         self.clock = 0
         self.entries: dict[str, tuple[int, Any]] = {}  # key -> (Lamport timestamp, value)

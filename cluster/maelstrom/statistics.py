@@ -10,6 +10,8 @@ from cluster.telemetry.traffic import LINKS_MAX, LinkTraffic, NodeTraffic, Traff
 
 
 class TrafficSampler:
+    """Computes rates from the differences between successive readings of the network's counters."""
+
     def __init__(self, network: Network) -> None:
         self._network = network
         self._sampled_us: Micros = 0

@@ -20,12 +20,12 @@ def build_topology(name: str, nodes: Sequence[NodeId]) -> dict[NodeId, list[Node
     }
 
 
-def _are_adjacent(name: str, lower: int, higher: int, count: int) -> bool:
-    if name == "total":
+def _are_adjacent(topology: str, lower_index: int, higher_index: int, node_count: int) -> bool:
+    if topology == "total":
         return True
-    if name == "line":
-        return higher - lower == 1
-    if name == "grid":
-        width = math.ceil(math.sqrt(count))
-        return higher - lower == width or (higher - lower == 1 and higher % width != 0)
-    return lower == (higher - 1) // int(name.removeprefix("tree") or 2)
+    if topology == "line":
+        return higher_index - lower_index == 1
+    if topology == "grid":
+        width = math.ceil(math.sqrt(node_count))
+        return higher_index - lower_index == width or (higher_index - lower_index == 1 and higher_index % width != 0)
+    return lower_index == (higher_index - 1) // int(topology.removeprefix("tree") or 2)

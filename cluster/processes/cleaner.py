@@ -32,7 +32,7 @@ def remove_on_exit(path: Path) -> Iterator[None]:
     pid = os.fork()
     if pid == 0:
         try:
-            _wait_and_remove(read_end, path)
+            _remove_after_owner_exits(read_end, path)
         finally:
             os._exit(0)  # never return into the forked copy of the caller's stack
     os.close(read_end)
@@ -44,7 +44,7 @@ def remove_on_exit(path: Path) -> Iterator[None]:
         os.waitpid(pid, 0)
 
 
-def _wait_and_remove(pipe: int, path: Path) -> None:
+def _remove_after_owner_exits(pipe: int, path: Path) -> None:
     for signum in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(signum, signal.SIG_IGN)
     os.setsid()

@@ -15,7 +15,7 @@ import msgspec
 from cluster.runtime.platform import VM_COUNTERS_FILE
 
 FROM_OUTSIDE = "from outside"  # describes a signal that faultline did not send
-LINES_MAX = 10
+LOG_TAIL_LINES_MAX = 10
 LINE_CHARS_MAX = 300
 _TAIL_BYTES = 8_192
 _CRASH_SIGNALS = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT, signal.SIGFPE, signal.SIGILL, signal.SIGSYS)
@@ -45,15 +45,15 @@ class OutOfMemoryKills:
 
     def __init__(self, counters: Path = VM_COUNTERS_FILE) -> None:
         self._counters = counters
-        self._kills = self._count()
+        self._kills = self._read_kill_count()
 
     def has_new_kills(self) -> bool:
         """Return whether the kernel has OOM-killed any process since the previous call."""
         before = self._kills
-        self._kills = self._count()
+        self._kills = self._read_kill_count()
         return self._kills > before
 
-    def _count(self) -> int:
+    def _read_kill_count(self) -> int:
         try:
             lines = self._counters.read_text().splitlines()
         except OSError:
@@ -90,17 +90,17 @@ def log_size(log: Path) -> int:
         return 0
 
 
-def read_log_tail(log: Path, since: int = 0) -> tuple[str, ...]:
-    """Return the last non-empty lines after offset `since`, or () if the log cannot be read.
+def read_log_tail(log: Path, start_offset: int = 0) -> tuple[str, ...]:
+    """Return the last non-empty lines after offset `start_offset`, or () if the log cannot be read.
 
-    `since` is ignored if the log has been truncated below it.
+    `start_offset` is ignored if the log has been truncated below it.
     """
     try:
         with log.open("rb") as file:
             size = file.seek(0, 2)
-            file.seek(max(since if since <= size else 0, size - _TAIL_BYTES))
+            file.seek(max(start_offset if start_offset <= size else 0, size - _TAIL_BYTES))
             tail = file.read(_TAIL_BYTES).decode("utf-8", "replace")
     except OSError:
         return ()
     lines = [line.rstrip()[:LINE_CHARS_MAX] for line in tail.splitlines() if line.strip()]
-    return tuple(lines[-LINES_MAX:])
+    return tuple(lines[-LOG_TAIL_LINES_MAX:])

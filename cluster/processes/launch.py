@@ -33,18 +33,18 @@ def start(module: str, request: bytes) -> subprocess.Popen[bytes]:
     return process
 
 
-async def read_response(process: subprocess.Popen[bytes], error_prefix: str, within_s: float) -> bytes:
+async def read_response(process: subprocess.Popen[bytes], error_prefix: str, timeout_s: float) -> bytes:
     """Return the body of the process's response frame.
 
     Raise `EnvironmentFailed` if there is none in time. `error_prefix` is, for example, "the lab did not open".
     """
     assert process.stdout is not None
     reading = asyncio.get_running_loop().run_in_executor(None, process.stdout.read)
-    done, _ = await asyncio.wait({reading}, timeout=within_s)
+    done, _ = await asyncio.wait({reading}, timeout=timeout_s)
     if not done:
         process.kill()  # also unblocks the read
         await reading
-        raise EnvironmentFailed(f"{error_prefix} within {within_s:.0f} s")
+        raise EnvironmentFailed(f"{error_prefix} within {timeout_s:.0f} s")
     frames = FrameSplitter().feed(reading.result())
     if not frames:
         raise EnvironmentFailed(f"{error_prefix}: {read_last_error(process.stderr)}")

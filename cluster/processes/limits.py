@@ -52,10 +52,10 @@ def describe_limit_error(error: BaseException) -> str:
     return ""
 
 
-def _raise_limit(limit: int, wanted: int) -> int:
+def _raise_limit(resource_id: int, wanted: int) -> int:
     """Raise a soft limit towards `wanted`, and return the resulting limit."""
-    soft, hard = (wanted if value == resource.RLIM_INFINITY else value for value in resource.getrlimit(limit))
+    soft, hard = (wanted if value == resource.RLIM_INFINITY else value for value in resource.getrlimit(resource_id))
     if soft < wanted and soft < hard:
         soft = min(wanted, hard)
-        resource.setrlimit(limit, (soft, resource.getrlimit(limit)[1]))
+        resource.setrlimit(resource_id, (soft, resource.getrlimit(resource_id)[1]))
     return soft

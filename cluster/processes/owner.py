@@ -21,11 +21,11 @@ from typing import Final, NamedTuple
 
 from cluster.net.connection import CallbackConnection
 from cluster.processes.exits import Exit, OutOfMemoryKills, describe_exit, log_size, read_log_tail
-from cluster.processes.zygote import REPORTS, REQUESTS, Exited, Kill, Refused, Report, Spawn, Started
+from cluster.processes.zygote import REPORT_CODEC, REQUEST_CODEC, Exited, Kill, Refused, Report, Spawn, Started
 from cluster.runtime.process_tree import signal_trees
 
 ZYGOTE_GONE: Final = "the zygote process exited"
-_KILL_WITHIN_S = 2.0
+_KILL_TIMEOUT_S = 2.0
 
 
 class ShutdownResult(NamedTuple):
@@ -56,7 +56,7 @@ class ProcessOwner:
     async def connect(self, on_report: Callable[[Report], None], on_zygote_lost: Callable[[], None]) -> None:
         """Start delivering reports. `on_zygote_lost` is called once if the zygote exits before `shut_down`."""
         connection = CallbackConnection(
-            REPORTS,
+            REPORT_CODEC,
             lambda _, report: self._handle_report(report, on_report),
             lambda _: self._handle_disconnect(on_zygote_lost),
         )
@@ -91,7 +91,7 @@ class ProcessOwner:
         return describe_exit(status, lines, out_of_memory=self._oom_kills.has_new_kills())
 
     async def shut_down(
-        self, *, grace_s: float, zygote_s: float, kill: Callable[[], None] | None = None
+        self, *, grace_s: float, zygote_grace_s: float, kill_remaining: Callable[[], None] | None = None
     ) -> ShutdownResult:
         """Wait for the children to exit, kill those that do not, and then stop the zygote.
 
@@ -99,20 +99,21 @@ class ProcessOwner:
 
         Args:
             grace_s: Time for the children to exit by themselves.
-            zygote_s: Time for the zygote to exit by itself.
-            kill: Kills the remaining children, for a caller that tracks its own signals. The default sends SIGKILL.
+            zygote_grace_s: Time for the zygote to exit by itself.
+            kill_remaining: Kills the remaining children, for a caller that tracks its own signals. The default sends
+                SIGKILL.
         """
         if not await self._wait_for_children(grace_s):
-            (kill or self._kill_children)()
-            await self._wait_for_children(_KILL_WITHIN_S)
+            (kill_remaining or self._kill_children)()
+            await self._wait_for_children(_KILL_TIMEOUT_S)
         survivors = self.names
-        status = await self._stop_zygote(zygote_s)
+        status = await self._stop_zygote(zygote_grace_s)
         return ShutdownResult(survivors, describe_exit(status, read_log_tail(self._zygote_log)))
 
-    async def _wait_for_children(self, within_s: float) -> bool:
+    async def _wait_for_children(self, timeout_s: float) -> bool:
         """Return whether all children were reaped in time, or died with the zygote."""
         try:
-            async with asyncio.timeout(within_s):
+            async with asyncio.timeout(timeout_s):
                 await self._all_reaped.wait()
         except TimeoutError:
             return False
@@ -122,21 +123,25 @@ class ProcessOwner:
         for name in self.names:
             self.signal(name, signal.SIGKILL)
 
-    async def _stop_zygote(self, within_s: float) -> int:
+    async def _stop_zygote(self, timeout_s: float) -> int:
         """Close the channel, which makes the zygote kill its children and exit. Return its exit status."""
         assert self._connection is not None, "connect was not called"
         self._closing = True
         self._connection.close()
         await self._disconnected.wait()
         reaping = asyncio.get_running_loop().run_in_executor(None, _reap, self._zygote_pid)
-        done, _ = await asyncio.wait({reaping}, timeout=within_s)
+        done, _ = await asyncio.wait({reaping}, timeout=timeout_s)
         if not done:  # a stopped zygote would keep its children alive and block `waitpid` forever
             os.kill(self._zygote_pid, signal.SIGKILL)
             self._kill_orphans()
         return await reaping
 
     def _kill_orphans(self) -> None:
-        """Kill the children of a dead zygote by pid, for platforms without a parent-death signal and for trees."""
+        """Kill the children of a dead zygote by pid.
+
+        Some platforms have no parent-death signal, and that signal never reaches the descendants of an external
+        program.
+        """
         for name in self._pids.keys() - self._external_names:
             with suppress(ProcessLookupError):
                 os.kill(self._pids[name], signal.SIGKILL)
@@ -144,7 +149,7 @@ class ProcessOwner:
 
     def _send(self, request: Spawn | Kill) -> None:
         assert self._connection is not None, "connect was not called"
-        self._connection.send(REQUESTS, request)
+        self._connection.send(REQUEST_CODEC, request)
 
     def _handle_report(self, report: Report, on_report: Callable[[Report], None]) -> None:
         match report:
@@ -168,6 +173,7 @@ class ProcessOwner:
 
 
 def _reap(pid: int) -> int:
+    """Wait for a child, and return its exit code or its negated signal number."""
     try:
         return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
     except ChildProcessError:

@@ -23,55 +23,56 @@ from cluster.runtime.platform import ephemeral_ports
 _PORT_MIN = 15_000
 _PORT_MAX = 65_535
 _PORTS_PER_BLOCK = 128
-ALLOCATED_MAX = _PORTS_PER_BLOCK - 1  # per lab; the first port of a block is its lock
+PORTS_PER_LAB_MAX = _PORTS_PER_BLOCK - 1  # the first port of a block is its lock
 
 
 class Ports:
     """Allocated ports, one per node in order. `close` releases their block."""
 
-    def __init__(self, ports: tuple[int, ...], guards: Iterable[socket.socket]) -> None:
+    def __init__(self, ports: tuple[int, ...], reserving_sockets: Iterable[socket.socket]) -> None:
         self.ports = ports
-        self._guards = tuple(guards)
+        self._reserving_sockets = tuple(reserving_sockets)
 
     def close(self) -> None:
-        for guard in self._guards:
+        for guard in self._reserving_sockets:
             guard.close()
 
 
-def allocate(count: int, explicit: int = 0) -> Ports:
-    """Allocate `count` ports from a free block, or consecutive ports starting at `explicit`.
+def allocate(count: int, first_port: int = 0) -> Ports:
+    """Allocate `count` ports from a free block, or consecutive ports starting at `first_port`.
 
     Raise `EnvironmentFailed` if no block is free or an explicit port is in use.
     """
-    if explicit:
-        return Ports(_requested_ports(count, explicit), ())
+    if first_port:
+        return Ports(_check_requested_ports(count, first_port), ())
     ephemeral = ephemeral_ports()
-    for first in _blocks(ephemeral):
+    for first in _list_block_starts(ephemeral):
         guard = _lock_block(first)
         if guard is None:
             continue
         found = tuple(islice(filter(is_free, range(first + 1, first + _PORTS_PER_BLOCK)), count))
         if len(found) == count:
-            return Ports(found, (guard, *(_hold_block_ports(first) if _overlaps(first, ephemeral) else ())))
+            return Ports(found, (guard, *(_hold_block_ports(first) if _block_overlaps(first, ephemeral) else ())))
         guard.close()
     raise EnvironmentFailed(f"cannot find {count} free ports between {_PORT_MIN} and {_PORT_MAX} on 127.0.0.1")
 
 
-def _blocks(ephemeral: range) -> list[int]:
+def _list_block_starts(ephemeral: range) -> list[int]:
     """Return the first port of every block, with the blocks outside the ephemeral range first."""
     return sorted(
-        range(_PORT_MIN, _PORT_MAX - _PORTS_PER_BLOCK, _PORTS_PER_BLOCK), key=lambda first: _overlaps(first, ephemeral)
+        range(_PORT_MIN, _PORT_MAX - _PORTS_PER_BLOCK, _PORTS_PER_BLOCK),
+        key=lambda first: _block_overlaps(first, ephemeral),
     )
 
 
-def _overlaps(first: int, ephemeral: range) -> bool:
-    return first < ephemeral.stop and first + _PORTS_PER_BLOCK > ephemeral.start
+def _block_overlaps(first_port: int, ephemeral: range) -> bool:
+    return first_port < ephemeral.stop and first_port + _PORTS_PER_BLOCK > ephemeral.start
 
 
-def _hold_block_ports(first: int) -> list[socket.socket]:
+def _hold_block_ports(first_port: int) -> list[socket.socket]:
     """Bind the block's remaining ports without listening, so that outgoing connections cannot take them."""
     held = []
-    for port in range(first + 1, first + _PORTS_PER_BLOCK):
+    for port in range(first_port + 1, first_port + _PORTS_PER_BLOCK):
         guard = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
         guard.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
@@ -93,14 +94,14 @@ def allocate_next(taken: Iterable[int]) -> int:
     raise EnvironmentFailed(f"no free port between {last} and {end} on 127.0.0.1")
 
 
-def _requested_ports(count: int, first: int) -> tuple[int, ...]:
-    wanted = tuple(range(first, first + count))
-    if first < 1024 or wanted[-1] > 65_535:
-        raise UsageError(f"ports {first} to {wanted[-1]} must all be between 1024 and 65535")
+def _check_requested_ports(count: int, first_port: int) -> tuple[int, ...]:
+    wanted = tuple(range(first_port, first_port + count))
+    if first_port < 1024 or wanted[-1] > 65_535:
+        raise UsageError(f"ports {first_port} to {wanted[-1]} must all be between 1024 and 65535")
     for port in wanted:
         if not is_free(port):
             raise EnvironmentFailed(
-                f"port {port} is in use (the nodes need {first} to {wanted[-1]}): choose another --port"
+                f"port {port} is in use (the nodes need {first_port} to {wanted[-1]}): choose another --port"
             )
     return wanted
 

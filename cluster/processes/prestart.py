@@ -16,19 +16,19 @@ import sys
 from contextlib import suppress
 from pathlib import Path
 
-_waiting: dict[str, subprocess.Popen[bytes]] = {}
+_prestarted_by_module: dict[str, subprocess.Popen[bytes]] = {}
 
 
 def start(module: str) -> None:
     """Start `python -m MODULE` for a later `take`. Ignore a failure: `take` tries again, and raises if that fails."""
     with suppress(OSError):
-        _waiting[module] = _start_module(module)
+        _prestarted_by_module[module] = _start_module(module)
         atexit.register(_kill_unclaimed)
 
 
 def take(module: str) -> subprocess.Popen[bytes]:
     """Return the prestarted process for `module`, or start one now. Raise `OSError` if it cannot be started."""
-    return _waiting.pop(module, None) or _start_module(module)
+    return _prestarted_by_module.pop(module, None) or _start_module(module)
 
 
 def _start_module(module: str) -> subprocess.Popen[bytes]:
@@ -45,7 +45,7 @@ def _start_module(module: str) -> subprocess.Popen[bytes]:
 
 
 def _kill_unclaimed() -> None:
-    while _waiting:
-        _, process = _waiting.popitem()
+    while _prestarted_by_module:
+        _, process = _prestarted_by_module.popitem()
         process.kill()
         process.wait()

@@ -28,15 +28,15 @@ PID_NAME = "pid"
 # Extra path length for incident runs, which use the base `...-incidents` and a subdirectory per group of servers.
 _INCIDENT_PATH_BYTES = 20
 # A directory without a `pid` file is still being created if it is younger than this, and abandoned otherwise.
-_CREATION_WITHIN_S = 10.0
+_CREATION_TIMEOUT_S = 10.0
 
 
 class RunDir:
     """A locked run directory. `close` removes it with all its contents."""
 
-    def __init__(self, path: Path, lock: int) -> None:
+    def __init__(self, path: Path, lock_descriptor: int) -> None:
         self.path = path
-        self._lock = lock
+        self._lock = lock_descriptor
 
     @property
     def socket_path(self) -> str:
@@ -106,12 +106,12 @@ def is_utf8(path: Path) -> bool:
     return True
 
 
-def absolute(named: str | Path) -> Path:
+def absolute_path(path: str | Path) -> Path:
     """Return the absolute path. Raise `EnvironmentFailed` if the working directory has been removed."""
     try:
-        return Path(named).absolute()
+        return Path(path).absolute()
     except FileNotFoundError:
-        raise EnvironmentFailed(f"cannot find {named}: the working directory has been removed") from None
+        raise EnvironmentFailed(f"cannot find {path}: the working directory has been removed") from None
 
 
 def require_utf8(path: Path) -> Path:
@@ -170,29 +170,29 @@ def create_run_dir(base: Path) -> RunDir:
 
 def remove_stale(base: Path) -> list[Path]:
     """Remove the directories of dead supervisors, and return their paths."""
-    stale = [path for path in _run_dirs(base) if not is_alive(path)]
+    stale = [path for path in _list_run_dirs(base) if not is_alive(path)]
     for path in stale:
         shutil.rmtree(path, ignore_errors=True)
     return stale
 
 
-def running_in(base: Path) -> list[Path]:
+def list_running_in(base: Path) -> list[Path]:
     """Return the directories of the running labs in one base, oldest first."""
-    return sorted((path for path in _run_dirs(base) if is_alive(path)), key=_modified_at)
+    return sorted((path for path in _list_run_dirs(base) if is_alive(path)), key=_modified_at)
 
 
-def running(base: Path, others: Iterable[Path] = ()) -> list[Path]:
+def list_running(base: Path, others: Iterable[Path] = ()) -> list[Path]:
     """Return the running labs in `base` and `others`, oldest first. `attach` numbers them in this order, from 1."""
-    return sorted((path for candidate in (base, *others) for path in running_in(candidate)), key=_modified_at)
+    return sorted((path for candidate in (base, *others) for path in list_running_in(candidate)), key=_modified_at)
 
 
-def find(base: Path, run: str = "", others: Iterable[Path] = (), *, numbered: bool = False) -> Path:
+def find_running_lab(base: Path, run: str = "", other_bases: Iterable[Path] = (), *, numbered: bool = False) -> Path:
     """Return the running lab named `run`, or the only one. Raise `UsageError`, listing the labs, if that fails.
 
     With `numbered`, `run` may also be a position in the list. Positions shift when an older lab ends, so they are
     not safe for stopping a lab.
     """
-    labs = running(base, others)
+    labs = list_running(base, other_bases)
     matches = [
         path
         for number, path in enumerate(labs, 1)
@@ -225,7 +225,7 @@ def is_alive(path: Path) -> bool:
 
 
 def _is_being_created(path: Path) -> bool:
-    return time.time() - _modified_at(path) < _CREATION_WITHIN_S
+    return time.time() - _modified_at(path) < _CREATION_TIMEOUT_S
 
 
 def _modified_at(path: Path) -> float:
@@ -236,7 +236,7 @@ def _modified_at(path: Path) -> float:
         return 0.0
 
 
-def _run_dirs(base: Path) -> list[Path]:
+def _list_run_dirs(base: Path) -> list[Path]:
     try:
         return [path for path in base.iterdir() if path.is_dir() and not path.is_symlink()]
     except FileNotFoundError:

@@ -17,13 +17,13 @@ def runs_home() -> Path:
     `cluster.processes.rundir.base_dir`).
     """
     home = _state_path()
-    return home / "runs" if home is not None and _writable(home / "runs") else base_dir(purpose="runs")
+    return home / "runs" if home is not None and _ensure_writable(home / "runs") else base_dir(purpose="runs")
 
 
 def state_home() -> Path | None:
     """Create and return the user's state directory. Return None if it is unavailable or not writable."""
     home = _state_path()
-    return home if home is not None and _writable(home) else None
+    return home if home is not None and _ensure_writable(home) else None
 
 
 def _state_path() -> Path | None:
@@ -32,17 +32,17 @@ def _state_path() -> Path | None:
     return user_dir(platformdirs.user_state_path)
 
 
-def user_dir(folder_of: Callable[[str], Path]) -> Path | None:
-    """Return faultline's directory according to a function of `platformdirs`, or None if there is no usable one."""
+def user_dir(platform_dir: Callable[[str], Path]) -> Path | None:
+    """Return faultline's directory from the `platformdirs` function `platform_dir`, or None if it is unusable."""
     try:
-        path = folder_of("faultline")
+        path = platform_dir("faultline")
     except RuntimeError:  # no HOME and no passwd entry, as in some containers
         return None
     # In that case, older versions of platformdirs return a relative path that starts with `~`.
     return path if path.is_absolute() and is_utf8(path) else None
 
 
-def _writable(path: Path) -> bool:
+def _ensure_writable(path: Path) -> bool:
     """Create the directory if it is missing, and return whether it is writable."""
     with suppress(OSError):
         path.mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -39,8 +39,8 @@ from cluster.runtime.standard_streams import install_lossy_stderr, install_lossy
 
 _LOG_BYTES_MAX = 1024 * 1024
 # Python imports these on first use of a host name, which would otherwise happen in every child.
-_LOADED_BY_SOCKETS = ("encodings.idna",)
-_CHILD_SETUP_WITHIN_MS = 1_000
+_LAZY_SOCKET_IMPORTS = ("encodings.idna",)
+_CHILD_SETUP_TIMEOUT_MS = 1_000
 # Without SIGCHLD on continue: how often stopped children are checked for a SIGCONT from another process.
 _CONTINUE_POLL_MS = 20
 EXIT_CRASHED = 70  # the child's own code raised
@@ -112,8 +112,8 @@ class Exited(msgspec.Struct, frozen=True, array_like=True, tag="exited"):
 
 Request = Spawn | Kill
 Report = Started | Refused | Stopped | Continued | Exited
-REQUESTS: Codec[Request] = Codec(Request)
-REPORTS: Codec[Report] = Codec(Report)
+REQUEST_CODEC: Codec[Request] = Codec(Request)
+REPORT_CODEC: Codec[Report] = Codec(Report)
 
 
 def fork_zygote(
@@ -148,7 +148,7 @@ def _run_zygote(channel: socket.socket, preloads: tuple[str, ...], log_path: str
     signal.signal(signal.SIGHUP, signal.SIG_IGN)
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     gc.disable()
-    for module in (*preloads, *_LOADED_BY_SOCKETS):
+    for module in (*preloads, *_LAZY_SOCKET_IMPORTS):
         _preload(module)
     # Keep the preloaded objects shared: a child's garbage collector would otherwise touch, and so copy, their pages.
     gc.freeze()
@@ -193,7 +193,7 @@ class _Zygote:
                 polling = bool(self._stopped) and not SIGCHLD_ON_CONTINUE
                 ready = {fd for fd, _ in poller.poll(_CONTINUE_POLL_MS if polling else None)}
                 if polling or self._wake_read in ready:
-                    self._drain_wakes()
+                    self._drain_wakeup_pipe()
                     self._reap()
                 if self._channel.fileno() in ready and not self._handle_requests():
                     return
@@ -202,7 +202,7 @@ class _Zygote:
         finally:
             self._kill_all()
 
-    def _drain_wakes(self) -> None:
+    def _drain_wakeup_pipe(self) -> None:
         try:
             while os.read(self._wake_read, 4096):
                 pass
@@ -212,7 +212,7 @@ class _Zygote:
     def _handle_requests(self) -> bool:
         """Execute the requests that have arrived. Return False if the owner has closed the channel."""
         data = self._channel.recv(256 * 1024)
-        requests = [REQUESTS.decode_body(body) for body in self._frames.feed(data)]
+        requests = [REQUEST_CODEC.decode_body(body) for body in self._frames.feed(data)]
         # A freeze signals every child. Consecutive requests for one signal share their search of the process table.
         for signum, batch in groupby(requests, lambda request: request.signum if isinstance(request, Kill) else None):
             if signum is not None:
@@ -224,7 +224,7 @@ class _Zygote:
         return bool(data)
 
     def _send_report(self, report: Report) -> None:
-        self._channel.sendall(REPORTS.encode(report))
+        self._channel.sendall(REPORT_CODEC.encode(report))
 
     def _spawn(self, spawn: Spawn) -> None:
         if spawn.name in self._pids:
@@ -270,7 +270,7 @@ class _Zygote:
         if pipe is not None:
             poller = select.poll()
             poller.register(pipe, select.POLLIN)
-            poller.poll(_CHILD_SETUP_WITHIN_MS)
+            poller.poll(_CHILD_SETUP_TIMEOUT_MS)
             os.close(pipe)
 
     def _reap(self) -> None:
@@ -305,11 +305,11 @@ class _Zygote:
             os.waitpid(pid, 0)
 
 
-def _run_child(spawn: Spawn, parent: int) -> NoReturn:
+def _run_child(spawn: Spawn, parent_pid: int) -> NoReturn:
     """In a new child, drop the zygote's signal handlers and files, run the entry point, and exit without cleanup."""
     status = EXIT_CRASHED
     try:
-        die_with_parent(parent, watchdog=False)  # fallback: the zygote's owner kills its children by pid
+        die_with_parent(parent_pid, watchdog=False)  # fallback: the zygote's owner kills its children by pid
         signal.set_wakeup_fd(-1)
         for signum in (signal.SIGCHLD, signal.SIGTERM):
             signal.signal(signum, signal.SIG_DFL)

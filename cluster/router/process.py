@@ -333,7 +333,7 @@ class Router:
         deadline_us = now_us() + _SHUTDOWN_US
         while self._logging and now_us() < deadline_us:
             self._handle_ready((deadline_us - now_us()) / SECOND)
-        for event in self._network.log.take():
+        for event in self._network.log.take_changes():
             self._outbox.emit(event)
         self._report_stderr()
         self._flush_outbox()

@@ -14,9 +14,9 @@ from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.script.verdict import RunVerdict, derive_verdict
 from cluster.telemetry.view import ClusterView
 
-READY_DEADLINE_S = 20.0  # for all nodes to start and elect a leader
-COUNT_DEADLINE_S = 15.0  # for the final check of acknowledged writes
-RESUME_DEADLINE_S = 2.0  # for a frozen lab to resume
+READY_TIMEOUT_S = 20.0  # for all nodes to start and elect a leader
+ACKED_CHECK_TIMEOUT_S = 15.0  # for the final check of acknowledged writes
+RESUME_TIMEOUT_S = 2.0  # for a frozen lab to resume
 
 
 class LabDriver:
@@ -25,15 +25,15 @@ class LabDriver:
     The methods for startup, the final check and the verdict apply only to the built-in nodes.
 
     Attributes:
-        failed: Why the cluster did not start or the lab ended early, or "".
-        lost: The error if the supervisor connection was lost before the lab closed, or "".
+        failure: Why the cluster did not start or the lab ended early, or "".
+        connection_error: The error if the supervisor connection was lost before the lab closed, or "".
     """
 
     def __init__(self, session: LiveSession, steps: Sequence[ScriptLine] = ()) -> None:
         self.session = session
         self.reporter = Reporter(session.initial, ScriptTracker(steps, session.name))
-        self.failed = ""
-        self.lost = ""
+        self.failure = ""
+        self.connection_error = ""
         self._first_down: NodeId = ""
         self._changed = asyncio.Event()
 
@@ -45,7 +45,7 @@ class LabDriver:
                 self.handle_batch(batch)
                 self.wake_waiters()
         except LostSupervisor as error:
-            self.lost = str(error)
+            self.connection_error = str(error)
 
     def handle_batch(self, batch: tuple[Event, ...]) -> None:
         """Process events that `reporter` already includes. Subclasses override it."""
@@ -53,25 +53,28 @@ class LabDriver:
     def wake_waiters(self) -> None:
         self._changed.set()
 
-    async def wait_until(self, condition: Callable[[], object], deadline_s: float | None) -> None:
-        """Evaluate `condition` after each batch of events until it holds. Raise `TimeoutError` after `deadline_s`."""
-        async with asyncio.timeout(deadline_s):
+    async def wait_until(self, condition: Callable[[], object], timeout_s: float | None) -> None:
+        """Evaluate `condition` after each batch of events until it holds. Raise `TimeoutError` after `timeout_s`."""
+        async with asyncio.timeout(timeout_s):
             while not condition():
                 self._changed.clear()
                 await self._changed.wait()
 
     async def wait_until_ready(self) -> bool:
-        """Wait until all nodes are up and one of them leads. On failure, return False; `why_failed` has the reason."""
+        """Wait until all nodes are up and one of them leads.
+
+        On failure, return False; `describe_failure` has the reason.
+        """
         reporter = self.reporter
         try:
             await self.wait_until(
-                lambda: self._first_node_down() or (reporter.all_ready and reporter.has_leader), READY_DEADLINE_S
+                lambda: self._first_node_down() or (reporter.all_ready and reporter.has_leader), READY_TIMEOUT_S
             )
         except TimeoutError:
             missing = "no leader was elected" if reporter.all_ready else "not all nodes started"
-            self.failed = f"{missing} within {READY_DEADLINE_S:.0f} s"
+            self.failure = f"{missing} within {READY_TIMEOUT_S:.0f} s"
         self._first_down = self._first_node_down()
-        return not (self.failed or self._first_down)
+        return not (self.failure or self._first_down)
 
     @property
     def is_closed(self) -> bool:
@@ -97,7 +100,7 @@ class LabDriver:
     def _describe_environment_failure(self) -> str:
         view = self.reporter.view
         if not (self.is_kept or (view.closed and view.clean)):
-            return self.lost or f"the lab did not shut down cleanly: {view.closed or 'no reason reported'}"
+            return self.connection_error or f"the lab did not shut down cleanly: {view.closed or 'no reason reported'}"
         return (
             "a lab process failed; see the unexpected exits in the report" if self.reporter.has_failed_process else ""
         )
@@ -106,10 +109,10 @@ class LabDriver:
         """Return the first node that is down, or "". Used to detect failures before any fault is injected."""
         return next((node.node for node in self.reporter.view.nodes.values() if node.process == "down"), "")
 
-    def why_failed(self) -> str:
+    def describe_failure(self) -> str:
         """Return the reason why the run failed to start or ended early, or ""."""
         if not self._first_down:
-            return self.failed
+            return self.failure
         view = self.reporter.view
         exit = next((exit for exit in view.exits if exit.process == self._first_down), None)
         has_error_message = exit is not None and exit.log_tail and exit.crashed and not exit.signal
@@ -120,19 +123,21 @@ class LabDriver:
         """Resume a frozen lab, which could neither meet expectations nor be checked."""
         if self.reporter.view.frozen:
             await self.session.submit("thaw")
-            await self.wait_until(lambda: not self.reporter.view.frozen, RESUME_DEADLINE_S)
+            await self.wait_until(lambda: not self.reporter.view.frozen, RESUME_TIMEOUT_S)
 
-    async def heal_and_audit(self) -> None:
+    async def heal_and_check_writes(self) -> None:
         """Heal all faults and wait for the final check of acknowledged writes."""
         before = self.reporter.view
         await self.session.submit("heal")
-        await self.wait_until(lambda: self._audited_since(before) or self.reporter.view.frozen, COUNT_DEADLINE_S)
+        await self.wait_until(
+            lambda: self._are_writes_checked_since(before) or self.reporter.view.frozen, ACKED_CHECK_TIMEOUT_S
+        )
         if self.reporter.view.frozen:  # the script's last line froze the lab
             await self.resume_if_frozen()
             await self.session.submit("heal")
-            await self.wait_until(lambda: self._audited_since(before), COUNT_DEADLINE_S)
+            await self.wait_until(lambda: self._are_writes_checked_since(before), ACKED_CHECK_TIMEOUT_S)
 
-    def _audited_since(self, before: ClusterView) -> bool:
+    def _are_writes_checked_since(self, before: ClusterView) -> bool:
         """Return whether the check of acknowledged writes has finished, or proved impossible, since `before`."""
         now = self.reporter.view
         check = self.reporter.view.checks.get("acked")

@@ -85,7 +85,7 @@ def check_file(path: str, options: CheckOptions, observer: CheckObserver) -> Reg
         skipped = SkipReasons()
         with observer.loading():
             parser, recording = _read_entries(path, options.format, skipped, observer)
-        return _check(_Input(path, parser, skipped, recording, parser), options, observer, started_s)
+        return _check(_OpenHistory(path, parser, skipped, recording, parser), options, observer, started_s)
 
 
 def check_text(text: str, options: CheckOptions, observer: CheckObserver) -> RegisterReport | WorkloadReport:
@@ -94,7 +94,7 @@ def check_text(text: str, options: CheckOptions, observer: CheckObserver) -> Reg
     with translate_errors(_TEXT_SOURCE):
         skipped = SkipReasons()
         parser = entries(text, options.format, skipped)
-        return _check(_Input("", parser, skipped, None, parser), options, observer, started_s)
+        return _check(_OpenHistory("", parser, skipped, None, parser), options, observer, started_s)
 
 
 @contextmanager
@@ -109,7 +109,7 @@ def translate_errors(source: str) -> Iterator[None]:
 
 
 def _check(
-    history: _Input, options: CheckOptions, observer: CheckObserver, started_s: float
+    history: _OpenHistory, options: CheckOptions, observer: CheckObserver, started_s: float
 ) -> RegisterReport | WorkloadReport:
     if not options.workload and history.recording is not None and history.recording.workload in WORKLOADS:
         options = options._replace(workload=history.recording.workload)
@@ -123,7 +123,7 @@ def _check(
 
 
 def _check_workload(
-    history: _Input, options: CheckOptions, observer: CheckObserver, started_s: float
+    history: _OpenHistory, options: CheckOptions, observer: CheckObserver, started_s: float
 ) -> WorkloadReport:
     with observer.loading():
         operations = load_operations(observer.track_reading(history.entries), history.skipped)
@@ -136,7 +136,7 @@ def _check_workload(
 
 
 def _check_registers(
-    history: _Input, options: CheckOptions, observer: CheckObserver, started_s: float
+    history: _OpenHistory, options: CheckOptions, observer: CheckObserver, started_s: float
 ) -> RegisterReport:
     _reject_unused_options(history.source, REGISTER_WORKLOAD, options)
     with observer.loading():
@@ -154,20 +154,20 @@ def _elapsed_ms(started_s: float) -> float:
 # ---- input ----------------------------------------------------------------------------------------------------------
 
 
-class _RecordedRun(NamedTuple):
+class _RecordedWorkload(NamedTuple):
     """The workload and consistency models that a recording names. Both are empty for the built-in lab."""
 
     workload: str = ""
     consistency: tuple[str, ...] = ()
 
 
-class _Input(NamedTuple):
+class _OpenHistory(NamedTuple):
     """An opened history. `path` is "" if it is not read from a file. `skipped` is filled as the entries are read."""
 
     path: str
     entries: Iterator[HistoryEntry]
     skipped: SkipReasons
-    recording: _RecordedRun | None
+    recording: _RecordedWorkload | None
     parser: Iterator[HistoryEntry]  # the source of `entries`
 
     def close(self) -> None:
@@ -180,8 +180,8 @@ class _Input(NamedTuple):
         return source_name(self.path) or _TEXT_SOURCE
 
 
-def source_name(history: str) -> str:
-    return "standard input" if history == "-" else history
+def source_name(path: str) -> str:
+    return "standard input" if path == "-" else path
 
 
 def _reject_unused_options(source: str, workload: str, options: CheckOptions) -> None:
@@ -193,7 +193,7 @@ def _reject_unused_options(source: str, workload: str, options: CheckOptions) ->
         raise UsageError(f"{source}: {option} applies only to registers, not to workload {workload}: omit it")
 
 
-def _load_registers(history: _Input, options: CheckOptions, observer: CheckObserver) -> Operations:
+def _load_registers(history: _OpenHistory, options: CheckOptions, observer: CheckObserver) -> Operations:
     records = history.entries
     skipped = history.skipped
     # A regular file can be reread if the fast path fails.
@@ -209,7 +209,7 @@ def _load_registers(history: _Input, options: CheckOptions, observer: CheckObser
 
 def _read_entries(
     history: str, format_name: str, skipped: SkipReasons, observer: CheckObserver
-) -> tuple[Iterator[HistoryEntry], _RecordedRun | None]:
+) -> tuple[Iterator[HistoryEntry], _RecordedWorkload | None]:
     """Return a history's records, and its workload and consistency models if it is a recording (else None).
 
     The input text is freed after the last record has been read.
@@ -248,7 +248,7 @@ def _decode(data: bytes, format_name: str) -> str:
 
 def _read_recording(
     path: str, skipped: SkipReasons, observer: CheckObserver
-) -> tuple[Iterator[HistoryEntry], _RecordedRun]:
+) -> tuple[Iterator[HistoryEntry], _RecordedWorkload]:
     """Return a recording's client history, and its workload and consistency models.
 
     Record numbers serve as line numbers.
@@ -262,5 +262,9 @@ def _read_recording(
         if recording.damage_warning:
             observer.warn(recording.damage_warning)
         first = recording.event(0) if recording.count else None
-        run = _RecordedRun(first.workload, first.consistency) if isinstance(first, LabOpened) else _RecordedRun()
+        run = (
+            _RecordedWorkload(first.workload, first.consistency)
+            if isinstance(first, LabOpened)
+            else _RecordedWorkload()
+        )
         return iter(list(jsonl.entries_of_recording(recording.history(), skipped))), run

@@ -44,7 +44,7 @@ class Journal:
         self._unwritten_events: list[Event] = []
         self._unwritten_lines: list[HistoryLine] = []
         self._turns: list[bytes] = []
-        self._file: BinaryIO | None = _create(path)
+        self._file: BinaryIO | None = _open_locked_file(path)
         self._file.write(MAGIC)
         self._bytes = len(MAGIC)
 
@@ -85,26 +85,26 @@ class Journal:
         """Write one frame. Return False if that failed and recording has stopped."""
         assert self._file is not None, "the caller checks that the file is open"
         if self._bytes + len(frame) > self._bytes_max:
-            self._stop(f"recording {self._path} stopped at its size limit of {self._bytes_max} bytes")
+            self._stop_with_warning(f"recording {self._path} stopped at its size limit of {self._bytes_max} bytes")
             return False
         try:
             self._file.write(frame)
             self._file.flush()
         except OSError as error:
-            self._stop(f"recording {self._path} stopped: {error.strerror}")
+            self._stop_with_warning(f"recording {self._path} stopped: {error.strerror}")
             return False
         self._bytes += len(frame)
         return True
 
-    def _stop(self, reason: str) -> None:
-        _close(self._file)
+    def _stop_with_warning(self, reason: str) -> None:
+        _close_without_raising(self._file)
         self._file = None
         self._warn(reason)
 
     def close(self) -> None:
         """Flush the buffered data and close the file. An error from the close itself is ignored."""
         self.flush()
-        _close(self._file)
+        _close_without_raising(self._file)
         self._file = None
 
 
@@ -115,7 +115,7 @@ class HistoryFile:
         self._path = path
         self._warn = warn
         self._bytes_left = bytes_max
-        self._file: BinaryIO | None = _create(path)
+        self._file: BinaryIO | None = _open_locked_file(path)
         self._encoder = msgspec.json.Encoder()
 
     def write(self, line: HistoryLine) -> None:
@@ -130,22 +130,22 @@ class HistoryFile:
             reason = "size limit reached"
         except OSError as error:
             reason = str(error.strerror)
-        self._stop(reason)
+        self._stop_with_warning(reason)
 
-    def _stop(self, reason: str) -> None:
-        _close(self._file)
+    def _stop_with_warning(self, reason: str) -> None:
+        _close_without_raising(self._file)
         self._file = None
         self._warn(f"history {self._path} stopped: {reason}")
 
     def close(self) -> None:
         """Close the file, and warn if the last buffered lines could not be written."""
-        reason = _close(self._file)
+        reason = _close_without_raising(self._file)
         self._file = None
         if reason:
             self._warn(f"history {self._path} stopped: {reason}")
 
 
-def _close(file: BinaryIO | None) -> str:
+def _close_without_raising(file: BinaryIO | None) -> str:
     """Close a file without raising, which a full disk would cause. Return the error message, or "" on success."""
     try:
         if file is not None:
@@ -167,7 +167,7 @@ def check_recording_path(path: str) -> None:
         os.close(descriptor)
 
 
-def _create(path: str) -> BinaryIO:
+def _open_locked_file(path: str) -> BinaryIO:
     """Open and lock a file. Raise `UsageError` if it is in use or not empty, `EnvironmentFailed` on an OS error."""
     try:
         descriptor = os.open(path, os.O_CREAT | os.O_WRONLY | os.O_CLOEXEC, 0o666)

@@ -50,11 +50,11 @@ from cluster.telemetry.events import Event, LabClosed
 from cluster.telemetry.view import ClusterView
 
 _STARTUP_TIMEOUT_S = 15.0
-_WELCOME_WITHIN_S = 5.0
-_END_WITHIN_S = 6.0
+_WELCOME_TIMEOUT_S = 5.0
+_SHUTDOWN_TIMEOUT_S = 6.0
 # A killed process closes its descriptors one by one, so its lock can briefly outlive its socket.
 _EXIT_TIMEOUT_S = 0.5
-_BATCHES_MAX = 64
+_QUEUED_BATCHES_MAX = 64
 # The supervisor disconnects a client that sends thousands of commands at once, so a script's bursts are rate-limited.
 _COMMANDS_PER_INTERVAL = 200
 _RATE_INTERVAL_S = 0.1
@@ -113,7 +113,7 @@ class LiveSession:
         try:
             await asyncio.get_running_loop().create_unix_connection(lambda: connection, path)
             connection.send(CONTROL, Hello("seat", name or _default_client_name(), observer=observer))
-            await asyncio.wait_for(connection.welcomed.wait(), _WELCOME_WITHIN_S)
+            await asyncio.wait_for(connection.welcomed.wait(), _WELCOME_TIMEOUT_S)
         except (OSError, TimeoutError) as error:
             connection.abort()
             hint = _kill_command_hint(run_dir) if process is None else ""
@@ -177,9 +177,9 @@ class LiveSession:
         """Keep the trace reports for the next `subscribe_to_trace`, which must follow soon: there is no size limit."""
         self.subscribe_to_trace(lambda report: self._buffered_trace.append(report))
 
-    def set_breakpoints(self, texts: tuple[str, ...]) -> None:
+    def set_breakpoints(self, patterns: tuple[str, ...]) -> None:
         """Replace the breakpoint patterns. The lab freezes when a node matches one, and subscribers get the hit."""
-        self._connection.send(CONTROL, SetBreakpoints(texts))
+        self._connection.send(CONTROL, SetBreakpoints(patterns))
 
     def resume_lab(self, drop_at: tuple[NodeId, ...] = ()) -> None:
         """Resume a frozen lab. The nodes in `drop_at` drop the message at which a breakpoint stopped them."""
@@ -194,7 +194,7 @@ class LiveSession:
         self._connection.on_view = on_view
         self._connection.send(CONTROL, PauseEvents(False))
 
-    def peek(self, on_batch: Callable[[tuple[Event, ...]], None]) -> None:
+    def preview_events(self, on_batch: Callable[[tuple[Event, ...]], None]) -> None:
         """Pass each batch to `on_batch` on arrival, until `events` is first read. `events` still yields them all."""
         self._connection.peek = on_batch
 
@@ -202,7 +202,7 @@ class LiveSession:
         """Yield event batches until the lab stops or this session closes. Raise `LostSupervisor` on a disconnect."""
         self._connection.peek = None
         while True:
-            batch = await self._connection.next()
+            batch = await self._connection.next_batch()
             if batch is None:
                 break
             yield batch
@@ -210,7 +210,7 @@ class LiveSession:
             return
         if await asyncio.to_thread(_is_supervisor_alive_after, self.run_dir, _EXIT_TIMEOUT_S):
             raise LostSupervisor("disconnected by the supervisor: this client fell too far behind in reading events")
-        reason = f"the supervisor terminated{await asyncio.to_thread(self._supervisor_exit_text)}"
+        reason = f"the supervisor terminated{await asyncio.to_thread(self._describe_supervisor_exit)}"
         _remove_stale_run_dirs(self.run_dir)
         yield (LabClosed(now_us(), clean=False, reason=reason),)
         raise LostSupervisor(f"{reason}: the lab's processes were stopped and its run directory was removed")
@@ -223,25 +223,25 @@ class LiveSession:
         if self._closing:
             return
         self._closing = True
-        lost_before = self._connection.lost
+        lost_before = self._connection.is_lost
         self._connection.disable_backpressure()
         self._connection.send(CONTROL, Goodbye(end))
-        has_disconnected = await self._connection.wait_lost(_END_WITHIN_S)
+        has_disconnected = await self._connection.wait_until_lost(_SHUTDOWN_TIMEOUT_S)
         self._connection.abort()
         if self._process is not None:
             # A disconnect without `LabClosed` means that the lab keeps running: it is kept, or has other operators.
             keeps_running = has_disconnected and not lost_before and not self._connection.received_lab_closed
-            await self._end_process(
+            await self._wait_for_supervisor_exit(
                 self._process, leave_running=keeps_running or (self._keep and not end), is_responsive=has_disconnected
             )
         if (
             self._connection.received_lab_closed
         ):  # the supervisor then removes its directory, and releases its lock last
-            await asyncio.to_thread(_is_supervisor_alive_after, self.run_dir, _END_WITHIN_S)
+            await asyncio.to_thread(_is_supervisor_alive_after, self.run_dir, _SHUTDOWN_TIMEOUT_S)
         if not (self._keep and not end):
             _remove_stale_run_dirs(self.run_dir)
 
-    def _supervisor_exit_text(self) -> str:
+    def _describe_supervisor_exit(self) -> str:
         """Describe the supervisor's exit, as in " (SIGKILL from outside)". Return "" unless this is its parent."""
         if self._process is None:
             return ""
@@ -251,7 +251,9 @@ class LiveSession:
             return ""
         return f" ({describe_exit(status, read_log_tail(self.run_dir / 'log' / 'supervisor.log')).description})"
 
-    async def _end_process(self, process: subprocess.Popen[bytes], *, leave_running: bool, is_responsive: bool) -> None:
+    async def _wait_for_supervisor_exit(
+        self, process: subprocess.Popen[bytes], *, leave_running: bool, is_responsive: bool
+    ) -> None:
         """Wait for the supervisor to exit, and kill it on timeout.
 
         With `leave_running`, do neither. Unless it `is_responsive`, kill it without waiting.
@@ -261,14 +263,17 @@ class LiveSession:
             process.returncode = 0  # the supervisor is meant to outlive this process, so do not wait for it
             return
         try:
-            self.exit_code = await asyncio.to_thread(process.wait, _END_WITHIN_S if is_responsive else 0)
+            self.exit_code = await asyncio.to_thread(process.wait, _SHUTDOWN_TIMEOUT_S if is_responsive else 0)
         except subprocess.TimeoutExpired:
             process.send_signal(signal.SIGKILL)  # its child processes exit with it
             self.exit_code = await asyncio.to_thread(process.wait)
 
 
 class _Connection(FramedConnection[ControlMessage]):
-    """The connection to the supervisor. It queues event batches for `next`, and stops reading at `_BATCHES_MAX`."""
+    """The connection to the supervisor.
+
+    It queues event batches for `next_batch`, and stops reading at `_QUEUED_BATCHES_MAX`.
+    """
 
     def __init__(self, observer: bool) -> None:
         super().__init__(CONTROL)
@@ -285,7 +290,7 @@ class _Connection(FramedConnection[ControlMessage]):
         self._paused = False
         self._unbounded = False
 
-    async def next(self) -> tuple[Event, ...] | None:
+    async def next_batch(self) -> tuple[Event, ...] | None:
         """Wait for the next batch. Return None once the connection has closed and the queue is empty."""
         while not self._batches:
             if self._lost.is_set():
@@ -293,28 +298,28 @@ class _Connection(FramedConnection[ControlMessage]):
             self._batch_arrived.clear()
             await self._batch_arrived.wait()
         batch = self._batches.popleft()
-        if self._paused and len(self._batches) < _BATCHES_MAX // 2:
-            self._resume()
+        if self._paused and len(self._batches) < _QUEUED_BATCHES_MAX // 2:
+            self._resume_reading()
         return batch
 
     def disable_backpressure(self) -> None:
         """Disable backpressure while closing, so that the last few messages arrive even if no batch is consumed."""
         self._unbounded = True
-        self._resume()
+        self._resume_reading()
 
-    def _resume(self) -> None:
+    def _resume_reading(self) -> None:
         if self._paused and self._transport is not None:
             self._paused = False
             self._transport.resume_reading()
 
     @property
-    def lost(self) -> bool:
+    def is_lost(self) -> bool:
         return self._lost.is_set()
 
-    async def wait_lost(self, within_s: float) -> bool:
-        """Wait up to `within_s` for the connection to close, and return whether it did."""
+    async def wait_until_lost(self, timeout_s: float) -> bool:
+        """Wait up to `timeout_s` for the connection to close, and return whether it did."""
         try:
-            await asyncio.wait_for(self._lost.wait(), within_s)
+            await asyncio.wait_for(self._lost.wait(), timeout_s)
         except TimeoutError:
             return False
         return True
@@ -337,7 +342,7 @@ class _Connection(FramedConnection[ControlMessage]):
                     self.peek(events)
             case _:
                 raise ProtocolError(f"unexpected {type(message).__name__} from the supervisor")
-        if len(self._batches) >= _BATCHES_MAX and not self._paused and not self._unbounded:
+        if len(self._batches) >= _QUEUED_BATCHES_MAX and not self._paused and not self._unbounded:
             self._paused = True
             assert self._transport is not None
             self._transport.pause_reading()
@@ -360,9 +365,9 @@ def _decode_startup_response(body: bytes) -> Opened:
             raise UsageError(reason) if usage else EnvironmentFailed(reason)
 
 
-def _is_supervisor_alive_after(run_dir: Path, within_s: float) -> bool:
-    """Wait up to `within_s` for the supervisor to release its run directory. Return True if it still holds it."""
-    deadline_s = time.monotonic() + within_s
+def _is_supervisor_alive_after(run_dir: Path, timeout_s: float) -> bool:
+    """Wait up to `timeout_s` for the supervisor to release its run directory. Return True if it still holds it."""
+    deadline_s = time.monotonic() + timeout_s
     while rundir.is_alive(run_dir):
         if time.monotonic() > deadline_s:
             return True

@@ -38,8 +38,8 @@ from cluster.telemetry.fold import fold
 from cluster.telemetry.roster import find_running_leader
 
 END_OF_TIME_US: Final = 1 << 62
-_READY_WITHIN_S: Final = 20.0
-_FREEZE_WITHIN_S: Final = 2.0
+_READY_TIMEOUT_S: Final = 20.0
+_FREEZE_TIMEOUT_S: Final = 2.0
 _COMMAND_TIMEOUT_S: Final = 10.0
 _ACKED_CHECK_TIMEOUT_S: Final = 15.0
 # On a busy machine, one node's reports can arrive this much later than another's.
@@ -84,10 +84,10 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         self._over = False
         self._is_running = self._is_halt_requested = False
 
-    async def ready(self) -> None:
+    async def wait_until_ready(self) -> None:
         """Wait for the first leader, then freeze the lab. Raise `NotReached` if none is elected in time."""
-        if not await self._wait_until(lambda: self._is_ready, _READY_WITHIN_S):
-            raise NotReached(f"no leader was elected within {_READY_WITHIN_S:g} s")
+        if not await self._wait_until(lambda: self._is_ready, _READY_TIMEOUT_S):
+            raise NotReached(f"no leader was elected within {_READY_TIMEOUT_S:g} s")
         await self._freeze()
 
     @property
@@ -128,10 +128,10 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         else:
             self._breakpoint_hits.append(report)
 
-    async def _wait_until(self, condition: Callable[[], object], within_s: float) -> bool:
+    async def _wait_until(self, condition: Callable[[], object], timeout_s: float) -> bool:
         """Wait for a condition. Return False on timeout. Raise `EnvironmentFailed` if the lab stops."""
         try:
-            async with asyncio.timeout(within_s):
+            async with asyncio.timeout(timeout_s):
                 while not condition():
                     if self.lost or self._over:
                         raise EnvironmentFailed(self.lost or "the lab has stopped")
@@ -143,7 +143,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
 
     # ---- freezing and resuming ----------------------------------------------------------------------------------
 
-    async def _command(self, text: str) -> CommandDone:
+    async def _submit_and_wait(self, text: str) -> CommandDone:
         """Submit a lab command and wait for its result. Raise `UsageError` on timeout."""
         request = await self._session.submit(text)
         if not await self._wait_until(lambda: request in self._results, _COMMAND_TIMEOUT_S):
@@ -153,10 +153,10 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
     async def _freeze(self) -> None:
         """Freeze the lab, and wait until all nodes have stopped and their reports are in the trace."""
         if not self.view.frozen:
-            await self._command("freeze")
+            await self._submit_and_wait("freeze")
         running = [node.node for node in self.view.nodes.values() if node.process != "down"]
-        await self._wait_until(lambda: self._stopped.issuperset(running), _FREEZE_WITHIN_S)
-        await self._command("messages on")  # a barrier: its result arrives after the nodes' last reports
+        await self._wait_until(lambda: self._stopped.issuperset(running), _FREEZE_TIMEOUT_S)
+        await self._submit_and_wait("messages on")  # a barrier: its result arrives after the nodes' last reports
         self.run.merge_until(END_OF_TIME_US)
         self.step = self.run.steps_available
 
@@ -166,17 +166,18 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         self._held = {}
         self._session.resume_lab(tuple(sorted(self._drop_at)))
         self._drop_at.clear()
-        await self._wait_until(lambda: self._freeze_changes > changes_before, _FREEZE_WITHIN_S)
+        await self._wait_until(lambda: self._freeze_changes > changes_before, _FREEZE_TIMEOUT_S)
 
-    async def _run(self, for_us: Micros, until: Callable[[], object] = lambda: False) -> bool:
-        """Run the lab for up to `for_us`, then freeze it. Return whether a breakpoint or `until` stopped it."""
+    async def _run_then_freeze(self, limit_us: Micros, until: Callable[[], object] = lambda: False) -> bool:
+        """Run the lab for up to `limit_us`, then freeze it. Return whether a breakpoint or `until` stopped it."""
         changes_before = self._freeze_changes
         self._is_running = True
         self._is_halt_requested = False
         try:
             await self._resume()
             stopped = await self._wait_until(
-                lambda: self._freeze_changes > changes_before + 1 or self._is_halt_requested or until(), for_us / SECOND
+                lambda: self._freeze_changes > changes_before + 1 or self._is_halt_requested or until(),
+                limit_us / SECOND,
             )
         finally:
             self._is_running = False
@@ -221,7 +222,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
                 debug_commands.Continue(position.number - self.run.at_us(self.run.steps_available))
             )
         if position.kind == "violation":
-            if not await self._run(self._for_us, lambda: self.run.violation):
+            if not await self._run_then_freeze(self._for_us, lambda: self.run.violation):
                 raise NotReached(f"no invariant was violated within {format_seconds(self._for_us)}")
             return self.go_to_violation()
         if position.kind == "end":
@@ -233,10 +234,10 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         start_step = self.run.steps_available
         if can_break_on(pattern):
             self._set_breakpoints(*self._breakpoints, pattern)
-            stopped = await self._run(self._for_us)
+            stopped = await self._run_then_freeze(self._for_us)
             self._set_breakpoints(*self._breakpoints)
         else:
-            stopped = await self._run(self._for_us, lambda: next(self.run.hits(pattern, start_step), None))
+            stopped = await self._run_then_freeze(self._for_us, lambda: next(self.run.hits(pattern, start_step), None))
         if not stopped:
             raise NotReached(f"no match for '{pattern.text}' within {format_seconds(self._for_us)}")
         return self._describe_stop(start_step, (*self._breakpoints, pattern))
@@ -252,7 +253,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
 
     async def _continue_for(self, request: debug_commands.Continue) -> Answer:
         start_step = self.run.steps_available
-        stopped = await self._run(request.duration_us or self._for_us)
+        stopped = await self._run_then_freeze(request.duration_us or self._for_us)
         if stopped:
             return self._describe_stop(start_step, self._breakpoints)
         reason = (
@@ -287,7 +288,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         self._current_pattern = pattern
         return self._answer_with(f"step {hit.step}, {format_seconds(self.run.at_us(hit.step))}: {hit.text}")
 
-    async def _break(self, request: debug_commands.Break) -> Answer:
+    async def _update_breakpoints(self, request: debug_commands.Break) -> Answer:
         """Add a breakpoint or clear all of them, if requested, and list the breakpoints."""
         if request.pattern is not None:
             if not can_break_on(request.pattern):
@@ -326,13 +327,13 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
             raise UsageError("the debugger freezes and resumes the cluster itself; use 'continue' or 'to PATTERN'")
         if isinstance(command, _NEEDS_RUNNING_CLUSTER):
             await self._resume()
-        done = await self._command(command.canonical())
+        done = await self._submit_and_wait(command.canonical())
         if isinstance(command, model.Crash) and done.ok:
             crashed = next(
                 fault.fault.targets for fault in reversed(self.view.faults.values()) if fault.fault.kind == "crash"
             )
             await self._wait_until(
-                lambda: all(self.view.nodes[node].process == "down" for node in crashed), _FREEZE_WITHIN_S
+                lambda: all(self.view.nodes[node].process == "down" for node in crashed), _FREEZE_TIMEOUT_S
             )
         await self._freeze()
         if not done.ok:
@@ -350,25 +351,25 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         self._set_breakpoints()
         await self._resume()
         before = self.view
-        await self._command("heal")
+        await self._submit_and_wait("heal")
         await self._wait_until(lambda: self.view.acked is not before.acked, _ACKED_CHECK_TIMEOUT_S)
 
 
 @asynccontextmanager
 async def open_live_debugger(
-    spec: LabSpec, write: WriteFile, for_us: Micros, kind: type[LiveDebugger] = LiveDebugger
+    spec: LabSpec, write: WriteFile, for_us: Micros, debugger_class: type[LiveDebugger] = LiveDebugger
 ) -> AsyncIterator[LiveDebugger]:
-    """Start a lab, yield a debugger of the class `kind` for it, and stop the lab on exit.
+    """Start a lab, yield a `debugger_class` instance for it, and stop the lab on exit.
 
-    Errors of `LiveSession.open` and `LiveDebugger.ready` propagate.
+    Errors of `LiveSession.open` and `LiveDebugger.wait_until_ready` propagate.
     """
     session = await LiveSession.open(spec, "debugger")
     try:
         async with asyncio.TaskGroup() as tasks:
             try:
-                debugger = kind(session, write, for_us)
+                debugger = debugger_class(session, write, for_us)
                 tasks.create_task(debugger.listen())
-                await debugger.ready()
+                await debugger.wait_until_ready()
                 yield debugger
             finally:
                 await session.close(end=True)
@@ -380,7 +381,7 @@ _HANDLERS: Final[dict[type, Callable[[LiveDebugger, Any], Awaitable[Answer]]]] =
     debug_commands.GoTo: LiveDebugger._go_to,
     debug_commands.MoveBySteps: LiveDebugger._step_forward,
     debug_commands.Continue: LiveDebugger._continue_for,
-    debug_commands.Break: LiveDebugger._break,
+    debug_commands.Break: LiveDebugger._update_breakpoints,
     debug_commands.Drop: LiveDebugger._drop,
     debug_commands.LabCommand: LiveDebugger._run_lab_command,
     debug_commands.Undo: LiveDebugger._undo,

@@ -33,7 +33,7 @@ from cluster.telemetry.view import EMPTY, ClusterView, LogLine
 
 SPEEDS = (0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 10.0)
 _CHECKPOINTS_MAX = 256
-_BATCH_MAX = 500
+_BATCH_EVENTS_MAX = 500
 # The checkpoints of a larger recording omit the heartbeat history, up to megabytes per view. A seek rebuilds it.
 _FULL_CHECKPOINTS_BYTES_MAX = 128 * 1024 * 1024
 
@@ -83,7 +83,7 @@ class Playback:
                 continue
             self._changed.clear()
             try:
-                await asyncio.wait_for(self._changed.wait(), self._until_next_s())
+                await asyncio.wait_for(self._changed.wait(), self._seconds_until_next_event())
             except TimeoutError:
                 continue
 
@@ -114,25 +114,25 @@ class Playback:
         return self._next_event >= self.recording.count
 
     def pause(self) -> None:
-        self._move_anchor()
+        self._restart_clock()
         self.playing = False
         self._changed.set()
 
     def resume(self) -> None:
-        self._move_anchor()
+        self._restart_clock()
         self.playing = True
         self._changed.set()
 
     def set_speed(self, speed: float) -> None:
         """Set the speed factor, clamped to the range of `SPEEDS`."""
-        self._move_anchor()
+        self._restart_clock()
         self.speed = min(max(speed, SPEEDS[0]), SPEEDS[-1])
         self._changed.set()
 
     def seek(self, position_us: Micros) -> ClusterView:
         """Go to a time since the beginning."""
         at_us = self.recording.began_us + min(max(position_us, 0), self.length_us)
-        return self._move_to_event(max(1, self.recording.number_at(at_us)), at_us)
+        return self._move_to_event(max(1, self.recording.count_events_until(at_us)), at_us)
 
     def step(self, events: int = 1) -> ClusterView:
         """Move forward by a number of events, or back if it is negative, and pause."""
@@ -146,7 +146,9 @@ class Playback:
 
         If there is none, move to the end or the beginning of the recording.
         """
-        view = self._move_to_event(self._line_after(matches) if lines > 0 else self._line_before(matches), None)
+        view = self._move_to_event(
+            self._find_next_line(matches) if lines > 0 else self._find_previous_line(matches), None
+        )
         self.playing = False
         return view
 
@@ -176,7 +178,7 @@ class Playback:
         node = getattr(event, "node", "")
         return f"event {self._next_event} of {self.recording.count}: {name}" + (f", {node}" if node else "")
 
-    def _line_after(self, matches: Callable[[LogLine], bool]) -> int:
+    def _find_next_line(self, matches: Callable[[LogLine], bool]) -> int:
         view = self._view
         for position, event in enumerate(
             self.recording.events(self._next_event, self.recording.count), self._next_event + 1
@@ -187,7 +189,7 @@ class Playback:
                 return position
         return self.recording.count
 
-    def _line_before(self, matches: Callable[[LogLine], bool]) -> int:
+    def _find_previous_line(self, matches: Callable[[LogLine], bool]) -> int:
         """Find the position of the previous matching log line.
 
         Log lines are derived by applying events to a view, so this replays forward from each checkpoint, newest first.
@@ -205,25 +207,25 @@ class Playback:
             until = checkpoint
         return 1
 
-    def _move_to_event(self, number: int, at_us: Micros | None) -> ClusterView:
-        """Rebuild the view after `number` events, and set the clock to `at_us` (None: the newest event's time)."""
-        start = self._checkpoint_for(number)
+    def _move_to_event(self, event_count: int, at_us: Micros | None) -> ClusterView:
+        """Rebuild the view after `event_count` events, and set the clock to `at_us` (None: the newest event's time)."""
+        start = self._find_checkpoint(event_count)
         view = self._checkpoints[start]
-        if start <= self._next_event <= number:
+        if start <= self._next_event <= event_count:
             start = self._next_event
             view = self._view
-        for position, event in enumerate(self.recording.events(start, number), start + 1):
+        for position, event in enumerate(self.recording.events(start, event_count), start + 1):
             view = fold(view, event)
             self._keep_checkpoint(position, view)
-        self._next_event = number
+        self._next_event = event_count
         self._view = view
         self._anchor = (time.monotonic(), view.latest_event_us if at_us is None else at_us)
         self._changed.set()
         return view
 
-    def _checkpoint_for(self, number: int) -> int:
-        """Return the newest checkpoint from which the complete view after `number` events can be rebuilt."""
-        newest = max(position for position in self._checkpoints if position <= number)
+    def _find_checkpoint(self, event_count: int) -> int:
+        """Return the newest checkpoint from which the complete view after `event_count` events can be rebuilt."""
+        newest = max(position for position in self._checkpoints if position <= event_count)
         if self._has_full_checkpoints:
             return newest
         lab_times_us = {position: lab_us(view, view.now_us) for position, view in self._checkpoints.items()}
@@ -236,12 +238,12 @@ class Playback:
             self._checkpoints[position] = view if self._has_full_checkpoints else replace(view, heartbeat_reports={})
 
     def _take_due_events(self) -> tuple[Event, ...]:
-        """Consume the events that are due at the playback clock, up to `_BATCH_MAX`."""
+        """Consume the events that are due at the playback clock, up to `_BATCH_EVENTS_MAX`."""
         if not self.playing:
             return ()
         now = self._clock_us()
         batch: list[Event] = []
-        while self._next_event < self.recording.count and len(batch) < _BATCH_MAX:
+        while self._next_event < self.recording.count and len(batch) < _BATCH_EVENTS_MAX:
             event = self.recording.event(self._next_event)
             if event.at_us > now:
                 break
@@ -251,7 +253,7 @@ class Playback:
             self._keep_checkpoint(self._next_event, self._view)
         return tuple(batch)
 
-    def _until_next_s(self) -> float | None:
+    def _seconds_until_next_event(self) -> float | None:
         """Return the wall-clock seconds until the next event is due, or None if paused or at the end."""
         if not self.playing or self.at_end:
             return None
@@ -263,6 +265,6 @@ class Playback:
             return at_us
         return min(at_us + round((time.monotonic() - wall_s) * 1e6 * self.speed), self.recording.ended_us)
 
-    def _move_anchor(self) -> None:
+    def _restart_clock(self) -> None:
         """Restart the playback clock from its current position, before a pause, a resume or a speed change."""
         self._anchor = (time.monotonic(), self._clock_us())

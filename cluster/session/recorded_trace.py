@@ -39,7 +39,7 @@ def load_recorded_run(recording: Recording) -> RecordedRun:
     run = RecordedRun(opened, over=True)
     for event in recording.events(1, recording.count):
         run.add_event(event)
-    for turns in recording.turns():
+    for turns in recording.trace_batches():
         _check_node_name(turns.node, name)
         try:
             run.add_reports(turns.node, turns.body, turns.missed)

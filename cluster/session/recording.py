@@ -26,8 +26,8 @@ from cluster.session.recording_format import (
     FRAME_START_PATTERN,
     FrameContent,
     decode_frame,
+    describe_unknown_types,
     read_header,
-    unknown_types_text,
 )
 from cluster.telemetry.chapters import ChapterEventFilter, Outline, build_outline
 from cluster.telemetry.control import HistoryLine, TraceBatch
@@ -43,22 +43,22 @@ _OVERLAP_BYTES = 8  # the overlap between searched chunks; longer than a match o
 _SCANS_MAX = 8
 
 
-class Frame(msgspec.Struct, frozen=True):
+class FrameIndexEntry(msgspec.Struct, frozen=True):
     """The index entry of a frame of events.
 
     Attributes:
         offset: The frame's position in the file, in bytes.
         length: The size of its body, in bytes.
         first_event: The number of its first event within the recording, counted from 0.
-        events: How many events it holds.
-        until_us: The latest timestamp in this frame or in any earlier one.
+        event_count: How many events it holds.
+        latest_us: The latest timestamp in this frame or in any earlier one.
     """
 
     offset: int
     length: int
     first_event: int
-    events: int
-    until_us: Micros
+    event_count: int
+    latest_us: Micros
 
 
 class _Index:
@@ -67,7 +67,7 @@ class _Index:
     def __init__(self, offset: int, excluded_offsets: frozenset[int] = frozenset()) -> None:
         self.offset = offset
         self.excluded_offsets = excluded_offsets
-        self.frames: list[Frame] = []
+        self.frames: list[FrameIndexEntry] = []
         self.histories: list[int] = []  # the offsets of client history frames
         self.turns: list[int] = []  # the offsets of the debugger's trace frames
         self.chapter_events: list[int] = []  # the numbers of the events from which chapters are built
@@ -81,8 +81,8 @@ class _Index:
         self._frame_times: list[tuple[Micros, Micros]] = []  # the earliest and latest timestamp of each frame
         self._events = 0
 
-    def add_frame(self, content: FrameContent | None, after: int, *, may_hold_history: bool) -> None:
-        """Index the frame that starts at `self.offset` and ends at the offset `after`.
+    def add_frame(self, content: FrameContent | None, end_offset: int, *, may_hold_history: bool) -> None:
+        """Index the frame that starts at `self.offset` and ends at the offset `end_offset`.
 
         `content` is None if the frame is unreadable. `may_hold_history` is false if such a frame is known to hold only
         events, so that skipping it leaves no gap in the client history.
@@ -94,18 +94,20 @@ class _Index:
             self.damaged += 1
             self.holes += content is None and may_hold_history
             return
-        self.newer.update(content.unknown)
-        if content.lines:
+        self.newer.update(content.unknown_types)
+        if content.history_lines:
             self.histories.append(self.offset)
-        elif content.turns is not None:
+        elif content.trace_batch is not None:
             self.turns.append(self.offset)
         elif batch:
             times = [event.at_us for event in batch]
             self._known = known
             self._frame_times.append((min(times), max(times)))
-            until_us = max(self.frames[-1].until_us if self.frames else 0, *times)
+            until_us = max(self.frames[-1].latest_us if self.frames else 0, *times)
             self.frames.append(
-                Frame(self.offset, after - self.offset - HEADER_BYTES, self._events, len(batch), until_us)
+                FrameIndexEntry(
+                    self.offset, end_offset - self.offset - HEADER_BYTES, self._events, len(batch), until_us
+                )
             )
             self.chapter_events += [
                 number for number, event in enumerate(batch, self._events) if self._is_chapter_event(event)
@@ -132,7 +134,7 @@ class Recording:
         except OSError as error:
             raise UsageError(f"cannot read {path}: {error.strerror}") from error
         self.damage_warning = ""  # a one-line warning if part of the file was skipped
-        self.frames: list[Frame] = []
+        self.frames: list[FrameIndexEntry] = []
         self.damaged = 0  # the number of skipped frames
         self.history_gaps = 0  # how many of those may have contained client history
         self._histories: list[int] = []  # the offsets of client history frames
@@ -166,7 +168,7 @@ class Recording:
             else ""
         )
         if index.newer or damage_note or index.stop_reason:
-            problems = "; ".join(filter(None, (unknown_types_text(index.newer), damage_note, index.stop_reason)))
+            problems = "; ".join(filter(None, (describe_unknown_types(index.newer), damage_note, index.stop_reason)))
             self.damage_warning = f"{self.path}: {problems} ({events} events readable)"
         if not self.frames:
             raise UsageError(self.damage_warning or f"{self.path} contains no events")
@@ -181,7 +183,7 @@ class Recording:
         while index.offset < size:
             events_only = False
             try:
-                body = self._body_at(index.offset)
+                body = self._read_frame_body(index.offset)
                 events_only = body[1:].startswith(b"\xa5heard")
                 content = decode_frame(body)
                 after = index.offset + HEADER_BYTES + len(body)
@@ -216,7 +218,7 @@ class Recording:
                 return self._file.tell() - len(buffer) + found.start() - HEADER_BYTES
         return None
 
-    def _body_at(self, offset: int) -> bytes:
+    def _read_frame_body(self, offset: int) -> bytes:
         """Read the body of the frame at `offset`. Raise `ProtocolError` if it is truncated or has an invalid length."""
         self._file.seek(offset)
         header = self._file.read(HEADER_BYTES)
@@ -233,7 +235,7 @@ class Recording:
     @property
     def count(self) -> int:
         """The total number of events."""
-        return self.frames[-1].first_event + self.frames[-1].events
+        return self.frames[-1].first_event + self.frames[-1].event_count
 
     @property
     def began_us(self) -> Micros:
@@ -241,13 +243,13 @@ class Recording:
 
     @property
     def ended_us(self) -> Micros:
-        return self.frames[-1].until_us
+        return self.frames[-1].latest_us
 
     def event(self, number: int) -> Event:
         """Return the event with this number, counted from 0. The last decoded frame is cached."""
         frame_index = bisect.bisect_right(self.frames, number, key=lambda frame: frame.first_event) - 1
         if self._cached[0] != frame_index:
-            content = decode_frame(self._body_at(self.frames[frame_index].offset))
+            content = decode_frame(self._read_frame_body(self.frames[frame_index].offset))
             self._cached = (frame_index, content.events if content is not None else ())
         return self._cached[1][number - self.frames[frame_index].first_event]
 
@@ -255,14 +257,14 @@ class Recording:
         """Yield the events from `first` to `last - 1`."""
         return (self.event(number) for number in range(first, last))
 
-    def number_at(self, at_us: Micros) -> int:
+    def count_events_until(self, at_us: Micros) -> int:
         """Return the number of events that playback has emitted by the time `at_us`."""
-        frame_index = bisect.bisect_right(self.frames, at_us, key=lambda frame: frame.until_us)
+        frame_index = bisect.bisect_right(self.frames, at_us, key=lambda frame: frame.latest_us)
         if frame_index == len(self.frames):
             return self.count
         frame = self.frames[frame_index]
-        newest = self.frames[frame_index - 1].until_us if frame_index else 0
-        for number in range(frame.first_event, frame.first_event + frame.events):
+        newest = self.frames[frame_index - 1].latest_us if frame_index else 0
+        for number in range(frame.first_event, frame.first_event + frame.event_count):
             newest = max(newest, self.event(number).at_us)
             if newest > at_us:
                 return number
@@ -276,20 +278,20 @@ class Recording:
     def history(self) -> Iterator[HistoryLine]:
         """Yield the client history, in the order in which the supervisor received it."""
         for offset in self._histories:
-            content = decode_frame(self._body_at(offset))
-            yield from content.lines if content is not None else ()
+            content = decode_frame(self._read_frame_body(offset))
+            yield from content.history_lines if content is not None else ()
 
     @property
     def has_trace(self) -> bool:
         """Whether the recording contains trace reports, which the debugger needs."""
         return bool(self._turns)
 
-    def turns(self) -> Iterator[TraceBatch]:
+    def trace_batches(self) -> Iterator[TraceBatch]:
         """Yield the nodes' trace reports."""
         for offset in self._turns:
-            content = decode_frame(self._body_at(offset))
-            if content is not None and content.turns is not None:
-                yield content.turns
+            content = decode_frame(self._read_frame_body(offset))
+            if content is not None and content.trace_batch is not None:
+                yield content.trace_batch
 
     def close(self) -> None:
         self._file.close()

@@ -39,9 +39,9 @@ _TYPES_WITH_CHECKSUM: Final = (b"\x93\xa5heard", b"\x94\xa4hist", b"\x95\xa4hist
 _TRACE_FRAME_START: Final = b"\x94\xa5turns"
 # The "turns" tag is omitted, because a reader that resynchronizes after damage would take it for the start of a frame.
 _WRAPPED_TRACE_START: Final = b"\xa4hist\x90\x90\x93"
-_CHECKSUM_MARK: Final = b"\xc4\x04"  # four bytes follow
-_CHECKSUM_BYTES: Final = len(_CHECKSUM_MARK) + 4
-_NAMES_SHOWN = 5  # unknown type names in the text of `unknown_types_text`
+_CHECKSUM_PREFIX: Final = b"\xc4\x04"  # four bytes follow
+_CHECKSUM_BYTES: Final = len(_CHECKSUM_PREFIX) + 4
+_UNKNOWN_TYPES_SHOWN_MAX = 5
 _HEADER = re.compile(re.escape(MARK) + rb"([1-9]\d{0,5})\n")
 _HEADER_BYTES_MAX: Final = len(MARK) + 7
 
@@ -73,31 +73,31 @@ def with_checksum(frame: bytes) -> bytes:
     length = len(frame) - HEADER_BYTES + _CHECKSUM_BYTES
     if length > FRAME_BYTES_MAX:
         return frame
-    body = bytes((frame[HEADER_BYTES] + 1,)) + frame[HEADER_BYTES + 1 :] + _CHECKSUM_MARK
+    body = bytes((frame[HEADER_BYTES] + 1,)) + frame[HEADER_BYTES + 1 :] + _CHECKSUM_PREFIX
     return length.to_bytes(HEADER_BYTES, "big") + body + zlib.crc32(body).to_bytes(4, "big")
 
 
-def _is_checksum_right(body: bytes) -> bool:
+def _is_checksum_valid(body: bytes) -> bool:
     if not body.startswith(_TYPES_WITH_CHECKSUM):
         return True
-    return body[-_CHECKSUM_BYTES:-4] == _CHECKSUM_MARK and zlib.crc32(body[:-4]) == int.from_bytes(body[-4:], "big")
+    return body[-_CHECKSUM_BYTES:-4] == _CHECKSUM_PREFIX and zlib.crc32(body[:-4]) == int.from_bytes(body[-4:], "big")
 
 
 class FrameContent(msgspec.Struct, frozen=True):
-    """The decoded content of a frame: events, client history `lines`, or a batch of the debugger's trace (`turns`).
+    """The decoded content of a frame: events, client history, or a batch of the debugger's trace.
 
-    `unknown` has the type name of each item that this version skipped.
+    `unknown_types` has the type name of each item that this version skipped.
     """
 
     events: tuple[Event, ...] = ()
-    lines: tuple[HistoryLine, ...] = ()
-    turns: TraceBatch | None = None
-    unknown: tuple[str, ...] = ()
+    history_lines: tuple[HistoryLine, ...] = ()
+    trace_batch: TraceBatch | None = None
+    unknown_types: tuple[str, ...] = ()
 
 
 def decode_frame(body: bytes) -> FrameContent | None:
     """Decode a frame body. Return None if it is damaged."""
-    if not _is_checksum_right(body):
+    if not _is_checksum_valid(body):
         return None
     if body.startswith(b"\x95" + _WRAPPED_TRACE_START):
         body = _TRACE_FRAME_START + body[1 + len(_WRAPPED_TRACE_START) : -_CHECKSUM_BYTES]
@@ -108,48 +108,48 @@ def decode_frame(body: bytes) -> FrameContent | None:
     if isinstance(message, EventBatch):
         return FrameContent(events=tuple(map(upgrade_event, message.events)))
     if isinstance(message, TraceBatch):
-        return FrameContent(turns=message)
-    return FrameContent(lines=message.lines) if isinstance(message, History) else None
+        return FrameContent(trace_batch=message)
+    return FrameContent(history_lines=message.lines) if isinstance(message, History) else None
 
 
 # The type tags of the control messages and of the events that this version knows.
-MESSAGES: Final = frozenset(str(kind.__struct_config__.tag) for kind in get_args(ControlMessage))
-EVENTS: Final = frozenset(str(kind.__struct_config__.tag) for kind in get_args(Event))
-_NAME: Final = re.compile(r"[a-z][a-z0-9+-]{1,30}\Z")
-_items = msgspec.msgpack.Decoder(tuple[msgspec.Raw, ...])
-_name = msgspec.msgpack.Decoder(str)
-_event: msgspec.msgpack.Decoder[Event] = msgspec.msgpack.Decoder(Event)
+KNOWN_MESSAGE_TAGS: Final = frozenset(str(kind.__struct_config__.tag) for kind in get_args(ControlMessage))
+KNOWN_EVENT_TAGS: Final = frozenset(str(kind.__struct_config__.tag) for kind in get_args(Event))
+_TYPE_TAG: Final = re.compile(r"[a-z][a-z0-9+-]{1,30}\Z")
+_ITEMS_DECODER = msgspec.msgpack.Decoder(tuple[msgspec.Raw, ...])
+_TAG_DECODER = msgspec.msgpack.Decoder(str)
+_EVENT_DECODER: msgspec.msgpack.Decoder[Event] = msgspec.msgpack.Decoder(Event)
 
 
 def _decode_known_events(body: bytes) -> FrameContent | None:
     """Decode a frame item by item, skipping unknown types. Return None if it is damaged."""
     try:
-        kind, *fields = _items.decode(body)
-        if new := _unknown_type_name(kind, MESSAGES):
-            return FrameContent(unknown=(new,))
-        if _name.decode(kind) != "heard":
+        kind, *fields = _ITEMS_DECODER.decode(body)
+        if new := _unknown_type_name(kind, KNOWN_MESSAGE_TAGS):
+            return FrameContent(unknown_types=(new,))
+        if _TAG_DECODER.decode(kind) != "heard":
             return None
         events: list[Event] = []
         unknown: list[str] = []
-        for item in _items.decode(fields[0]):
-            if new := _unknown_type_name(_items.decode(item)[0], EVENTS):
+        for item in _ITEMS_DECODER.decode(fields[0]):
+            if new := _unknown_type_name(_ITEMS_DECODER.decode(item)[0], KNOWN_EVENT_TAGS):
                 unknown.append(new)
             else:
-                events.append(upgrade_event(_event.decode(item)))
+                events.append(upgrade_event(_EVENT_DECODER.decode(item)))
     except (*UNDECODABLE, ValueError, IndexError):
         return None
-    return FrameContent(events=tuple(events), unknown=tuple(unknown))
+    return FrameContent(events=tuple(events), unknown_types=tuple(unknown))
 
 
 def _unknown_type_name(raw: msgspec.Raw, known: frozenset[str]) -> str:
     """Return the name of an unknown type, or "" if the name is known, malformed, or one bit away from a known one."""
-    name = _name.decode(raw)
-    if name in known or not _NAME.match(name) or any(one_bit_apart(name, other) for other in known):
+    name = _TAG_DECODER.decode(raw)
+    if name in known or not _TYPE_TAG.match(name) or any(differ_in_one_bit(name, other) for other in known):
         return ""
     return name
 
 
-def one_bit_apart(name: str, other: str) -> bool:
+def differ_in_one_bit(name: str, other: str) -> bool:
     """Check whether two names differ in exactly one bit.
 
     Such a difference is treated as corruption, so any two real type tags must differ in more than one bit.
@@ -158,9 +158,11 @@ def one_bit_apart(name: str, other: str) -> bool:
     return len(name) == len(other) and len(differing) == 1 and differing[0].bit_count() == 1
 
 
-def unknown_types_text(unknown: Mapping[str, int]) -> str:
+def describe_unknown_types(unknown: Mapping[str, int]) -> str:
     """Describe the skipped events, given their counts by type. Return "" if there are none."""
     if not unknown:
         return ""
-    names = ", ".join(sorted(unknown)[:_NAMES_SHOWN]) + (", …" if len(unknown) > _NAMES_SHOWN else "")
+    names = ", ".join(sorted(unknown)[:_UNKNOWN_TYPES_SHOWN_MAX]) + (
+        ", …" if len(unknown) > _UNKNOWN_TYPES_SHOWN_MAX else ""
+    )
     return f"skipped events from a newer faultline version: {sum(unknown.values())} ({names})"

@@ -30,9 +30,9 @@ class Search:
         self._next_event = 0
         self._min_distance_us = (recording.ended_us - recording.began_us) // POSITIONS_MAX
 
-    def advance(self, for_s: float) -> SearchMatches:
-        """Search for up to `for_s` seconds, and return all matches so far."""
-        until_s = time.monotonic() + for_s
+    def advance(self, time_limit_s: float) -> SearchMatches:
+        """Search for up to `time_limit_s` seconds, and return all matches so far."""
+        until_s = time.monotonic() + time_limit_s
         at_us = list(self.hits.at_us)
         lines = self.hits.count
         while self._next_event < self._recording.count and time.monotonic() < until_s:

@@ -12,7 +12,7 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.maelstrom.workloads import WORKLOADS
-from cluster.processes.ports import ALLOCATED_MAX
+from cluster.processes.ports import PORTS_PER_LAB_MAX
 from cluster.processes.valkey import find_embedded_valkey
 from cluster.servers.config import check_workload
 from cluster.servers.loading import load_server_file, require_programs
@@ -54,9 +54,9 @@ def build_server_spec(
     """
     file = _select_workload(load_server_file(path, WORKLOADS), workload)
     file = replace(file, servers=tuple(map(_substitute_valkey, file.servers)))
-    if count_ports(file) > ALLOCATED_MAX:
+    if count_ports(file) > PORTS_PER_LAB_MAX:
         raise UsageError(
-            f"{path}: the servers and proxies need {count_ports(file)} ports; the limit is {ALLOCATED_MAX}"
+            f"{path}: the servers and proxies need {count_ports(file)} ports; the limit is {PORTS_PER_LAB_MAX}"
         )
     require_programs(file)
     return LabSpec(
@@ -81,7 +81,7 @@ def build_server_spec(
 
 
 def dialect_of(spec: LabSpec) -> Dialect:
-    """Return the dialect in which to parse a script for a lab that has not started yet."""
+    """Return the *dialect* of a lab that has not started yet: the commands and targets that its script may use."""
     if spec.own is None:
         return LAB
     return OWN_LAB if spec.own.servers is None else server_dialect(nodes_by_target_name(spec.own.servers.servers))

@@ -57,13 +57,15 @@ from cluster.telemetry.view import ClusterView
 
 ATTACHED_CLIENTS_MAX = 16
 _NAME_CHARS_MAX = 40
-_PENDING_MAX = 20_000
+_PENDING_EVENTS_MAX = 20_000
 # This many links of a fault plan count as one more event. A plan that splits 50 nodes in half takes as much memory
 # as 50 other events.
 _LINKS_PER_EVENT = 25
-_COMMANDS_MAX = 2_000  # a script may schedule many commands for one instant; `LiveSession.submit` spreads them out
-_TIME_SLICE_S = 0.005
-_BATCH_MAX = 500
+_QUEUED_COMMANDS_MAX = (
+    2_000  # a script may schedule many commands for one instant; `LiveSession.submit` spreads them out
+)
+_TIME_SLICE_S = 0.005  # for one client's commands, before the other clients get a turn
+_BATCH_EVENTS_MAX = 500
 # Leading-edge batching: a single event is sent at once and a burst is sent together. Events that are not urgent wait
 # for half a dashboard frame: 50 nodes send 200 states per second, and waking the UI process costs more than a state.
 _BATCH_DELAY_S = 0.005
@@ -77,8 +79,8 @@ CommandHandler = Callable[[str, int, str, bool], None]
 class PendingEvents:
     """A bounded, ordered queue of the events that have not been sent to a client yet."""
 
-    def __init__(self, bound: int = _PENDING_MAX) -> None:
-        self._capacity = bound
+    def __init__(self, capacity: int = _PENDING_EVENTS_MAX) -> None:
+        self._capacity = capacity
         self._events: dict[int, Event] = {}  # by sequence number
         self._links = 0  # total over the queued fault plans
         self._periodic: dict[tuple[str, ...], int] = {}  # sequence number of the newest event of each periodic kind
@@ -92,7 +94,7 @@ class PendingEvents:
 
         With `coalesce`, a periodic event replaces the previous one of its kind.
         """
-        kind = _periodic_kind(event)
+        kind = _coalescing_key(event)
         if kind is not None:
             older = self._periodic.get(kind)
             if coalesce and older is not None:
@@ -100,7 +102,7 @@ class PendingEvents:
             self._periodic[kind] = self._next_sequence
         elif len(self._events) + self._links // _LINKS_PER_EVENT >= self._capacity:
             return False
-        self._links += _links_of(event)
+        self._links += _count_plan_links(event)
         self._events[self._next_sequence] = event
         self._next_sequence += 1
         return True
@@ -109,7 +111,7 @@ class PendingEvents:
         """Remove and return up to `count` of the oldest events."""
         numbers = list(self._events)[:count]
         taken = tuple(self._events.pop(number) for number in numbers)
-        self._links -= sum(map(_links_of, taken))
+        self._links -= sum(map(_count_plan_links, taken))
         return taken
 
 
@@ -125,11 +127,12 @@ def _encode_welcome(name: str, view: ClusterView) -> bytes:
         return CONTROL.encode(Welcome(name, replace(view, heartbeat_reports={}, traffic=without_backlog(view.traffic))))
 
 
-def _links_of(event: Event) -> int:
+def _count_plan_links(event: Event) -> int:
     return len(event.plan.links) if isinstance(event, PlanChanged) else 0
 
 
-def _periodic_kind(event: Event) -> tuple[str, ...] | None:
+def _coalescing_key(event: Event) -> tuple[str, ...] | None:
+    """Return the key under which a newer periodic event replaces this one, or None if it is not periodic."""
     match event:
         case NodeState(node=node):
             return ("state", node)
@@ -164,7 +167,7 @@ class AttachedClient:
         self._inbox: deque[SubmitCommand | Goodbye | PauseEvents] = deque()
         self._next_slice: asyncio.Handle | None = None
 
-    def offer(self, event: Event) -> None:
+    def queue_event(self, event: Event) -> None:
         """Queue an event and schedule a flush. Disconnect the client if its queue is full."""
         if self._events_paused and not isinstance(event, LabClosed):
             return
@@ -173,9 +176,9 @@ class AttachedClient:
             return
         if not self._connection.busy:
             delay_s = _SLOW_BATCH_DELAY_S if isinstance(event, _DELAYABLE_EVENTS) else _BATCH_DELAY_S
-            self._flush_by(self._flushed_at + delay_s)
+            self._schedule_flush(self._flushed_at + delay_s)
 
-    def offer_trace_batch(self, batch: TraceBatch, frame: bytes) -> None:
+    def queue_trace_batch(self, batch: TraceBatch, frame: bytes) -> None:
         """Queue a node's trace batch for a debugger. If the connection is busy, drop it and report that in the next."""
         if not self._wants_trace or self._events_paused:
             return
@@ -186,9 +189,9 @@ class AttachedClient:
             frame = CONTROL.encode(replace(batch, missed=batch.missed + self._trace_batches_missed))
             self._trace_batches_missed = 0
         self._trace_frames.append(frame)
-        self._flush_by(self._flushed_at + _SLOW_BATCH_DELAY_S)
+        self._schedule_flush(self._flushed_at + _SLOW_BATCH_DELAY_S)
 
-    def offer_breakpoint_hit(self, hit: BreakpointReached) -> None:
+    def send_breakpoint_hit(self, hit: BreakpointReached) -> None:
         if self._wants_trace and not self._events_paused:
             self._connection.send_message(hit)
 
@@ -202,7 +205,7 @@ class AttachedClient:
         if not paused:
             self._connection.write(_encode_welcome(self.name, view))
 
-    def _flush_by(self, due_s: float) -> None:
+    def _schedule_flush(self, due_s: float) -> None:
         if self._flush_timer is not None:
             if self._flush_timer.when() <= due_s:
                 return
@@ -220,7 +223,7 @@ class AttachedClient:
             self._connection.write(b"".join(self._trace_frames))
             self._trace_frames.clear()
         while len(self._pending) and (force or not self._connection.busy):
-            for frame in encode_event_frames(self._pending.take(_BATCH_MAX)):
+            for frame in encode_event_frames(self._pending.take(_BATCH_EVENTS_MAX)):
                 self._connection.write(frame)
 
     # ---- ConnectionHandler --------------------------------------------------------------------------------------
@@ -238,16 +241,16 @@ class AttachedClient:
         # The response repeats the command to every client and to the recording.
         if isinstance(message, SubmitCommand) and len(message.text) > LINE_CHARS_MAX:
             raise ProtocolError(f"command too long: {len(message.text)} characters")
-        if len(self._inbox) >= _COMMANDS_MAX:
-            raise ProtocolError(f"more than {_COMMANDS_MAX} pending commands from {self.name}")
+        if len(self._inbox) >= _QUEUED_COMMANDS_MAX:
+            raise ProtocolError(f"more than {_QUEUED_COMMANDS_MAX} pending commands from {self.name}")
         self._inbox.append(message)
         if self._next_slice is None:
             self._process_inbox(0.0)
 
-    def _process_inbox(self, within_s: float = _TIME_SLICE_S) -> None:
-        """Handle at least one queued message, and yield to the event loop after `within_s`."""
+    def _process_inbox(self, time_slice_s: float = _TIME_SLICE_S) -> None:
+        """Handle at least one queued message, and yield to the event loop after `time_slice_s`."""
         loop = asyncio.get_running_loop()
-        end_s = loop.time() + within_s
+        end_s = loop.time() + time_slice_s
         self._next_slice = loop.call_soon(self._process_inbox)
         while self._inbox:
             message = self._inbox.popleft()
@@ -316,17 +319,17 @@ class LabAttachServer(AttachServer[AttachedClient]):
 
     def _broadcast(self, event: Event) -> None:
         for client in self.clients:
-            client.offer(event)
+            client.queue_event(event)
 
     def forward_breakpoint_hit(self, hit: BreakpointReached) -> None:
         """Notify the attached debuggers that a node has stopped at a breakpoint."""
         for client in self.clients:
-            client.offer_breakpoint_hit(hit)
+            client.send_breakpoint_hit(hit)
 
     def forward_trace_batch(self, batch: TraceBatch, frame: bytes) -> None:
         """Send a node's trace batch to the attached debuggers. `frame` is `batch`, already encoded."""
         for client in self.clients:
-            client.offer_trace_batch(batch, frame)
+            client.queue_trace_batch(batch, frame)
 
     def greet(self, connection: ControlConnection, hello: Hello) -> ConnectionHandler:
         """Attach a client under a unique name. Raise `ProtocolError` if the server is full."""
@@ -347,17 +350,17 @@ class LabAttachServer(AttachServer[AttachedClient]):
             return requested
         return next(f"{requested}{n}" for n in range(2, ATTACHED_CLIENTS_MAX + 3) if f"{requested}{n}" not in taken)
 
-    def handle_goodbye(self, client: AttachedClient, end: bool) -> None:
+    def handle_goodbye(self, client: AttachedClient, ends_lab: bool) -> None:
         """Disconnect a departing client. If the lab ends as a result, keep it connected to receive `LabClosed`."""
-        if not self._record_departure(client, end):
+        if not self._record_departure(client, ends_lab):
             self.detach(client)
             client.close()
 
     def handle_disconnect(self, client: AttachedClient) -> None:
-        self._record_departure(client, end=False)
+        self._record_departure(client, ends_lab=False)
         self.detach(client)
 
-    def _record_departure(self, client: AttachedClient, end: bool) -> bool:
+    def _record_departure(self, client: AttachedClient, ends_lab: bool) -> bool:
         """Report once that a client has left. Return whether the lab ends as a result."""
         if client.has_left or client not in self.clients:
             return False
@@ -365,8 +368,8 @@ class LabAttachServer(AttachServer[AttachedClient]):
         self._event_hub.emit(AttachmentChanged(now_us(), client.name, joined=False, observer=client.observer))
         if client.observer:
             return False
-        if end or all(other.observer or other.has_left for other in self.clients):
-            return self._on_operator_left(end)
+        if ends_lab or all(other.observer or other.has_left for other in self.clients):
+            return self._on_operator_left(ends_lab)
         return False
 
     async def close(self, within_s: float) -> None:

@@ -39,7 +39,7 @@ from cluster.telemetry.violations import ViolationDetail
 # A client writes its `invoke` line to the kernel before it sends the operation, so everything that precedes a
 # completion is in some socket by then. Lines wait this long, and until every socket has been read once.
 _HOLD_BACK_US: Micros = 100 * MS
-_LINES_MAX = 200_000
+_QUEUED_LINES_MAX = 200_000
 # Clients retire hot keys after a while. A key that has been unused for this long only costs memory.
 _KEY_IDLE_US: Micros = 60 * SECOND
 _LATENCIES_MAX = 20_000
@@ -96,7 +96,7 @@ class LiveCheckers:
     def add_history(self, history: History, now: Micros) -> None:
         """Count, record and queue a batch of a client's history."""
         for line in history.lines:
-            self._count(line)
+            self._count_operation(line)
             if line.kind == "ok" and line.f != "read":
                 self.record_write(line.at_us)
             self._record_line(line)
@@ -108,13 +108,13 @@ class LiveCheckers:
         for listener in self.write_listeners:
             listener(at_us)
 
-    def _count(self, line: HistoryLine) -> None:
+    def _count_operation(self, line: HistoryLine) -> None:
         """Count a line by kind. A compare-and-set mismatch counts as `ok` here, although the checker sees a failure."""
         kind = "ok" if line.error == NOT_SWAPPED else line.kind
         self._counts[kind] = self._counts.get(kind, 0) + 1
 
     def _queue_line(self, line: HistoryLine, now: Micros) -> None:
-        if len(self._queued_lines) >= _LINES_MAX:
+        if len(self._queued_lines) >= _QUEUED_LINES_MAX:
             self._overflowed = True
             return
         self._lines_queued += 1
@@ -168,7 +168,7 @@ class LiveCheckers:
         if state == "ok" and (self._overflowed or self._has_late_operation):
             state = "unknown"
         detail = self._checker.violations[0].detail if self._checker.violations else None
-        self._set_status("linearizable", state, self._evidence(), self._checker.checked, now, detail)
+        self._set_status("linearizable", state, self._explain_linearizability(), self._checker.checked, now, detail)
         self._emit_invariant_statuses(now)
         if "acked" not in self._statuses:
             self._set_status("acked", "ok", "not verified yet", 0, now)
@@ -189,9 +189,11 @@ class LiveCheckers:
         self._monitors.feed(line)
 
     def _outage_us(self) -> Micros:
+        """Return the total time in which writes were unavailable."""
         return self._outage_before_us + self._gaps.snapshot().total_outage_us
 
     def _longest_gap_us(self) -> Micros:
+        """Return the longest time between two acknowledged writes."""
         return max(self._longest_gap_before_us, self._gaps.snapshot().longest_gap_us)
 
     def _forget_idle_keys(self, now: Micros) -> None:
@@ -205,7 +207,7 @@ class LiveCheckers:
             else:
                 self._checker.forget(key)  # adds any violation that it finds to `violations`
 
-    def _evidence(self) -> str:
+    def _explain_linearizability(self) -> str:
         """Explain why the linearizability check is violated or unknown, or return "" if it is neither."""
         if self._checker.state == "violated":
             return self._checker.violations[0].evidence
@@ -273,5 +275,5 @@ def _is_key_abandoned(key: str, now: Micros) -> bool:
     return retired_us is not None and retired_us + _KEY_IDLE_US <= now
 
 
-def _quantile(ordered: list[Micros], fraction: float) -> Micros:
-    return ordered[min(len(ordered) - 1, int(fraction * len(ordered)))] if ordered else 0
+def _quantile(sorted_us: list[Micros], fraction: float) -> Micros:
+    return sorted_us[min(len(sorted_us) - 1, int(fraction * len(sorted_us)))] if sorted_us else 0

@@ -37,29 +37,29 @@ class ClientConnection:
     def send(self, message: ControlMessage) -> None:
         self._connection.send_message(message)
 
-    async def count_acked(self, within_s: float) -> AckedCountResult | None:
+    async def read_back_acked_writes(self, timeout_s: float) -> AckedCountResult | None:
         """Make the client read back its acknowledged writes. Return None on timeout."""
-        response = await self._request(lambda number: CountAcked(number), within_s)
+        response = await self._request(lambda number: CountAcked(number), timeout_s)
         return response if isinstance(response, AckedCountResult) else None
 
-    async def run_once(self, verb: str, key: str, value: str, mode: str, within_s: float) -> RunOnceResult | None:
-        """Make the client run one operation with a timeout of `within_s`. Return None if the client does not reply."""
-        within_us = round(within_s * 1e6)
+    async def run_operation(self, verb: str, key: str, value: str, mode: str, timeout_s: float) -> RunOnceResult | None:
+        """Make the client run one operation with a timeout of `timeout_s`. Return None if the client does not reply."""
+        within_us = round(timeout_s * 1e6)
         response = await self._request(
-            lambda number: RunOnce(number, verb, key, value, mode, within_us), within_s + _RESPONSE_MARGIN_S
+            lambda number: RunOnce(number, verb, key, value, mode, within_us), timeout_s + _RESPONSE_MARGIN_S
         )
         return response if isinstance(response, RunOnceResult) else None
 
     async def _request(
-        self, build: Callable[[int], ControlMessage], within_s: float
+        self, build_request: Callable[[int], ControlMessage], timeout_s: float
     ) -> AckedCountResult | RunOnceResult | None:
         self._last_request += 1
         number = self._last_request
         future: asyncio.Future[AckedCountResult | RunOnceResult] = asyncio.get_running_loop().create_future()
         self._pending[number] = future
-        self.send(build(number))
+        self.send(build_request(number))
         try:
-            return await self._clients.clock.wait_for(future, round(within_s * SECOND))
+            return await self._clients.clock.wait_for(future, round(timeout_s * SECOND))
         except TimeoutError:
             return None
         finally:
@@ -93,11 +93,11 @@ class WorkloadClients:
         self.clock = clock
         self.on_history = on_history
         self.connected: dict[str, ClientConnection] = {}
-        self._waiters: list[asyncio.Future[None]] = []  # callers of `pick` that wait for the first client
+        self._waiters: list[asyncio.Future[None]] = []  # callers of `wait_for_client` that wait for the first client
         self.rate_per_client = 0.0
         self._members: MembersChanged | None = None
 
-    def greet(self, connection: ControlConnection, name: str) -> ClientConnection:
+    def register(self, connection: ControlConnection, name: str) -> ClientConnection:
         """Register a client. Raise `ProtocolError` if one with this name is already connected."""
         if name in self.connected:
             raise ProtocolError(f"client {name} is already connected")
@@ -115,18 +115,18 @@ class WorkloadClients:
         if self.connected.get(client.name) is client:
             del self.connected[client.name]
 
-    async def pick(self, number: int, within_s: float) -> ClientConnection | None:
-        """Return client `number`, modulo the number connected.
+    async def wait_for_client(self, index: int, timeout_s: float) -> ClientConnection | None:
+        """Return client `index`, modulo the number connected.
 
-        Clients start after the nodes, so wait up to `within_s` for the first one. Return None if none connects.
+        Clients start after the nodes, so wait up to `timeout_s` for the first one. Return None if none connects.
         """
         if not self.connected:
             first: asyncio.Future[None] = asyncio.get_running_loop().create_future()
             self._waiters.append(first)
             with suppress(TimeoutError):
-                await self.clock.wait_for(first, round(within_s * SECOND))
+                await self.clock.wait_for(first, round(timeout_s * SECOND))
         clients = list(self.connected.values())
-        return clients[number % len(clients)] if clients else None
+        return clients[index % len(clients)] if clients else None
 
     def set_rate(self, rate: float) -> None:
         """Set the operations per second of each client."""

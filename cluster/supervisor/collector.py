@@ -23,7 +23,7 @@ from cluster.telemetry.control import Batch, BreakpointReached, Hello, TraceBatc
 from cluster.telemetry.event_validation import CLOCK_TOLERANCE_US, validate_batch
 from cluster.telemetry.events import NodeReady, NodeWarning
 
-_WARN_EVERY_US: Micros = 1_000_000
+_WARNING_INTERVAL_US: Micros = 1_000_000
 
 
 class ProcessRegistry(Protocol):
@@ -104,7 +104,7 @@ class Collector:
             case "node":
                 return self._greet_node(connection, hello)
             case "client" if hello.name in self._registry.clients:
-                return self._clients.greet(connection, hello.name)
+                return self._clients.register(connection, hello.name)
         raise ProtocolError(f"unknown {hello.kind} {hello.name!r}")
 
     def _greet_node(self, connection: ControlConnection, hello: Hello) -> NodeConnection:
@@ -117,7 +117,7 @@ class Collector:
     def _report_rejection(self, reason: str) -> None:
         """Count a rejection, and warn at most once per second so that a faulty peer cannot flood the event pane."""
         self.rejections += 1
-        if now_us() - self._warned_us >= _WARN_EVERY_US:
+        if now_us() - self._warned_us >= _WARNING_INTERVAL_US:
             self._warned_us = now_us()
             self._event_hub.emit(
                 NodeWarning("", now_us(), f"control socket: {reason} (total rejections: {self.rejections})")

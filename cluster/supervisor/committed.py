@@ -19,7 +19,7 @@ from cluster.telemetry.events import Event, LeaderCommit
 from cluster.text.input_files import read_file
 from cluster.text.input_limits import STATE_BYTES_MAX
 
-_FILE = "committed.json"
+_FILE_NAME = "committed.json"
 
 
 class CommittedEntry(msgspec.Struct, frozen=True, order=True):
@@ -39,7 +39,7 @@ class CommittedProgress:
     def __init__(self, directory: Path) -> None:
         self._directory = directory
         try:
-            self._newest = msgspec.json.decode(read_file(directory / _FILE, STATE_BYTES_MAX), type=CommittedEntry)
+            self._newest = msgspec.json.decode(read_file(directory / _FILE_NAME, STATE_BYTES_MAX), type=CommittedEntry)
         except (OSError, *UNDECODABLE):
             self._newest = CommittedEntry()
         self._saved = self.previous = self._newest
@@ -59,8 +59,8 @@ class CommittedProgress:
         """Replace the file atomically. Ignore write errors: the nodes report a full disk."""
         if self._newest == self._saved:
             return
-        temporary = self._directory / f"{_FILE}.new"
+        temporary = self._directory / f"{_FILE_NAME}.new"
         with suppress(OSError):
             temporary.write_bytes(msgspec.json.encode(self._newest) + b"\n")
-            temporary.replace(self._directory / _FILE)
+            temporary.replace(self._directory / _FILE_NAME)
             self._saved = self._newest

@@ -22,7 +22,7 @@ from cluster.telemetry.control import ControlMessage, Hello
 
 # Exceeds the number of nodes, workload clients and attached clients in any lab. A connection costs a file descriptor.
 CONNECTIONS_MAX = 512
-_HELLO_WITHIN_S = 2.0
+_HELLO_TIMEOUT_S = 2.0
 # A `Hello` takes a few hundred bytes. Without this limit, many large partial frames could exhaust the memory.
 _BYTES_BEFORE_HELLO_MAX = 4_096
 # Limit on an attached client's partial frame. Its longest message is one command line.
@@ -91,7 +91,7 @@ class ControlConnection(FramedConnection[ControlMessage]):
             return
         self._transport.set_write_buffer_limits(high=_BUFFER_HIGH_BYTES)
         self._hello_timer = asyncio.get_running_loop().call_later(
-            _HELLO_WITHIN_S, self._reject, f"connection closed: no Hello handshake within {_HELLO_WITHIN_S:g} s"
+            _HELLO_TIMEOUT_S, self._reject, f"connection closed: no Hello handshake within {_HELLO_TIMEOUT_S:g} s"
         )
 
     def data_received(self, data: bytes) -> None:

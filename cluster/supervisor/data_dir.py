@@ -26,7 +26,7 @@ from cluster.text.input_files import RejectedFile, read_file
 from cluster.text.input_limits import STATE_BYTES_MAX
 
 VERSION = 1
-_FILE = "group.json"
+_MEMBERSHIP_FILE_NAME = "group.json"
 _REPAIR_HINT = "delete it to rebuild the membership from the node directories"
 
 
@@ -45,7 +45,7 @@ class StoredMembership(msgspec.Struct, frozen=True, kw_only=True):
     initial_node_count: int = msgspec.field(default=0, name="began_with")
 
 
-class _Version(msgspec.Struct):
+class _VersionHeader(msgspec.Struct):
     version: int
 
 
@@ -80,7 +80,7 @@ def read_membership(directory: Path) -> StoredMembership | None:
 
     Raise `UsageError` for a newer file format, and `EnvironmentFailed` for a damaged file.
     """
-    path = directory / _FILE
+    path = directory / _MEMBERSHIP_FILE_NAME
     try:
         content = read_file(path, STATE_BYTES_MAX)
     except FileNotFoundError:
@@ -93,7 +93,7 @@ def read_membership(directory: Path) -> StoredMembership | None:
     except OSError as error:
         raise EnvironmentFailed(f"cannot read {path}: {error.strerror}") from error
     try:
-        version = msgspec.json.decode(content, type=_Version).version
+        version = msgspec.json.decode(content, type=_VersionHeader).version
         if version > VERSION:
             raise NewerFormat(str(path), "membership file", version, VERSION)
         membership = msgspec.json.decode(content, type=StoredMembership)
@@ -114,8 +114,8 @@ def write_membership(directory: Path, spec: LabSpec, nodes: tuple[NodeId, ...]) 
     membership = StoredMembership(nodes=nodes, initial_voters=voters_of(spec), initial_node_count=began_with)
     if membership == stored:
         return
-    path = directory / _FILE
-    temporary = directory / f"{_FILE}.new"
+    path = directory / _MEMBERSHIP_FILE_NAME
+    temporary = directory / f"{_MEMBERSHIP_FILE_NAME}.new"
     try:
         with temporary.open("wb") as file:
             file.write(msgspec.json.encode(membership) + b"\n")
@@ -126,7 +126,7 @@ def write_membership(directory: Path, spec: LabSpec, nodes: tuple[NodeId, ...]) 
         raise EnvironmentFailed(f"cannot write {path}: {error.strerror}") from error
 
 
-def claim(path: Path, spec: LabSpec, stack: ExitStack) -> int:
+def lock_data_dir(path: Path, spec: LabSpec, stack: ExitStack) -> int:
     """Lock a data directory until `stack` closes. Return an epoch (start number) above all those used on it before."""
     try:
         path.mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -1,6 +1,8 @@
 """Executes operator commands against a live lab, with one handler per verb.
 
 The *issuer* is the name of the client that sent a command. A *lease* is the record of an active fault or `every`.
+A *roster* is a snapshot of the nodes and their roles, against which targets are resolved. A handler that takes
+`unresolved` also receives the command as it was typed, for its error messages.
 
 Invariants:
 - Targets that name a role, such as `leader`, are resolved to nodes here, at the moment the command runs.
@@ -34,11 +36,11 @@ from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US
 from cluster.telemetry.script.results import repetition_client_name
 
 _PENDING_COMMANDS_MAX = 32
-_OPERATION_WITHIN_S = COMMAND_TIMEOUT_US / SECOND
+_OPERATION_TIMEOUT_S = COMMAND_TIMEOUT_US / SECOND
 
 # A plain string is the message of a successful command.
 Response = str | CommandResult
-CommandAnswer = Response | Awaitable[Response]
+ResponseOrPending = Response | Awaitable[Response]
 
 
 class CommandExecutor:
@@ -86,12 +88,12 @@ class CommandExecutor:
         result = CommandResult(CommandOutcome.DONE, response) if isinstance(response, str) else response
         self._lab.event_hub.emit(CommandDone.from_result(now_us(), issuer, request, text, result))
 
-    def _dispatch(self, command: model.Command, issuer: str, text: str) -> CommandAnswer:
+    def _dispatch(self, command: model.Command, issuer: str, text: str) -> ResponseOrPending:
         """Resolve a command's targets and call its handler. `text` is the command line as it was typed."""
         self._expectations.conclude_expired()
         roster = build_roster(self._lab.event_hub.view, self._lab.rng.randrange(1 << 30))
         if isinstance(command, model.Expect):
-            return self._expect(command, roster, issuer)
+            return self._start_expectation(command, roster, issuer)
         resolved = command.resolved(roster)
         if self._resetting and not isinstance(resolved, model.Get | model.Keep):
             raise UsageError("a reset is in progress: wait for it to finish")
@@ -104,9 +106,9 @@ class CommandExecutor:
         if isinstance(resolved, model.Pause | model.Crash):
             return self._pause_or_crash(resolved, roster, issuer, text)
         if isinstance(resolved, model.Fault):
-            return self._begin(resolved, roster, issuer, text)
+            return self._inject_fault(resolved, roster, issuer, text)
         if isinstance(resolved, model.Every):
-            return self._repeat(resolved, roster, issuer, text)
+            return self._start_repetition(resolved, roster, issuer, text)
         return _HANDLERS[type(resolved)](self, resolved, issuer)
 
     def _down_nodes(self) -> list[NodeId]:
@@ -116,18 +118,18 @@ class CommandExecutor:
 
     # ---- faults -------------------------------------------------------------------------------------------------
 
-    def _begin(self, fault: model.Fault, roster: Roster, issuer: str, text: str) -> CommandResult:
+    def _inject_fault(self, fault: model.Fault, roster: Roster, issuer: str, text: str) -> CommandResult:
         lease = self._lab.leases.grant(fault, roster, text, issuer, now_us())
         self._lab.faults.begin(lease)
-        return _lease_result(lease)
+        return _describe_granted_lease(lease)
 
-    def _repeat(self, every: model.Every, roster: Roster, issuer: str, text: str) -> CommandResult:
+    def _start_repetition(self, every: model.Every, roster: Roster, issuer: str, text: str) -> CommandResult:
         lease = self._lab.leases.grant(every, roster, text, issuer, now_us())
         self._lab.faults.begin(lease)
         self._lab.tasks.create_task(repeat(lease, self._lab.leases, self._lab.clock, self.execute))
-        return _lease_result(lease)
+        return _describe_granted_lease(lease)
 
-    def _expect(self, expect: model.Expect, roster: Roster, issuer: str) -> CommandAnswer:
+    def _start_expectation(self, expect: model.Expect, roster: Roster, issuer: str) -> ResponseOrPending:
         is_repeated = any(repetition_client_name(lease.id) == issuer for lease in self._lab.leases.active())
         return self._expectations.start(expect, roster, issuer if is_repeated else "")
 
@@ -150,7 +152,7 @@ class CommandExecutor:
         for node in unstarted:
             self._lab.members.start_node(node, "started")
         self._lab.faults.begin(lease)
-        return _lease_result(lease)
+        return _describe_granted_lease(lease)
 
     def _heal(self, unresolved: model.Heal, heal: model.Heal) -> str:
         leases = self._lab.leases.matching(heal)
@@ -180,7 +182,7 @@ class CommandExecutor:
         fleet = self._lab.fleet
         down = preconditions.select_restart_targets(unresolved, restart, self._down_nodes())
         self._lab.faults.release(model.Crash, down, "undone")
-        self._lab.faults.reconcile(because="requested by the operator")
+        self._lab.faults.reconcile(reason="requested by the operator")
         for node in down:
             if not fleet.should_run(node):  # it exited by itself, so no crash lease restarts it
                 self._lab.members.start_node(node, "restarted by the operator")
@@ -192,7 +194,7 @@ class CommandExecutor:
             self._check_not_frozen()
         nodes = preconditions.select_resume_targets(unresolved, resume, paused)
         self._lab.faults.release(model.Pause, nodes, "healed")
-        self._lab.faults.reconcile(because="resume command")
+        self._lab.faults.reconcile(reason="resume command")
         if not len(self._lab.leases):
             self._lab.workload.verify_acked_writes()
         return f"resumed {', '.join(nodes)}"
@@ -224,20 +226,20 @@ class CommandExecutor:
         self._lab.time.resume()
         return "lab resumed"
 
-    def _run_to(self, command: model.RunTo, issuer: str) -> str:
+    def _run_until_next_leader(self, command: model.RunTo, issuer: str) -> str:
         self._lab.time.resume(freeze_at=command.event)
         return "the lab will freeze when the next leader is elected"
 
-    def _keep(self, _keep: model.Keep, issuer: str) -> str:
+    def _keep_lab_running(self, _keep: model.Keep, issuer: str) -> str:
         self._lab.kept = True
         self._lab.event_hub.emit(LabKept(now_us()))
         return "the lab will keep running: reattach with `faultline attach`, or stop it with `faultline attach --stop`"
 
-    def _messages(self, command: model.Messages, issuer: str) -> str:
+    def _set_message_recording(self, command: model.Messages, issuer: str) -> str:
         self._lab.nodes.set_recording(on=command.on)
         return "message recording on" if command.on else "message recording off"
 
-    def _pace(self, command: model.Pace | model.PaceStep, issuer: str) -> str:
+    def _set_pace(self, command: model.Pace | model.PaceStep, issuer: str) -> str:
         pace = command.pace if isinstance(command, model.Pace) else command.apply_to(self._lab.leases.pace)
         self._lab.time.set_pace(pace)
         return "running in real time" if pace == 1 else f"running at {pace_text(pace)} speed"
@@ -256,33 +258,33 @@ class CommandExecutor:
             raise CommandFailed(f"cluster reset, but no leader was elected within {elapsed_s:.1f} s")
         return f"cluster reset in {elapsed_s:.1f} s"
 
-    def _reset(self, _reset: model.Reset, issuer: str) -> CommandAnswer:
+    def _reset(self, _reset: model.Reset, issuer: str) -> ResponseOrPending:
         self._resetting = True
         return self._reset_lab(issuer)
 
     # ---- protocols and data -------------------------------------------------------------------------------------
 
-    def _transfer(self, transfer: model.Transfer, issuer: str) -> CommandAnswer:
+    def _transfer_leadership(self, transfer: model.Transfer, issuer: str) -> ResponseOrPending:
         preconditions.check_transfer(transfer, build_roster(self._lab.event_hub.view))
-        self._check_can_wait()
+        self._check_slow_command_allowed()
         return self._leader_requests.execute(transfer)
 
-    def _add(self, add: model.Add, issuer: str) -> CommandAnswer:
-        self._check_can_wait()
+    def _add_members(self, add: model.Add, issuer: str) -> ResponseOrPending:
+        self._check_slow_command_allowed()
         self._add_missing_nodes(add.nodes)  # at once, because the next line may name the new node
         return self._leader_requests.execute(add)
 
-    def _remove(self, remove: model.Remove, issuer: str) -> CommandAnswer:
-        self._check_can_wait()
+    def _remove_members(self, remove: model.Remove, issuer: str) -> ResponseOrPending:
+        self._check_slow_command_allowed()
         return self._leader_requests.execute(remove)
 
-    def _replace(self, change: model.Replace, issuer: str) -> CommandAnswer:
+    def _replace_members(self, change: model.Replace, issuer: str) -> ResponseOrPending:
         preconditions.check_replace(change, self._lab.event_hub.view)
-        self._check_can_wait()
+        self._check_slow_command_allowed()
         self._add_missing_nodes((change.node,))
         return self._leader_requests.execute(change)
 
-    def _check_can_wait(self) -> None:
+    def _check_slow_command_allowed(self) -> None:
         """Check that a slow command may start. Raise `UsageError` if the lab is frozen or too many are pending."""
         self._check_not_frozen()
         if len(self._pending_commands) >= _PENDING_COMMANDS_MAX:
@@ -303,7 +305,7 @@ class CommandExecutor:
             except EnvironmentFailed as error:
                 raise UsageError(str(error)) from error
 
-    def _rumour(self, rumour: model.Rumour, issuer: str) -> str:
+    def _send_rumour(self, rumour: model.Rumour, issuer: str) -> str:
         self._check_not_frozen()
         running = build_roster(self._lab.event_hub.view).running
         text = rumour.text or f"rumor {self._numbered_rumours + 1}"
@@ -315,23 +317,23 @@ class CommandExecutor:
             running = tuple(other for other in running if other != node)
         raise UsageError("no node is running to receive the rumor")
 
-    def _put(self, put: model.Put, issuer: str) -> CommandAnswer:
+    def _put(self, put: model.Put, issuer: str) -> ResponseOrPending:
         return self._run_client_operation("put", put.key, put.value, "")
 
-    def _get(self, get: model.Get, issuer: str) -> CommandAnswer:
+    def _get(self, get: model.Get, issuer: str) -> ResponseOrPending:
         return self._run_client_operation("get", get.key, "", get.mode)
 
-    def _run_client_operation(self, verb: str, key: str, value: str, mode: str) -> CommandAnswer:
-        self._check_can_wait()
+    def _run_client_operation(self, verb: str, key: str, value: str, mode: str) -> ResponseOrPending:
+        self._check_slow_command_allowed()
         number = len(self._pending_commands)
 
         async def operate() -> CommandResult:
-            client = await self._lab.clients.pick(number, _OPERATION_WITHIN_S)
+            client = await self._lab.clients.wait_for_client(number, _OPERATION_TIMEOUT_S)
             if client is None:
                 raise CommandFailed("no workload client is connected")
-            result = await client.run_once(verb, key, value, mode, _OPERATION_WITHIN_S)
+            result = await client.run_operation(verb, key, value, mode, _OPERATION_TIMEOUT_S)
             if result is None:
-                raise CommandFailed(f"no response within {_OPERATION_WITHIN_S:g} s; the outcome is unknown")
+                raise CommandFailed(f"no response within {_OPERATION_TIMEOUT_S:g} s; the outcome is unknown")
             if result.outcome != "ok":
                 raise CommandFailed(f"{result.outcome}: {result.text}")
             if verb == "put":
@@ -340,14 +342,14 @@ class CommandExecutor:
 
         return operate()
 
-    def _workload(self, workload: model.Workload, issuer: str) -> str:
+    def _set_workload_rate(self, workload: model.Workload, issuer: str) -> str:
         if workload.rate is None and not self._lab.workload.rate:
             self._lab.workload.rate = 40.0
         rate = self._lab.workload.rate if workload.rate is None else float(workload.rate)
         self._lab.workload.set_rate(rate)
         return f"workload: {rate:g} operations per second" if rate else "workload off"
 
-    def _set(self, command: model.SetSetting, issuer: str) -> str:
+    def _change_setting(self, command: model.SetSetting, issuer: str) -> str:
         self._lab.tuner.set(command.setting, command.value)
         return f"{command.setting} set to {command.value}; applies to each node when it next starts"
 
@@ -355,29 +357,29 @@ class CommandExecutor:
         return self._lab.tuner.tune(command.changes, issuer) if command.changes else self._lab.tuner.describe()
 
 
-def _lease_result(lease: Lease) -> CommandResult:
+def _describe_granted_lease(lease: Lease) -> CommandResult:
     return CommandResult(CommandOutcome.DONE, f"#{lease.id} {display_command(lease.text)}", fault=lease.id)
 
 
-_HANDLERS: dict[type, Callable[[CommandExecutor, Any, str], CommandAnswer]] = {
+_HANDLERS: dict[type, Callable[[CommandExecutor, Any, str], ResponseOrPending]] = {
     model.Undo: CommandExecutor._undo,
     model.Wipe: CommandExecutor._wipe,
     model.Freeze: CommandExecutor._freeze,
     model.Thaw: CommandExecutor._thaw,
-    model.RunTo: CommandExecutor._run_to,
-    model.Pace: CommandExecutor._pace,
-    model.PaceStep: CommandExecutor._pace,
-    model.Keep: CommandExecutor._keep,
-    model.Messages: CommandExecutor._messages,
+    model.RunTo: CommandExecutor._run_until_next_leader,
+    model.Pace: CommandExecutor._set_pace,
+    model.PaceStep: CommandExecutor._set_pace,
+    model.Keep: CommandExecutor._keep_lab_running,
+    model.Messages: CommandExecutor._set_message_recording,
     model.Reset: CommandExecutor._reset,
-    model.Transfer: CommandExecutor._transfer,
-    model.Add: CommandExecutor._add,
-    model.Remove: CommandExecutor._remove,
-    model.Replace: CommandExecutor._replace,
-    model.Rumour: CommandExecutor._rumour,
+    model.Transfer: CommandExecutor._transfer_leadership,
+    model.Add: CommandExecutor._add_members,
+    model.Remove: CommandExecutor._remove_members,
+    model.Replace: CommandExecutor._replace_members,
+    model.Rumour: CommandExecutor._send_rumour,
     model.Put: CommandExecutor._put,
     model.Get: CommandExecutor._get,
-    model.Workload: CommandExecutor._workload,
-    model.SetSetting: CommandExecutor._set,
+    model.Workload: CommandExecutor._set_workload_rate,
+    model.SetSetting: CommandExecutor._change_setting,
     model.Tune: CommandExecutor._tune,
 }

@@ -77,7 +77,7 @@ class FaultInjector:
         """End the leases and apply the result. If no lease remains, call `on_healed`."""
         for lease in leases:
             self.end(lease, reason)
-        self.reconcile(because=f"fault {', '.join(f'#{lease.id}' for lease in leases)} {reason}")
+        self.reconcile(reason=f"fault {', '.join(f'#{lease.id}' for lease in leases)} {reason}")
         if leases and not len(self._leases):
             self._on_healed()
 
@@ -98,10 +98,10 @@ class FaultInjector:
             self.end(lease, reason)
         self._crashed.clear()
 
-    def reconcile(self, because: str = "") -> None:
+    def reconcile(self, reason: str = "") -> None:
         """Pause, kill and restart processes as the leases require, publish a changed plan and schedule the next expiry.
 
-        `because` is reported as the reason for the resulting process changes.
+        `reason` is reported as the reason for the resulting process changes.
         """
         leases = self._leases
         for node in self._members.nodes:
@@ -110,8 +110,8 @@ class FaultInjector:
                 continue
             if not self._fleet.should_run(node) and node in self._crashed:
                 self._crashed.discard(node)
-                self._members.start_node(node, f"restarted: {because}" if because else "restarted")
-            self._fleet.set_paused(node, leases.frozen or leases.is_paused(node), because or self._pause_reason(node))
+                self._members.start_node(node, f"restarted: {reason}" if reason else "restarted")
+            self._fleet.set_paused(node, leases.frozen or leases.is_paused(node), reason or self._pause_reason(node))
         for client in self._fleet.clients:
             self._fleet.set_paused(client, leases.frozen, "freeze")
         if leases.plan().version != self._plan_version:

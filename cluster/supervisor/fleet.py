@@ -43,13 +43,13 @@ class ManagedProcess:
     reason: str = "started"  # reported with the next change
     # Actual state.
     epoch: int = 0  # incremented on every start
-    process: str = ""  # the current process's name in the zygote; empty if there is none
+    process_name: str = ""  # the current process's name in the zygote; empty if there is none
     pid: int = 0
-    stopped: bool = False  # SIGSTOP was sent, and no SIGCONT since
-    killed: bool = False
-    state: str = "down"
-    ready: bool = False
-    log: Path = Path()  # shared by all epochs
+    is_stopped: bool = False  # SIGSTOP was sent, and no SIGCONT since
+    is_killed: bool = False  # SIGKILL was sent
+    state: str = "down"  # as last reported in `ProcessChanged`
+    is_ready: bool = False  # the node has reported that it is serving
+    log_path: Path = Path()  # shared by all epochs
     # Signals that were sent but not yet reported by the kernel. Any other report was caused from outside.
     is_stop_pending: bool = False
     is_continue_pending: bool = False
@@ -58,8 +58,8 @@ class ManagedProcess:
 class Fleet:
     """Nodes and workload clients by name. Callers set the desired state with `set_running` and `set_paused`."""
 
-    def __init__(self, children: ProcessOwner, event_hub: EventHub, first_epoch: int = 0) -> None:
-        self._children = children
+    def __init__(self, process_owner: ProcessOwner, event_hub: EventHub, first_epoch: int = 0) -> None:
+        self._children = process_owner
         self._event_hub = event_hub
         self._first_epoch = first_epoch
         self._members: dict[str, ManagedProcess] = {}
@@ -92,7 +92,7 @@ class Fleet:
 
     def has_process(self, name: str) -> bool:
         """Return whether a process exists: running, stopped, or about to be reaped."""
-        return bool(self._members[name].process)
+        return bool(self._members[name].process_name)
 
     def should_run(self, name: str) -> bool:
         return self._members[name].should_run
@@ -106,9 +106,9 @@ class Fleet:
         return self._members[name].epoch
 
     @property
-    def none_stopped(self) -> bool:
+    def are_all_resumed(self) -> bool:
         """Whether no process is still paused by a SIGSTOP from this fleet."""
-        return not any(member.stopped and member.process for member in self._members.values())
+        return not any(member.is_stopped and member.process_name for member in self._members.values())
 
     async def wait_for_exit(self, names: Iterable[str]) -> None:
         """Wait until none of the members has a process."""
@@ -141,40 +141,42 @@ class Fleet:
         member.should_run = False
         member.should_pause = False
         member.reason = "the lab ended"
-        if member.process:
-            if member.stopped:
-                self._continue(member)
-            self._children.signal(member.process, signal.SIGTERM)
+        if member.process_name:
+            if member.is_stopped:
+                self._send_sigcont(member)
+            self._children.signal(member.process_name, signal.SIGTERM)
 
     def _reconcile(self, member: ManagedProcess) -> None:
         """Send the one signal or fork that moves the member toward its desired state, if any is needed."""
-        if member.process and not member.should_run:
-            if not member.killed:
-                member.killed = True
-                self._children.signal(member.process, signal.SIGKILL)
-        elif member.process and member.should_pause and not member.stopped:
-            self._stop(member)
-        elif member.process and member.stopped and not member.should_pause:
-            self._continue(member)
-        elif not member.process and member.should_run:
+        if member.process_name and not member.should_run:
+            if not member.is_killed:
+                member.is_killed = True
+                self._children.signal(member.process_name, signal.SIGKILL)
+        elif member.process_name and member.should_pause and not member.is_stopped:
+            self._send_sigstop(member)
+        elif member.process_name and member.is_stopped and not member.should_pause:
+            self._send_sigcont(member)
+        elif not member.process_name and member.should_run:
             self._start(member)
 
-    def _stop(self, member: ManagedProcess) -> None:
-        member.stopped = member.is_stop_pending = True
-        self._children.signal(member.process, signal.SIGSTOP)
+    def _send_sigstop(self, member: ManagedProcess) -> None:
+        member.is_stopped = member.is_stop_pending = True
+        self._children.signal(member.process_name, signal.SIGSTOP)
 
-    def _continue(self, member: ManagedProcess) -> None:
-        member.stopped = False
+    def _send_sigcont(self, member: ManagedProcess) -> None:
+        member.is_stopped = False
         member.is_continue_pending = True
-        self._children.signal(member.process, signal.SIGCONT)
+        self._children.signal(member.process_name, signal.SIGCONT)
 
     def _start(self, member: ManagedProcess) -> None:
         member.epoch += 1
-        member.process = f"{member.name}.{member.epoch}"
-        member.stopped = member.killed = member.ready = member.is_stop_pending = member.is_continue_pending = False
-        self._by_process[member.process] = member
-        entry, payload, member.log = member.build_launch(member.epoch)
-        self._children.spawn(member.process, entry, payload, member.log, is_external=member.is_external)
+        member.process_name = f"{member.name}.{member.epoch}"
+        member.is_stopped = member.is_killed = member.is_ready = member.is_stop_pending = member.is_continue_pending = (
+            False
+        )
+        self._by_process[member.process_name] = member
+        entry, payload, member.log_path = member.build_launch(member.epoch)
+        self._children.spawn(member.process_name, entry, payload, member.log_path, is_external=member.is_external)
         if member.should_pause:
             self._reconcile(member)
 
@@ -183,7 +185,7 @@ class Fleet:
     def handle_report(self, report: Report) -> None:
         """Apply a report from the zygote."""
         member = self._by_process.get(report.name)
-        if member is None or member.process != report.name:
+        if member is None or member.process_name != report.name:
             return
         match report:
             case Started(pid=pid):
@@ -195,47 +197,47 @@ class Fleet:
                 )
                 member.is_stop_pending = False
             case Continued():
-                self._process_continued(member)
+                self._handle_continued(member)
             case Exited(status=status):
                 # A node prefixes its log lines with its name, which the event already carries.
-                self._process_ended(member, self._children.describe_exit(status, member.log, f"{member.name}: "))
+                self._handle_exit(member, self._children.describe_exit(status, member.log_path, f"{member.name}: "))
             case Refused(reason=reason):
-                self._process_ended(member, Exit(f"not started: {reason}", "", None, (), crashed=True))
+                self._handle_exit(member, Exit(f"not started: {reason}", "", None, (), crashed=True))
 
-    def _process_continued(self, member: ManagedProcess) -> None:
+    def _handle_continued(self, member: ManagedProcess) -> None:
         self._report_state(
             member,
-            "up" if member.ready else "starting",
+            "up" if member.is_ready else "starting",
             member.reason if member.is_continue_pending else f"SIGCONT {FROM_OUTSIDE}",
         )
         member.is_continue_pending = False
-        if member.stopped:
-            self._stop(member)  # resumed from outside while it should be paused
+        if member.is_stopped:
+            self._send_sigstop(member)  # resumed from outside while it should be paused
 
     def handle_zygote_lost(self) -> None:
         """Mark every process as down: the zygote's children die with it."""
         for member in list(self._by_process.values()):
             member.should_run = False
             member.reason = ZYGOTE_GONE
-            self._process_ended(member, Exit(member.reason, "", None, (), crashed=False))
+            self._handle_exit(member, Exit(member.reason, "", None, (), crashed=False))
 
     def ready(self, event: NodeReady) -> None:
         """Mark a node as up. A node counts as up only after it has reported that it is serving."""
         member = self._members.get(event.node)
-        if member is not None and event.epoch == member.epoch and member.process and not member.ready:
-            member.ready = True
-            if not member.stopped:
+        if member is not None and event.epoch == member.epoch and member.process_name and not member.is_ready:
+            member.is_ready = True
+            if not member.is_stopped:
                 self._report_state(member, "up", member.reason)
 
-    def _process_ended(self, member: ManagedProcess, exit: Exit) -> None:
-        del self._by_process[member.process]
-        expected = member.killed or not member.should_run
-        if member.killed:
+    def _handle_exit(self, member: ManagedProcess, exit: Exit) -> None:
+        del self._by_process[member.process_name]
+        expected = member.is_killed or not member.should_run
+        if member.is_killed:
             reason = f"{exit.signal or exit.description} ({member.reason})"
         else:
             reason = exit.description if member.should_run else member.reason
-        member.process = ""
-        member.stopped = False
+        member.process_name = ""
+        member.is_stopped = False
         self._report_state(member, "down", reason)
         pid = member.pid
         member.pid = 0

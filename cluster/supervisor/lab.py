@@ -79,7 +79,7 @@ class Lab:
     def _create_checkers(self, record_history: Callable[[HistoryLine], None]) -> LiveCheckers:
         return LiveCheckers(self.event_hub.emit, record_history, self.clock)
 
-    def _describe(self) -> LabOpened:
+    def _build_opened_event(self) -> LabOpened:
         return build_lab_opened(
             run=self._location.run,
             seed=self.members.seed,
@@ -93,7 +93,7 @@ class Lab:
 
     def announce(self) -> None:
         """Emit `LabOpened` and the initial state."""
-        self.event_hub.emit(self._describe())
+        self.event_hub.emit(self._build_opened_event())
         if self.kept:
             self.event_hub.emit(LabKept(now_us()))
         self.faults.publish_plan()
@@ -124,8 +124,8 @@ class Lab:
         self._committed.forget()
         self.members.erase_data(node)
 
-    async def reset(self, by: str) -> bool:
-        """End all faults and tunings, wipe all nodes and restart every process, at the request of the client `by`.
+    async def reset(self, issuer: str) -> bool:
+        """End all faults and tunings, wipe all nodes and restart every process, at the request of the client `issuer`.
 
         Return whether a leader was elected in time.
         """
@@ -138,7 +138,7 @@ class Lab:
         await self.fleet.wait_for_exit(processes)
         for node in self.members.nodes:
             self.wipe(node)
-        self.tuner.reset(by)
+        self.tuner.reset(issuer)
         self.checkers.reset(now_us())
         self.faults.publish_plan()
         for node in self.members.nodes:

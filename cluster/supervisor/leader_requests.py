@@ -35,11 +35,11 @@ class LeaderRequests:
         """Run a resolved command until it has a result or times out."""
         deadline_us = self._lab_now_us() + COMMAND_TIMEOUT_US
         if isinstance(command, model.Transfer):
-            return await self._run(LeaderRequest(command), deadline_us)
+            return await self._retry_until_done(LeaderRequest(command), deadline_us)
         async with self._membership_lock:  # earlier holders have earlier deadlines
-            return await self._run(LeaderRequest(command), deadline_us)
+            return await self._retry_until_done(LeaderRequest(command), deadline_us)
 
-    async def _run(self, request: LeaderRequest, deadline_us: Micros) -> CommandResult:
+    async def _retry_until_done(self, request: LeaderRequest, deadline_us: Micros) -> CommandResult:
         hub = self._event_hub
 
         def can_proceed(view: ClusterView) -> bool:

@@ -69,14 +69,14 @@ class NodeConnection:
         self._unsent_plan = plan
         self.writable()
 
-    async def request(self, verb: str, argument: str, clock: LabClock, within_s: float) -> OrderResult | None:
-        """Send a command and return the response, or None after `within_s` on `clock`."""
+    async def request(self, verb: str, argument: str, clock: LabClock, timeout_s: float) -> OrderResult | None:
+        """Send a command and return the response, or None after `timeout_s` on `clock`."""
         self._last_request += 1
         number = self._last_request
         response = self._pending[number] = asyncio.get_running_loop().create_future()
         self.send(NodeOrder(verb, argument, number))
         try:
-            return await clock.wait_for(response, round(within_s * SECOND))
+            return await clock.wait_for(response, round(timeout_s * SECOND))
         except TimeoutError:
             return None
         finally:
@@ -191,10 +191,10 @@ class ConnectedNodes:
 
     # ---- breakpoints --------------------------------------------------------------------------------------------
 
-    def set_breakpoints(self, texts: tuple[str, ...]) -> None:
+    def set_breakpoints(self, patterns: tuple[str, ...]) -> None:
         """Replace the breakpoints, and turn recording on if there are any."""
-        self._breakpoints = SetBreakpoints(texts, self._breakpoints.version + 1)
-        if texts and not self.recording:
+        self._breakpoints = SetBreakpoints(patterns, self._breakpoints.version + 1)
+        if patterns and not self.recording:
             self.set_recording(on=True)
         self._broadcast(self._breakpoints)
 
@@ -225,7 +225,7 @@ class ConnectedNodes:
             connection.send(NodeOrder(verb, argument))
         return connection is not None
 
-    async def request(self, node: NodeId, verb: str, argument: str, within_s: float) -> OrderResult | None:
+    async def request(self, node: NodeId, verb: str, argument: str, timeout_s: float) -> OrderResult | None:
         """Send a command and return the response, or None if the node is not connected or times out in lab time."""
         connection = self._connections.get(node)
-        return None if connection is None else await connection.request(verb, argument, self._clock, within_s)
+        return None if connection is None else await connection.request(verb, argument, self._clock, timeout_s)

@@ -59,7 +59,7 @@ EXIT_CLEAN = 0
 EXIT_USAGE = 2
 EXIT_ENVIRONMENT = 4
 EXIT_NOT_CLEAN = 1
-_TICK_S = 0.25
+_PERIODIC_WORK_INTERVAL_S = 0.25
 
 
 def run(spec: LabSpec, ui_pipe: int, response_pipe: BinaryIO) -> int:
@@ -73,7 +73,7 @@ def run(spec: LabSpec, ui_pipe: int, response_pipe: BinaryIO) -> int:
         try:
             spec = data_dir.apply_stored_membership(spec)
             check_spec(spec)
-            _check_machine(spec)
+            _check_resource_limits(spec)
             spec = with_seed(spec)
             base = rundir.base_dir(spec.run_base)
             rundir.remove_stale(base)
@@ -86,16 +86,16 @@ def run(spec: LabSpec, ui_pipe: int, response_pipe: BinaryIO) -> int:
             )
             output_files = _OutputFiles(spec, run_dir)
             stack.callback(output_files.close)
-            _log_to(run_dir.path / "log" / "supervisor.log")
+            _redirect_stderr(run_dir.path / "log" / "supervisor.log")
         except (UsageError, ProtocolError) as error:
-            return _report_startup_failure(response_pipe, str(error), usage=True)
+            return _report_startup_failure(response_pipe, str(error), is_usage_error=True)
         except EnvironmentFailed as error:
-            return _report_startup_failure(response_pipe, str(error), usage=False)
+            return _report_startup_failure(response_pipe, str(error), is_usage_error=False)
         except OSError as error:
             return _report_startup_failure(
                 response_pipe,
                 describe_limit_error(error) or f"{error.filename or 'the system'}: {error.strerror}",
-                usage=False,
+                is_usage_error=False,
             )
         clean = asyncio.run(
             _serve(spec, location, ProcessOwner(zygote_pid, channel, zygote_log), output_files, ui_pipe, response_pipe)
@@ -103,7 +103,7 @@ def run(spec: LabSpec, ui_pipe: int, response_pipe: BinaryIO) -> int:
         return EXIT_CLEAN if clean else EXIT_NOT_CLEAN
 
 
-def _check_machine(spec: LabSpec) -> None:
+def _check_resource_limits(spec: LabSpec) -> None:
     """Check the limits on open files and processes.
 
     The supervisor has one connection per node. A voter has two per other voter, plus those of its clients.
@@ -122,11 +122,11 @@ def with_seed(spec: LabSpec) -> LabSpec:
     return msgspec.structs.replace(spec, seed=1 + secrets.randbelow(0xFFFF)) if spec.seed is None else spec
 
 
-def _report_startup_failure(response_pipe: BinaryIO, reason: str, *, usage: bool) -> int:
+def _report_startup_failure(response_pipe: BinaryIO, reason: str, *, is_usage_error: bool) -> int:
     """Send `NotOpened` to the UI process, and return the exit code for a usage or an environment error."""
-    response_pipe.write(STARTUP_RESPONSE.encode(NotOpened(reason, usage)))
+    response_pipe.write(STARTUP_RESPONSE.encode(NotOpened(reason, is_usage_error)))
     response_pipe.flush()
-    return EXIT_USAGE if usage else EXIT_ENVIRONMENT
+    return EXIT_USAGE if is_usage_error else EXIT_ENVIRONMENT
 
 
 def _prepare_location(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack) -> LabLocation:
@@ -134,8 +134,8 @@ def _prepare_location(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack) -
     nodes_dir = run_dir.path / "nodes"
     first_epoch = 0
     if spec.data_dir:
-        nodes_dir = rundir.require_utf8(rundir.absolute(spec.data_dir))
-        first_epoch = data_dir.claim(nodes_dir, spec, stack)
+        nodes_dir = rundir.require_utf8(rundir.absolute_path(spec.data_dir))
+        first_epoch = data_dir.lock_data_dir(nodes_dir, spec, stack)
     clock_path = str(run_dir.path / "clock")
     lab_clock.create_clock_page(clock_path)
     node_ports = (0,) * spec.nodes  # user-supplied nodes use only pipes
@@ -161,7 +161,7 @@ def _prepare_location(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack) -
     )
 
 
-def _log_to(path: Path) -> None:
+def _redirect_stderr(path: Path) -> None:
     """Redirect standard error to a file, because the terminal belongs to the UI process."""
     log = os.open(path, os.O_CREAT | os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC, 0o600)
     os.dup2(log, 2)
@@ -249,7 +249,7 @@ async def _serve(
         executor = CommandExecutor(lab)
         start = partial(_start_built_in_lab, lab)
     else:
-        lab_type, executor_type = _load_own_types(spec.own)
+        lab_type, executor_type = _import_own_lab_classes(spec.own)
         lab = lab_type(
             spec, location, event_hub, children, tasks, output_files.write_history_line, output_files.write_event, end
         )
@@ -307,7 +307,7 @@ async def _serve(
     return clean and not failed
 
 
-def _load_own_types(options: OwnSpec) -> tuple[type[OwnLab], type[OwnExecutor]]:
+def _import_own_lab_classes(options: OwnSpec) -> tuple[type[OwnLab], type[OwnExecutor]]:
     """Import the lab and executor for message nodes or servers, which a built-in lab does not need."""
     if options.servers is None:
         from cluster.supervisor.own.executor import OwnExecutor
@@ -329,25 +329,25 @@ class _LabEnded(Exception):
     """Raised in the task group's body to cancel its tasks before the shutdown."""
 
 
-def _end_unless_kept(lab: Lab, end: Callable[[str], None], requested: bool) -> bool:
+def _end_unless_kept(lab: Lab, request_shutdown: Callable[[str], None], is_requested: bool) -> bool:
     """End the lab on an operator's request, or when the last one leaves without `--keep`. Return whether it ends."""
-    if not requested and lab.kept:
+    if not is_requested and lab.kept:
         return False
-    end("the operator ended the lab" if requested else "the last operator detached")
+    request_shutdown("the operator ended the lab" if is_requested else "the last operator detached")
     return True
 
 
-def _end_on_signals(loop: asyncio.AbstractEventLoop, end: Callable[[str], None], lab: Lab) -> None:
+def _end_on_signals(loop: asyncio.AbstractEventLoop, request_shutdown: Callable[[str], None], lab: Lab) -> None:
     for signum in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(signum, end, f"the supervisor received {signum.name}")
-    loop.add_signal_handler(signal.SIGHUP, lambda: None if lab.kept else end("the terminal was closed"))
+        loop.add_signal_handler(signum, request_shutdown, f"the supervisor received {signum.name}")
+    loop.add_signal_handler(signal.SIGHUP, lambda: None if lab.kept else request_shutdown("the terminal was closed"))
 
 
 async def _watch_ui_pipe(
     loop: asyncio.AbstractEventLoop,
     ui_pipe: int,
     attach_server: LabAttachServer,
-    end: Callable[[str], None],
+    request_shutdown: Callable[[str], None],
     tasks: asyncio.TaskGroup,
 ) -> None:
     """End the lab if the UI process exits before any operator has attached."""
@@ -357,7 +357,7 @@ async def _watch_ui_pipe(
     async def watch() -> None:
         await closed.wait()
         if not attach_server.has_had_operator:
-            end("the UI process exited")
+            request_shutdown("the UI process exited")
 
     tasks.create_task(watch())
 
@@ -377,7 +377,7 @@ async def _run_periodic_work(lab: Lab, output_files: _OutputFiles, attach_server
         if attach_server.has_had_operator:  # before that, no operator would see the event
             output_files.report_write_failures(lab.event_hub)
         tick += 1
-        await asyncio.sleep(_TICK_S)
+        await asyncio.sleep(_PERIODIC_WORK_INTERVAL_S)
 
 
 def main() -> int:
@@ -390,7 +390,7 @@ def main() -> int:
     try:
         spec = read_spec(stream)
     except ProtocolError as error:
-        return _report_startup_failure(response_pipe, str(error), usage=True)
+        return _report_startup_failure(response_pipe, str(error), is_usage_error=True)
     os.dup2(null, 0)
     os.close(null)
     return run(spec, ui_pipe, response_pipe)

@@ -27,7 +27,7 @@ from cluster.telemetry.report_interval import SMALL_LAB_NODES_MAX, report_interv
 
 DEFAULT_NODES = 5
 OWN_CLIENTS_MAX = 1_000
-_GOSSIP_INTERVAL_MANY_US: Micros = 250 * MS  # the shortest gossip interval in a lab of more than 20 nodes
+_LARGE_LAB_GOSSIP_INTERVAL_MIN_US: Micros = 250 * MS  # for more than 20 nodes
 
 PROFILES: dict[str, Policy] = {
     # The timeouts of the Raft paper: failover is fast enough for a live demo.
@@ -92,7 +92,7 @@ def voters_of(spec: LabSpec) -> tuple[NodeId, ...]:
 
 def policy_of(spec: LabSpec) -> Policy:
     """Return the lab's protocol settings: the profile adjusted for cluster size, plus `--set` and injected bugs."""
-    policy = spec.policy or _slowed_for_many_nodes(PROFILES[spec.profile], spec.nodes)
+    policy = spec.policy or _slow_down_for_large_lab(PROFILES[spec.profile], spec.nodes)
     return with_bugs(with_tuning(policy, spec.tuning), spec.injected_bugs)
 
 
@@ -107,15 +107,15 @@ def with_quick_first_election(policy: Policy, position: int) -> Policy:
     return msgspec.structs.replace(policy, raft=msgspec.structs.replace(raft, first_election_us=first_us))
 
 
-def _slowed_for_many_nodes(policy: Policy, nodes: int) -> Policy:
+def _slow_down_for_large_lab(policy: Policy, node_count: int) -> Policy:
     """Slow down gossip above 20 nodes, and scale the failure detector's timings to match."""
-    if nodes <= SMALL_LAB_NODES_MAX or policy.gossip.interval_us >= _GOSSIP_INTERVAL_MANY_US:
+    if node_count <= SMALL_LAB_NODES_MAX or policy.gossip.interval_us >= _LARGE_LAB_GOSSIP_INTERVAL_MIN_US:
         return policy
-    factor = _GOSSIP_INTERVAL_MANY_US / policy.gossip.interval_us
+    factor = _LARGE_LAB_GOSSIP_INTERVAL_MIN_US / policy.gossip.interval_us
     detect = policy.detect
     return msgspec.structs.replace(
         policy,
-        gossip=msgspec.structs.replace(policy.gossip, interval_us=_GOSSIP_INTERVAL_MANY_US),
+        gossip=msgspec.structs.replace(policy.gossip, interval_us=_LARGE_LAB_GOSSIP_INTERVAL_MIN_US),
         detect=msgspec.structs.replace(
             detect,
             std_floor_us=round(detect.std_floor_us * factor),

@@ -55,13 +55,13 @@ class Expectations:
         self._open: list[_OpenExpectation] = []
         self._missed = 0
 
-    def start(self, expect: Expect, roster: Roster, repetition: str) -> Awaitable[CommandResult]:
+    def start(self, expect: Expect, roster: Roster, every_client: str) -> Awaitable[CommandResult]:
         """Start checking now, and return an awaitable for the result.
 
-        `roster` resolves the command's targets to nodes. If an `every` submitted the command, `repetition` is the
+        `roster` resolves the command's targets to nodes. If an `every` submitted the command, `every_client` is the
         client name that it used; otherwise it is "".
         """
-        expectation = _OpenExpectation(self._event_hub, expect, roster, repetition)
+        expectation = _OpenExpectation(self._event_hub, expect, roster, every_client)
         self._open.append(expectation)
         self._checkers.write_listeners.append(expectation.check.record_write)
         return self._wait(expectation)
@@ -69,7 +69,7 @@ class Expectations:
     def conclude_expired(self) -> None:
         """Settle the expectations whose window has ended. Call this before another command runs."""
         for expectation in self._open:
-            expectation.conclude_if_over()
+            expectation.conclude_if_expired()
 
     def cancel_repeated(self, ended: tuple[Lease, ...], *, everything: bool = False) -> None:
         """Cancel the pending expectations of the `every` commands in `ended`, or of all of them with `everything`.
@@ -101,16 +101,16 @@ class Expectations:
 class _OpenExpectation:
     """Evaluates one expectation against the lab's view until it has a result."""
 
-    def __init__(self, event_hub: EventHub, expect: Expect, roster: Roster, repetition: str) -> None:
+    def __init__(self, event_hub: EventHub, expect: Expect, roster: Roster, every_client: str) -> None:
         self._event_hub = event_hub
-        self.repetition = repetition
+        self.repetition = every_client
         self.check = ExpectationCheck(expect, roster, now_us())
         self._result = self.check.evaluate(event_hub.view, self.check.began_us)
 
     def cancel(self) -> None:
         self._result = self._result or CANCELLED
 
-    def conclude_if_over(self) -> None:
+    def conclude_if_expired(self) -> None:
         if self.check.ends_before(now_us()):
             self._result = self._result or self.check.conclude(self._event_hub.view)
 

@@ -15,9 +15,9 @@ from cluster.supervisor.collector import Collector
 from cluster.supervisor.lab import Lab
 from cluster.telemetry.events import ENDED_WITH_LAB, FreezeChanged, LabClosed
 
-_TERMINATE_WITHIN_S = 0.4
-_ZYGOTE_EXIT_WITHIN_S = 1.0
-_DISCONNECT_WITHIN_S = 0.5
+_TERMINATE_TIMEOUT_S = 0.4
+_ZYGOTE_EXIT_TIMEOUT_S = 1.0
+_DISCONNECT_TIMEOUT_S = 0.5
 
 
 async def end_lab(
@@ -37,9 +37,11 @@ async def end_lab(
         for name in names:
             lab.fleet.set_running(name, False, "the lab ended")
 
-    result = await children.shut_down(grace_s=_TERMINATE_WITHIN_S, zygote_s=_ZYGOTE_EXIT_WITHIN_S, kill=kill)
+    result = await children.shut_down(
+        grace_s=_TERMINATE_TIMEOUT_S, zygote_grace_s=_ZYGOTE_EXIT_TIMEOUT_S, kill_remaining=kill
+    )
     problems = [f"{name.partition('.')[0]} did not exit" for name in sorted(result.survivors)]
-    if not lab.fleet.none_stopped:
+    if not lab.fleet.are_all_resumed:
         problems.append("a process was still paused")
     if reason == ZYGOTE_GONE:
         problems.append(result.zygote.description)
@@ -49,5 +51,5 @@ async def end_lab(
         problems.append("the control socket was not removed")
     clean = not problems
     lab.event_hub.emit(LabClosed(now_us(), clean, reason if clean else f"{reason}: {', '.join(problems)}"))
-    await attach_server.close(_DISCONNECT_WITHIN_S)
+    await attach_server.close(_DISCONNECT_TIMEOUT_S)
     return clean

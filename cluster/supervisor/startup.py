@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from cluster.core.types import MS, Micros
 from cluster.supervisor.lab import Lab
-from cluster.supervisor.workload import LEADER_WITHIN_US
+from cluster.supervisor.workload import LEADER_TIMEOUT_US
 from cluster.telemetry.roster import find_running_leader
 
-_STAGE_WITHIN_US: Micros = 500 * MS
+_STAGE_TIMEOUT_US: Micros = 500 * MS
 
 
 def complete(lab: Lab) -> None:
@@ -26,7 +26,7 @@ async def _start_non_voters(lab: Lab) -> None:
     A node that has already been started and has gone down since stays down.
     """
     if len(lab.members.voters) < len(lab.members.nodes):
-        await lab.event_hub.wait_until(lambda view: find_running_leader(view) is not None, _STAGE_WITHIN_US)
+        await lab.event_hub.wait_until(lambda view: find_running_leader(view) is not None, _STAGE_TIMEOUT_US)
     for node in lab.members.nodes:
         if lab.fleet.never_started(node) and not lab.ending:
             lab.members.start_node(node, "started")
@@ -38,14 +38,14 @@ async def _start_workload(lab: Lab) -> None:
     Clients that started earlier would compete with the voters for CPU, and failures without a leader prove nothing.
     """
     await lab.event_hub.wait_until(
-        lambda view: all(view.nodes[voter].process != "starting" for voter in lab.members.voters), _STAGE_WITHIN_US
+        lambda view: all(view.nodes[voter].process != "starting" for voter in lab.members.voters), _STAGE_TIMEOUT_US
     )
     lab.members.start_clients("started")
-    await lab.event_hub.wait_until(lambda view: find_running_leader(view) is not None, LEADER_WITHIN_US)
+    await lab.event_hub.wait_until(lambda view: find_running_leader(view) is not None, LEADER_TIMEOUT_US)
     lab.workload.set_rate(lab.workload.rate if lab.workload.enabled else 0.0)
 
 
 async def _send_first_rumour(lab: Lab) -> None:
     """Send a rumour once all nodes are reporting, so that every lab shows and measures gossip propagation."""
-    if await lab.event_hub.wait_until(lambda view: all(node.state for node in view.nodes.values()), LEADER_WITHIN_US):
+    if await lab.event_hub.wait_until(lambda view: all(node.state for node in view.nodes.values()), LEADER_TIMEOUT_US):
         lab.nodes.send_command(lab.rng.choice(lab.members.nodes), "rumour", "lab started")

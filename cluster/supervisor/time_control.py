@@ -44,7 +44,7 @@ class TimeControl:
         at_us = now_us()
         self._clock.set_speed(0, at_us)
         self._leases.freeze(at_us)
-        self._faults.reconcile(because="freeze")
+        self._faults.reconcile(reason="freeze")
         self._event_hub.emit(FreezeChanged(at_us, True))
 
     def ensure_frozen(self) -> None:
@@ -61,7 +61,7 @@ class TimeControl:
         self.freeze_at = freeze_at
         if self._leases.frozen:
             self.resume_clock()
-            self._faults.reconcile(because="thaw")
+            self._faults.reconcile(reason="thaw")
             self._nodes.continue_from_breakpoints(self._drop_at)
             self._drop_at = ()
         self._event_hub.emit(FreezeChanged(now_us(), False, freeze_at))

@@ -35,12 +35,16 @@ from cluster.telemetry.view import UNDOABLE_TUNINGS_MAX
 
 
 class _TuneEdit(msgspec.Struct, frozen=True, eq=False):
+    """A `tune` command from the client `issuer`."""
+
     changes: tuple[TuningChange, ...]
-    by: str
+    issuer: str
     at_us: Micros
 
 
 class _SetEdit(msgspec.Struct, frozen=True, eq=False):
+    """A `set` command."""
+
     setting: str
     value: str
 
@@ -64,12 +68,12 @@ class Tuner:
         pending = ", ".join(f"{field} {start.format_value(field)}" for field in running.changed_fields(start))
         return running.describe() + (f"; nodes that start or restart will use {pending}" if pending else "")
 
-    def tune(self, changes: tuple[TuningChange, ...], by: str) -> str:
+    def tune(self, changes: tuple[TuningChange, ...], issuer: str) -> str:
         """Apply changes to all nodes and describe the result. Raise `UsageError`, and change nothing, if invalid."""
         before = Tuning.from_policy(self._running)
         check_interval_fits_timeout(before, Tuning.from_policy(with_tuning(self._running, changes)))
-        self._append(_TuneEdit(changes, by, now_us()))
-        changed = self._apply_edits(changes, "tune", by)
+        self._append(_TuneEdit(changes, issuer, now_us()))
+        changed = self._apply_edits(changes, "tune", issuer)
         if not changed:
             return ", ".join(f"{field} is already {value}" for field, value in changes)
         return changed + _describe_unused_fields(changes, Tuning.from_policy(self._running).detector)
@@ -83,52 +87,54 @@ class Tuner:
 
     def last_tuned_us(self, client: str) -> Micros | None:
         """Return the time of the client's newest tuning that can be undone, or None if it has none."""
-        edit = self._newest_of(client)
+        edit = self._find_newest_tuning(client)
         return None if edit is None else edit.at_us
 
     def undo(self, client: str) -> str:
         """Revert the client's newest tuning, which must exist, and describe the result."""
-        edit = self._newest_of(client)
+        edit = self._find_newest_tuning(client)
         assert edit is not None, "the caller checks last_tuned_us first"
         self._edits.remove(edit)
         return f"tuning reverted: {self._apply_edits(edit.changes, 'undo', client) or 'no value changed'}"
 
-    def reset(self, by: str) -> None:
+    def reset(self, issuer: str) -> None:
         """Revert all tunings. The caller restarts every node, so the values from `set` take effect."""
         was_edited = bool(self._edits) or self._running != self._untuned
         self._edits.clear()
         self._running_before_edits = self._start_before_edits = self._untuned
         if was_edited:
-            self._apply_edits((), "reset", by)
+            self._apply_edits((), "reset", issuer)
 
-    def _newest_of(self, client: str) -> _TuneEdit | None:
-        return next((edit for edit in reversed(self._edits) if isinstance(edit, _TuneEdit) and edit.by == client), None)
+    def _find_newest_tuning(self, client: str) -> _TuneEdit | None:
+        return next(
+            (edit for edit in reversed(self._edits) if isinstance(edit, _TuneEdit) and edit.issuer == client), None
+        )
 
     def _append(self, edit: _TuneEdit | _SetEdit) -> None:
         self._edits.append(edit)
         if len(self._edits) > UNDOABLE_TUNINGS_MAX:  # older edits stay in force, but can no longer be undone
             oldest = self._edits.pop(0)
-            self._running_before_edits, self._start_before_edits = _after_edit(
+            self._running_before_edits, self._start_before_edits = _apply_edit(
                 self._running_before_edits, self._start_before_edits, oldest
             )
 
-    def _apply_edits(self, changes: tuple[TuningChange, ...], cause: str, by: str) -> str:
+    def _apply_edits(self, changes: tuple[TuningChange, ...], cause: str, issuer: str) -> str:
         """Derive both policies again, and send the fields of `changes` to the nodes. Describe what changed, if any."""
         before = Tuning.from_policy(self._running)
         running = self._running_before_edits
         start = self._start_before_edits
         for edit in self._edits:
-            running, start = _after_edit(running, start, edit)
+            running, start = _apply_edit(running, start, edit)
         self._running = running
         self._members.policy = start
         self._nodes.set_start_policy(start)
         self._nodes.tune(running, settings_changed_by(changes))
         after = Tuning.from_policy(running)
-        self._event_hub.emit(TuningChanged(now_us(), after, cause, by, changes))
+        self._event_hub.emit(TuningChanged(now_us(), after, cause, issuer, changes))
         return before.describe_change(after)
 
 
-def _after_edit(running: Policy, start: Policy, edit: _TuneEdit | _SetEdit) -> tuple[Policy, Policy]:
+def _apply_edit(running: Policy, start: Policy, edit: _TuneEdit | _SetEdit) -> tuple[Policy, Policy]:
     """Return the running policy and the start policy after an edit."""
     if isinstance(edit, _SetEdit):
         return running, with_setting(start, edit.setting, edit.value)

@@ -13,8 +13,8 @@ from cluster.supervisor.fleet import Fleet
 from cluster.telemetry.control import AckedCountResult
 from cluster.telemetry.roster import find_running_leader
 
-LEADER_WITHIN_US: Micros = 30 * SECOND  # the timeout for an election, and for each wait for the end of a freeze
-_COUNT_WITHIN_S = 8.0
+LEADER_TIMEOUT_US: Micros = 30 * SECOND  # the timeout for an election, and for each wait for the end of a freeze
+_READ_BACK_TIMEOUT_S = 8.0
 
 
 class Workload:
@@ -57,13 +57,15 @@ class Workload:
 
     async def _verify(self) -> None:
         """Wait until the lab runs and has a leader, then pass the clients' read-back results to the checkers."""
-        while not await self._event_hub.wait_until(lambda view: not view.frozen, LEADER_WITHIN_US):
+        while not await self._event_hub.wait_until(lambda view: not view.frozen, LEADER_TIMEOUT_US):
             continue  # frozen clients cannot respond, so wait for as long as the freeze lasts
-        if not await self._event_hub.wait_until(lambda view: find_running_leader(view) is not None, LEADER_WITHIN_US):
+        if not await self._event_hub.wait_until(lambda view: find_running_leader(view) is not None, LEADER_TIMEOUT_US):
             self._checkers.report_acked_counts([], now_us(), "no leader was elected after the faults were healed")
             return
         clients = dict(self._clients.connected)
-        responses = await asyncio.gather(*(client.count_acked(_COUNT_WITHIN_S) for client in clients.values()))
+        responses = await asyncio.gather(
+            *(client.read_back_acked_writes(_READ_BACK_TIMEOUT_S) for client in clients.values())
+        )
         counts = {
             name: response
             for name, response in zip(clients, responses, strict=True)

@@ -187,7 +187,7 @@ class Processes:
                 self.send(name, Finish())
             else:
                 children.signal(name, signal.SIGTERM)
-        result = await children.shut_down(grace_s=_EXIT_GRACE_S, zygote_s=_ZYGOTE_EXIT_TIMEOUT_S)
+        result = await children.shut_down(grace_s=_EXIT_GRACE_S, zygote_grace_s=_ZYGOTE_EXIT_TIMEOUT_S)
         if self._server is not None:
             self._server.close()
         self.zygote_exit_reason = result.zygote.description

@@ -143,7 +143,7 @@ def _limits() -> Iterator[str]:
         ("Script, drill script", "lines", f"{SCRIPT_LINES_MAX:,}"),
         ("Script", "characters in a line", f"{LINE_CHARS_MAX:,}"),
         ("Drill script", "characters in a line", f"{limits.DRILL_LINE_CHARS_MAX:,}"),
-        ("Command typed in line mode", "size", size(input_lines.BYTES_MAX)),
+        ("Command typed in line mode", "size", size(input_lines.LINE_BYTES_MAX)),
         ("Saved drill", "size", size(limits.DRILL_BYTES_MAX)),
         ("Repro", "size", size(REPRO_BYTES_MAX)),
         ("Repro", "size of the stored recording, decompressed", size(flight_recorder.RECORDING_BYTES_MAX)),

@@ -82,7 +82,7 @@ async def wait_for_run_dir(base: Path) -> Path:
     """Wait until a starting lab accepts clients, and return its run directory."""
     async with asyncio.timeout(DEADLINE_S):
         while True:
-            found = [path for path in rundir.running_in(base) if _listens(path)]
+            found = [path for path in rundir.list_running_in(base) if _listens(path)]
             if found:
                 return found[0]
             await asyncio.sleep(0.01)

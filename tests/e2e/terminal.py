@@ -107,12 +107,12 @@ class Terminal:
 
     def supervisor(self) -> int:
         """Return the supervisor pid of the only running lab."""
-        (run_dir,) = rundir.running_in(self._place / "faultline")
+        (run_dir,) = rundir.list_running_in(self._place / "faultline")
         return int((run_dir / rundir.PID_NAME).read_text())
 
     def close(self) -> None:
         """Stop tmux and kill any lab that a failed test left running."""
-        for run_dir in rundir.running_in(self._place / "faultline"):
+        for run_dir in rundir.list_running_in(self._place / "faultline"):
             supervisor = int((run_dir / rundir.PID_NAME).read_text())
             for pid in (parent_of(supervisor), supervisor):
                 if pid > 1:

@@ -13,7 +13,17 @@ from pathlib import Path
 
 from cluster.net.framing import FrameSplitter
 from cluster.processes import zygote
-from cluster.processes.zygote import REPORTS, REQUESTS, Continued, Exited, Kill, Refused, Spawn, Started, Stopped
+from cluster.processes.zygote import (
+    REPORT_CODEC,
+    REQUEST_CODEC,
+    Continued,
+    Exited,
+    Kill,
+    Refused,
+    Spawn,
+    Started,
+    Stopped,
+)
 
 
 def stop_then_acknowledge(fifo):
@@ -32,7 +42,7 @@ class Driver:
         self.seen = []
 
     def send(self, *requests):
-        self._channel.sendall(b"".join(map(REQUESTS.encode, requests)))
+        self._channel.sendall(b"".join(map(REQUEST_CODEC.encode, requests)))
 
     def spawn(self, entry, payload=b""):
         self.send(Spawn("child", entry, payload, str(self.folder / "log")))
@@ -42,7 +52,7 @@ class Driver:
             while not self._unread:
                 data = self._channel.recv(65_536)
                 assert data, (self.folder / "log").read_text()
-                self._unread.extend(map(REPORTS.decode_body, self._frames.feed(data)))
+                self._unread.extend(map(REPORT_CODEC.decode_body, self._frames.feed(data)))
             report = self._unread.popleft()
             self.seen.append(type(report).__name__)
             if isinstance(report, kind):

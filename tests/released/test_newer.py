@@ -177,5 +177,5 @@ def test_corrupt_frame_is_not_mistaken_for_a_newer_event(damaged: object, tmp_pa
 
 def test_no_two_types_are_one_flipped_bit_apart() -> None:
     """Otherwise a new type could not be distinguished from a corrupted one."""
-    for names in (recording_format.MESSAGES, recording_format.EVENTS):
-        assert not [pair for pair in combinations(sorted(names), 2) if recording_format.one_bit_apart(*pair)]
+    for names in (recording_format.KNOWN_MESSAGE_TAGS, recording_format.KNOWN_EVENT_TAGS):
+        assert not [pair for pair in combinations(sorted(names), 2) if recording_format.differ_in_one_bit(*pair)]

@@ -49,7 +49,7 @@ To run the tests in a checkout: ./faultline test [--all] [ARGS]
 """
 
 # The command list in `--help`: heading -> command -> summary.
-SECTIONS = {
+HELP_SECTIONS = {
     "Live cluster": {
         "live": "Start a cluster and its dashboard (the default command).",
         "own": "Test your own distributed system, written in any language.",
@@ -94,7 +94,7 @@ SECTIONS = {
     },
 }
 
-_EXPECTED = (FaultlineError, OSError, KeyboardInterrupt, click.ClickException, click.Abort)
+_EXPECTED_ERRORS = (FaultlineError, OSError, KeyboardInterrupt, click.ClickException, click.Abort)
 
 
 class LazyCommandGroup(click.Group):
@@ -102,7 +102,7 @@ class LazyCommandGroup(click.Group):
 
     context_class = HelpContext
     HELP: ClassVar[dict[str, str]] = {
-        name: summary for section in SECTIONS.values() for name, summary in section.items()
+        name: summary for section in HELP_SECTIONS.values() for name, summary in section.items()
     }
 
     def list_commands(self, ctx: click.Context) -> list[str]:
@@ -123,7 +123,7 @@ class LazyCommandGroup(click.Group):
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         width = max(map(len, self.HELP))
-        for heading, commands in SECTIONS.items():
+        for heading, commands in HELP_SECTIONS.items():
             with formatter.section(heading):
                 formatter.write_dl([(name.ljust(width), summary) for name, summary in commands.items()])
 
@@ -182,6 +182,7 @@ def _reopen_closed_streams() -> None:
 
 
 def _escape_as_json(error: UnicodeError) -> tuple[str, int]:
+    """Replace the characters that the output encoding lacks with JSON escapes. This is a codec error handler."""
     assert isinstance(error, UnicodeEncodeError), "this handler is only for encoding"
     return json.dumps(error.object[error.start : error.end])[1:-1], error.end
 
@@ -203,7 +204,7 @@ def _run_command(arguments: list[str]) -> int:
         return print_error("native Windows is not supported: use WSL 2", ENVIRONMENT)
     REGISTRY.reset(pack_directories)
     try:
-        _check_dashes(arguments)
+        _reject_typographic_dashes(arguments)
         result = _invoke(arguments)
     except click.ClickException as error:
         return print_error(f"{error.format_message()} (try faultline --help)", USAGE)
@@ -237,7 +238,7 @@ def _silence_cleanup_warnings() -> None:
     warnings.simplefilter("ignore")
 
 
-def _check_dashes(arguments: list[str]) -> None:
+def _reject_typographic_dashes(arguments: list[str]) -> None:
     """Reject options whose `--` a word processor replaced with a dash. Click would parse them as arguments."""
     for argument in arguments:
         name = argument.lstrip("–—")
@@ -251,7 +252,9 @@ def _invoke(arguments: list[str]) -> object:
     try:
         return faultline.main(arguments, prog_name="faultline", standalone_mode=False)
     except BaseExceptionGroup as group:
-        expected, defects = group.split(lambda error: isinstance(error, _EXPECTED) or bool(describe_limit_error(error)))
+        expected, defects = group.split(
+            lambda error: isinstance(error, _EXPECTED_ERRORS) or bool(describe_limit_error(error))
+        )
         if expected is None or defects is not None:
             raise defects or group from None
         first: BaseException = expected

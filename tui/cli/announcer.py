@@ -65,6 +65,7 @@ def _describe_fault_end(past: PastFault) -> str:
 
 
 def _identify_state(view: ClusterView) -> Hashable:
+    """Return a value that changes with the cluster's state, but not with its counters."""
     return own_plain_text.identify_state(view) if view.is_own else situation_key(view)
 
 
@@ -88,19 +89,19 @@ class Announcer:
 
     def poll(self, view: ClusterView, at_us: Micros) -> list[str]:
         """Return the sentences that are due at `at_us`: fault starts and ends, leader changes, and the status."""
-        lines = self._fault_announcements(view)
+        lines = self._announce_fault_changes(view)
         if (past := describe_recent_leader_change(view)) and past != self._last_just_now:
             lines.append(f"Just now: {past}.")
         self._last_just_now = past or self._last_just_now
         lines = [name_servers(view, line) for line in lines]
-        return [spell_out_symbols(line) for line in [*lines, *self._settled_sentence(view, at_us)]]
+        return [spell_out_symbols(line) for line in [*lines, *self._announce_settled_status(view, at_us)]]
 
     def mark_announced(self, view: ClusterView) -> None:
         """Record that the user has requested the current status, so that it is not announced again."""
         self._announced = _identify_state(view)
         self._pending = None
 
-    def _fault_announcements(self, view: ClusterView) -> list[str]:
+    def _announce_fault_changes(self, view: ClusterView) -> list[str]:
         active = [fault.fault for fault in view.faults.values()]
         finished = sorted(
             (past for past in view.past_faults if past.ended_us > self._last_fault_end_us),
@@ -116,7 +117,7 @@ class Announcer:
         self._last_fault_end_us = max([self._last_fault_end_us, *(past.ended_us for past in finished)])
         return lines
 
-    def _settled_sentence(self, view: ClusterView, at_us: Micros) -> list[str]:
+    def _announce_settled_status(self, view: ClusterView, at_us: Micros) -> list[str]:
         """Return the status sentence if the state has changed and settled."""
         current = _identify_state(view)
         if current == self._announced:

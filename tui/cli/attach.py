@@ -30,21 +30,21 @@ def command(run: str, observe: bool, stop: bool, lines: bool, theme: str, ascii_
     RUN is the lab's name or number. You can omit RUN if only one lab is running. If you omit it while several labs
     are running, they are listed.
     """
-    from cluster.processes.rundir import base_dir, find, other_bases, running
+    from cluster.processes.rundir import base_dir, find_running_lab, list_running, other_bases
     from tui.cli.dashboard import is_dumb_terminal, require_terminal, run_attached, stop_lab
 
     base = base_dir()
     others = [*other_bases(base)]
-    if not run and len(labs := running(base, others)) > 1:
+    if not run and len(labs := list_running(base, others)) > 1:
         advice = "pass a lab's name with --stop" if stop else "choose one, for example `faultline attach 1`"
         raise UsageError("\n".join((f"several labs are running; {advice}:", *asyncio.run(_list_labs(labs)))))
-    run_dir = find(base, run, others, numbered=not stop)
+    run_dir = find_running_lab(base, run, others, numbered=not stop)
     if stop:
         return stop_lab(str(run_dir))
     if lines or is_dumb_terminal():
-        from tui.cli.lines import attach_lines
+        from tui.cli.lines import attach_line_client
 
-        return attach_lines(str(run_dir), observe=observe)
+        return attach_line_client(str(run_dir), observe=observe)
     require_terminal()
     return run_attached(str(run_dir), observe=observe, theme=theme, ascii_only=ascii_only)
 

@@ -21,14 +21,14 @@ from cluster.core.errors import UsageError
 from tui.cli.exits import GOOD
 
 
-def benchmark_names() -> list[str]:
+def list_benchmarks() -> list[str]:
     """Return the names of the available benchmarks."""
     import tui.tools.bench.suites
 
     return sorted(module.name for module in pkgutil.iter_modules(tui.tools.bench.suites.__path__))
 
 
-def _load(suite: str) -> ModuleType:
+def _import_benchmark(suite: str) -> ModuleType:
     return importlib.import_module(f"tui.tools.bench.suites.{suite}")
 
 
@@ -36,19 +36,19 @@ class BenchmarkGroup(click.Group):
     """A group with one subcommand per benchmark module, built from the module's `PARAMETERS` and docstring."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        return benchmark_names()
+        return list_benchmarks()
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        if cmd_name not in benchmark_names():
+        if cmd_name not in list_benchmarks():
             raise UsageError(
-                f"unknown benchmark {cmd_name!r}{did_you_mean(cmd_name, benchmark_names())} "
+                f"unknown benchmark {cmd_name!r}{did_you_mean(cmd_name, list_benchmarks())} "
                 "(see faultline bench --help)"
             )
-        suite = _load(cmd_name)
+        suite = _import_benchmark(cmd_name)
         as_json = click.Option(["--json", "as_json"], is_flag=True, help="Print the report as JSON.")
 
         def run(as_json: bool, **parameters: Any) -> int:
-            return _run(cmd_name, suite, as_json, parameters)
+            return _run_benchmark(cmd_name, suite, as_json, parameters)
 
         return click.Command(cmd_name, callback=run, params=[*suite.PARAMETERS, as_json], help=suite.__doc__)
 
@@ -58,7 +58,7 @@ def command() -> None:
     """Run benchmarks on this machine."""
 
 
-def _run(name: str, suite: ModuleType, as_json: bool, parameters: dict[str, Any]) -> int:
+def _run_benchmark(name: str, suite: ModuleType, as_json: bool, parameters: dict[str, Any]) -> int:
     from tui.tools.bench.machine import describe_machine, format_machine
 
     # Treat SIGTERM like Ctrl-C, so that child processes are shut down cleanly.

@@ -28,11 +28,11 @@ from cluster.check.workloads.result import Verdict
 from cluster.core.errors import UsageError
 from cluster.session.history_files import REGISTER_WORKLOAD, CheckOptions, check_file, source_name, translate_errors
 from cluster.text.plaintext import mask_controls
-from tui.cli.check_progress import Progress
+from tui.cli.check_progress import ProgressPrinter
 from tui.cli.exits import GOOD, UNKNOWN, USAGE, VIOLATION, print_error
 
 EXIT_CODES = {LINEARIZABLE: GOOD, NOT_LINEARIZABLE: VIOLATION, Verdict.VALID: GOOD, Verdict.INVALID: VIOLATION}
-_WORST_FIRST = (VIOLATION, USAGE, UNKNOWN, GOOD)
+_EXIT_CODES_WORST_FIRST = (VIOLATION, USAGE, UNKNOWN, GOOD)
 
 EPILOG = """\b
 The workload is detected from the operation names:
@@ -182,7 +182,7 @@ def command(
             report = {"verdict": "malformed", "error": str(error)}
         codes.append(code)
         documents.append({"history": history, **report})
-    worst = next(code for code in _WORST_FIRST if code in codes)
+    worst = next(code for code in _EXIT_CODES_WORST_FIRST if code in codes)
     if as_json:
         print(
             msgspec.json.encode({"verdict": documents[codes.index(worst)]["verdict"], "histories": documents}).decode()
@@ -198,7 +198,7 @@ def _check_and_print(
     Without `as_json`, print the text report and return an empty dict.
     """
     source = source_name(history)
-    observer = _Observer(source)
+    observer = _CommandLineObserver(source)
     try:
         report = check_file(history, options, observer)
     finally:
@@ -206,12 +206,12 @@ def _check_and_print(
     code = EXIT_CODES.get(report.result.verdict, UNKNOWN)
     with translate_errors(source):
         if as_json:
-            return code, _build_document(report)
+            return code, _build_json_report(report)
         _print_report(source, report, is_one_of_several=is_one_of_several)
     return code, {}
 
 
-def _build_document(report: RegisterReport | WorkloadReport) -> dict[str, Any]:
+def _build_json_report(report: RegisterReport | WorkloadReport) -> dict[str, Any]:
     if isinstance(report, WorkloadReport):
         return report.build_document()
     return build_json_report(report.operations, report.result, report.build_witnesses(), report.elapsed_ms)
@@ -228,7 +228,7 @@ def _print_report(source: str, report: RegisterReport | WorkloadReport, *, is_on
     _print_lines([*lines, ""] if lines and is_one_of_several else lines)
 
 
-class _Observer(Progress):
+class _CommandLineObserver(ProgressPrinter):
     """Shows the progress and the warnings on standard error, and tunes the garbage collector of this process."""
 
     def warn(self, message: str) -> None:

@@ -14,14 +14,14 @@ from typing import TextIO
 from cluster.check.formats.entry import HistoryEntry
 from cluster.session.history_files import CheckObserver
 
-QUIET_S = 2.0
+FIRST_REPORT_DELAY_S = 2.0
 _TERMINAL_INTERVAL_S = 0.2
 _LINE_INTERVAL_S = 10.0
 # Number of records between reads of the clock.
-_RECORDS_PER_CHECK = 10_000
+_RECORDS_PER_CLOCK_READ = 10_000
 
 
-class Progress(CheckObserver):
+class ProgressPrinter(CheckObserver):
     """Reports progress on one history. Call `end` before writing any other output."""
 
     def __init__(self, source: str, file: TextIO | None = None, clock: Callable[[], float] = time.monotonic) -> None:
@@ -29,17 +29,17 @@ class Progress(CheckObserver):
         self._file = file or sys.stderr
         self._clock = clock
         self._is_terminal = self._file.isatty()
-        self._next_s = clock() + (QUIET_S if self._is_terminal else _LINE_INTERVAL_S)
+        self._next_s = clock() + (FIRST_REPORT_DELAY_S if self._is_terminal else _LINE_INTERVAL_S)
         self._line_shown = False
 
     def track_reading(self, entries: Iterator[HistoryEntry]) -> Iterator[HistoryEntry]:
         """Yield `entries` unchanged while reporting how many have been read."""
         count = 0
         for count, entry in enumerate(entries, 1):
-            if count % _RECORDS_PER_CHECK == 0:
+            if count % _RECORDS_PER_CLOCK_READ == 0:
                 self._report(f"{count:,} records read")
             yield entry
-        if count > _RECORDS_PER_CHECK:
+        if count > _RECORDS_PER_CLOCK_READ:
             self._report(f"sorting {count:,} records")
 
     def checker_callback(self, operations: int) -> Callable[[int, int], None]:

@@ -2,6 +2,9 @@
 
 To keep input latency low, modules are loaded early and long-lived objects are excluded from garbage collection. The
 terminal is restored however the dashboard exits.
+
+A *lab* is a running cluster, and a *session* is a connection to a lab or to a recording of one. Parameters named
+`initial` hold the cluster's state at the start of the session.
 """
 
 from __future__ import annotations
@@ -48,7 +51,7 @@ if TYPE_CHECKING:
 # it makes the average wait half of an 8 ms tick.
 os.environ.setdefault("TEXTUAL_FPS", "120")
 # Input and output have their own threads. With the default of 5 ms, each would wait that long for a busy main thread.
-SWITCH_INTERVAL_S = 0.0005
+THREAD_SWITCH_INTERVAL_S = 0.0005
 # Garbage collection stays off for this long: startup creates no garbage, and the first frame is drawn by then.
 GC_START_DELAY_S = 1.0
 DUMB_TERMINALS = ("dumb", "unknown")  # TERM values of terminals without cursor addressing
@@ -109,7 +112,7 @@ def show_session(
 
     async def run() -> int:
         async with mirror_modes(share) as modes:
-            return await _show(session, initial, ui, theme, modes=modes)
+            return await _show_lab(session, initial, ui, theme, modes=modes)
 
     return asyncio.run(run())
 
@@ -117,7 +120,7 @@ def show_session(
 async def _open_and_show(spec: LabSpec, steps: Steps, theme: str, ascii_only: bool, modes: Sequence[Mode[Any]]) -> int:
     # Importing Textual takes as long as starting a lab, so do both concurrently.
     gc.disable()  # startup creates no garbage; `run_app` schedules collection
-    sys.setswitchinterval(SWITCH_INTERVAL_S)
+    sys.setswitchinterval(THREAD_SWITCH_INTERVAL_S)
     loading = asyncio.get_running_loop().run_in_executor(None, importlib.import_module, "tui.app")
     session = await LiveSession.open(spec)
     if spec.turns:
@@ -126,12 +129,14 @@ async def _open_and_show(spec: LabSpec, steps: Steps, theme: str, ascii_only: bo
     script = ScriptTracker(steps, session.name)
     if session.initial.is_own:
         await loading
-        code = await _show(session, session.initial, ui, theme, script, modes=modes)
+        code = await _show_lab(session, session.initial, ui, theme, script, modes=modes)
     else:
         with Splash(session.initial, replace(ui, ascii=_uses_ascii(ui), tabs=load_modes().tabs)) as splash:
-            session.peek(splash.feed)
+            session.preview_events(splash.feed)
             await loading
-            code = await _show(session, session.initial, ui, theme, script, splash, is_traced=spec.turns, modes=modes)
+            code = await _show_lab(
+                session, session.initial, ui, theme, script, splash, is_traced=spec.turns, modes=modes
+            )
     _report_if_still_running(session)
     if spec.record:
         _print_notice(f"to replay this run: faultline replay {quote_path(spec.record)}")
@@ -140,7 +145,7 @@ async def _open_and_show(spec: LabSpec, steps: Steps, theme: str, ascii_only: bo
 
 async def _attach_and_show(run_dir: str, observe: bool, theme: str, ascii_only: bool) -> int:
     session = await LiveSession.attach(run_dir, observer=observe)
-    code = await _show(session, session.initial, UiState(ascii=ascii_only, observer=observe), theme)
+    code = await _show_lab(session, session.initial, UiState(ascii=ascii_only, observer=observe), theme)
     _report_if_still_running(session)
     return code
 
@@ -152,7 +157,7 @@ async def _stop_lab(run_dir: str) -> int:
     return GOOD
 
 
-async def _show(
+async def _show_lab(
     session: Session,
     initial: ClusterView,
     ui: UiState,
@@ -166,12 +171,14 @@ async def _show(
     """Run the dashboard on an open session, print the exit summary and return the exit code.
 
     `modes` are added to the built-in ones.
+
+    The `script` runs once the cluster is ready. `splash` is the startup display that the dashboard takes over from.
     """
     from tui.app import DashboardOptions
 
     script = script or ScriptTracker()
     if initial.is_own:
-        return await _show_own(session, initial, ui, theme, script, modes)
+        return await _show_user_supplied_lab(session, initial, ui, theme, script, modes)
     options = DashboardOptions([IncidentsMode(runs_home()), *modes], on_start=_collect_trace if is_traced else None)
     app = build_app(session, initial, ui, theme, options)
     export_lab_metrics(lambda: app.store.view)
@@ -190,13 +197,13 @@ async def _show(
     return GOOD if ui.mode == "REPLAY" else int(derive_interactive_verdict(app.store.view, script).code)
 
 
-async def _show_own(
+async def _show_user_supplied_lab(
     session: Session, initial: ClusterView, ui: UiState, theme: str, script: ScriptTracker, modes: Sequence[Mode[Any]]
 ) -> int:
     """Run the dashboard on user-supplied nodes, then the final checks. Print the verdict and return its exit code."""
     from cluster.telemetry.own_report import derive_own_verdict
+    from cluster.text.output_files import write_atomically
     from tui.app import DashboardOptions
-    from tui.cli.output_files import write_atomically
     from tui.cli.own_final_checks import format_verdict, needs_final_checks, run_final_checks
     from tui.modes.own.mode import OwnTimelineMode
     from tui.shell.store import Store
@@ -288,7 +295,7 @@ async def run_app(
     on_start = splash.hand_over if splash is not None else None
     # Textual only calls `driver_class`, so a partial can stand in for the class.
     app.driver_class = partial(TerminalOutputDriver, on_start=on_start)  # type: ignore[assignment]
-    sys.setswitchinterval(SWITCH_INTERVAL_S)
+    sys.setswitchinterval(THREAD_SWITCH_INTERVAL_S)
     gc.disable()
     loop = asyncio.get_running_loop()
     loop.call_later(GC_START_DELAY_S, collect_when_idle, loop, lambda: app.store.ui)

@@ -21,7 +21,7 @@ from cluster.telemetry.control import SEED_MAX, LabSpec
 from cluster.text.input_files import read_script, starts_with
 from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.debug_live import run_live_commands
-from tui.cli.debug_screen import has_screen, show_debugger, show_live_debugger
+from tui.cli.debug_screen import show_debugger, show_live_debugger, supports_full_screen
 from tui.cli.debug_text import render_svg, run_and_report
 from tui.cli.exits import GOOD, print_error
 from tui.cli.share_options import NETWORK_PARAMETERS, reject_share, share_options
@@ -32,8 +32,8 @@ if TYPE_CHECKING:
     from cluster.session.recording import Recording
     from tui.web.settings import ShareSettings
 
-_DISPLAY_NAMES = {stored: alias for alias, stored in FAULT_ALIASES.items()}
-_FAULT_NAMES = tuple(_DISPLAY_NAMES.get(name, name) for name in FAULTS)
+_FAULT_DISPLAY_NAMES = {stored: alias for alias, stored in FAULT_ALIASES.items()}
+_FAULT_NAMES = tuple(_FAULT_DISPLAY_NAMES.get(name, name) for name in FAULTS)
 COMMANDS_HELP = """\
   to TARGET              Go to a step (877), message (m906), time (1.2s),
                          end, violation or a PATTERN
@@ -81,7 +81,7 @@ Commands for --do:
 \b
 {PATTERNS_HELP}
 """
-HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
+PROMPT_HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
 
 
 @click.command("debug", epilog=EPILOG)
@@ -161,19 +161,19 @@ def command(
 
     Opens a simulator seed, a repro or a recording. With --live, it starts a real cluster and stops it at breakpoints.
     """
-    is_interactive = not commands and not as_json and has_screen()
+    is_interactive = not commands and not as_json and supports_full_screen()
     if not is_interactive:
         reject_share(share, "--do or --json")
     if live:
         _reject_options(ctx, "cannot be used with --live", allowed=("live", "for_us", "nodes", "bugs", "tuning"))
         if is_interactive:
-            return show_live_debugger(_build_lab_spec(target, nodes, bugs, tuning), _write, for_us, share)
+            return show_live_debugger(_build_lab_spec(target, nodes, bugs, tuning), _write_output_file, for_us, share)
         return run_live_commands(
             _build_lab_spec(target, nodes, bugs, tuning),
             for_us,
             _require_commands(commands),
-            HELP,
-            _write,
+            PROMPT_HELP,
+            _write_output_file,
             as_json=as_json,
         )
     if not target:
@@ -206,7 +206,7 @@ def command(
             schedule=_read_schedule(script) if script else None,
         )
         check_setup(setup)
-        debugger = Debugger(setup, _write)
+        debugger = Debugger(setup, _write_output_file)
         source = f"seed {target}"
         warning = ""
     else:
@@ -217,7 +217,7 @@ def command(
     if is_interactive:
         return show_debugger(debugger, source, warning, share)
     return run_and_report(
-        debugger, _require_commands(commands), target, HELP, as_json=as_json, divergence_warning=warning
+        debugger, _require_commands(commands), target, PROMPT_HELP, as_json=as_json, divergence_warning=warning
     )
 
 
@@ -242,8 +242,8 @@ def _build_lab_spec(seed: str, nodes: int, bugs: tuple[str, ...], tuning: tuple[
     return spec
 
 
-def _write(name: str, data: bytes) -> None:
-    from tui.cli.output_files import write_atomically
+def _write_output_file(name: str, data: bytes) -> None:
+    from cluster.text.output_files import write_atomically
 
     write_atomically(Path(name), data)
 
@@ -281,7 +281,7 @@ def _open_recording(recording: Recording, path: str) -> ReadOnlyDebugger[Any]:
         run = load_observed_run(recording) if is_own else load_recorded_run(recording)
         if run.gap_warning:
             print_error(f"{path}: {run.gap_warning}", GOOD)
-        return ReadOnlyDebugger(run, _write)
+        return ReadOnlyDebugger(run, _write_output_file)
     finally:
         recording.close()
 
@@ -307,7 +307,7 @@ def _open_repro(path: str, *, rerun: bool) -> tuple[ReadOnlyDebugger[Any], str]:
     elif outcome is None:
         raise UsageError(warning)
     else:
-        debugger = Debugger(repro.setup, _write)
+        debugger = Debugger(repro.setup, _write_output_file)
         has_violation = outcome.violation is not None
     if has_violation:
         debugger.go_to_violation()

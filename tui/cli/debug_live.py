@@ -26,13 +26,19 @@ T = TypeVar("T")
 
 
 def run_live_commands(
-    spec: LabSpec, for_us: Micros, commands: Sequence[str], help_text: str, write: WriteFile, *, as_json: bool
+    spec: LabSpec,
+    run_limit_us: Micros,
+    commands: Sequence[str],
+    help_text: str,
+    write_file: WriteFile,
+    *,
+    as_json: bool,
 ) -> int:
     """Start a lab, run the debugger commands in `commands` against it, and return the exit code.
 
-    `for_us` is the time limit of the `to` and `continue` commands. `help_text` is the prompt's help.
+    `run_limit_us` is the time limit of the `to` and `continue` commands. `help_text` is the prompt's help.
     """
-    with _run_lab_in_thread(spec, write, for_us) as debugger:
+    with _run_lab_in_thread(spec, write_file, run_limit_us) as debugger:
         code = run_and_report(debugger, commands, "live", help_text, as_json=as_json)
         if debugger.run.gap_warning:
             print_error(debugger.run.gap_warning, GOOD)
@@ -40,7 +46,7 @@ def run_live_commands(
 
 
 @contextmanager
-def _run_lab_in_thread(spec: LabSpec, write: WriteFile, for_us: Micros) -> Iterator[_BlockingDebugger]:
+def _run_lab_in_thread(spec: LabSpec, write_file: WriteFile, run_limit_us: Micros) -> Iterator[_BlockingDebugger]:
     """Run a lab on a background thread, so that its events are received while the prompt waits for input."""
     from cluster.session.live_debugger import open_live_debugger
 
@@ -50,7 +56,7 @@ def _run_lab_in_thread(spec: LabSpec, write: WriteFile, for_us: Micros) -> Itera
 
     async def live() -> None:
         try:
-            async with open_live_debugger(spec, write, for_us) as debugger:
+            async with open_live_debugger(spec, write_file, run_limit_us) as debugger:
                 debugger.formats["svg"] = render_svg
                 ready.set_result(debugger)
                 await stop.wait()
@@ -85,11 +91,11 @@ class _BlockingDebugger:
         return self._debugger.step
 
     def answer(self, text: str) -> Answer:
-        return self._wait(self._debugger.execute(text))
+        return self._run_on_lab_thread(self._debugger.execute(text))
 
     def run_final_checks(self) -> None:
         """Heal the lab, so that the final checks run before the verdict is reported."""
-        self._wait(self._debugger.heal())
+        self._run_on_lab_thread(self._debugger.heal())
 
-    def _wait(self, coroutine: Coroutine[Any, Any, T]) -> T:
+    def _run_on_lab_thread(self, coroutine: Coroutine[Any, Any, T]) -> T:
         return asyncio.run_coroutine_threadsafe(coroutine, self._loop).result()

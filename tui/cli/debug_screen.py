@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from tui.web.settings import ShareSettings
 
 
-def has_screen() -> bool:
+def supports_full_screen() -> bool:
     """Return whether the user is at a terminal that supports the full-screen UI."""
     from tui.cli.dashboard import DUMB_TERMINALS
 
@@ -48,20 +48,27 @@ def show_debugger(
     return GOOD if debugger.run.violation is None else VIOLATION
 
 
-def show_live_debugger(spec: LabSpec, write: WriteFile, for_us: Micros, share: ShareSettings | None = None) -> int:
-    """Start a lab and debug it until the user quits. Return the exit code."""
+def show_live_debugger(
+    spec: LabSpec, write_file: WriteFile, run_limit_us: Micros, share: ShareSettings | None = None
+) -> int:
+    """Start a lab and debug it until the user quits. Return the exit code.
+
+    `write_file` saves exports. `run_limit_us` is the time limit of the `to` and `continue` commands.
+    """
     from tui.cli.dashboard import require_terminal
 
     require_terminal()
     print_error(f"starting {spec.nodes} nodes …", GOOD)
-    return asyncio.run(_debug_live_lab(spec, write, for_us, share))
+    return asyncio.run(_debug_live_lab(spec, write_file, run_limit_us, share))
 
 
-async def _debug_live_lab(spec: LabSpec, write: WriteFile, for_us: Micros, share: ShareSettings | None) -> int:
+async def _debug_live_lab(
+    spec: LabSpec, write_file: WriteFile, run_limit_us: Micros, share: ShareSettings | None
+) -> int:
     from cluster.session.live_debugger import open_live_debugger
     from tui.modes.debugger.live_run import LiveDebugRun
 
-    async with open_live_debugger(spec, write, for_us) as debugger:
+    async with open_live_debugger(spec, write_file, run_limit_us) as debugger:
         debugger.formats["svg"] = render_svg
         await _run_debugger_screen(LiveDebugRun(debugger), "living", share)
         lost = debugger.lost  # read before the normal shutdown closes the connection

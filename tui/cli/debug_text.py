@@ -83,7 +83,7 @@ def run_and_report(
             printed last and the exit code is 3 (unknown).
     """
     commands: Iterable[str] = chain.from_iterable(map(expand_commands, do_values))
-    is_multi_command = "-" in do_values and _is_pipe()
+    is_multi_command = "-" in do_values and _is_stdin_pipe()
     if not is_multi_command:
         commands = all_commands = [*commands]
         is_multi_command = len(all_commands) > 1
@@ -135,8 +135,8 @@ def run_commands(
         except (UsageError, OSError) as error:
             message = str(error) if isinstance(error, UsageError) else f"{error.filename}: {error.strerror}"
             results.append({"line": line, "ok": False, "step": debugger.step, "text": message})
-            return results, f"{line}: {message}", _exit_code(error)
-        results.append({"line": line, "ok": True, **_as_data(answer)})
+            return results, f"{line}: {message}", _exit_code_for_error(error)
+        results.append({"line": line, "ok": True, **_answer_to_json(answer)})
         if not silent:
             output = [with_launcher_name(output_line) for output_line in answer.text]
             if not line.startswith("export"):  # exported data must not be wrapped
@@ -145,7 +145,7 @@ def run_commands(
     return results, "", GOOD
 
 
-def _exit_code(error: UsageError | OSError) -> int:
+def _exit_code_for_error(error: UsageError | OSError) -> int:
     if isinstance(error, OSError):
         return ENVIRONMENT
     return UNKNOWN if isinstance(error, NotReached) else USAGE
@@ -161,7 +161,7 @@ def run_prompt(debugger: CommandDebugger, help_text: str, *, silent: bool) -> Co
     results: list[dict[str, object]] = []
     failure = ""
     code = GOOD
-    while (line := _prompt()) not in ("quit", "exit", "q"):
+    while (line := _read_prompt_line()) not in ("quit", "exit", "q"):
         if line in ("help", "?"):
             print(_fit_to_terminal(help_text), "Type quit or press Ctrl+D to exit.", sep="\n")
         elif line:
@@ -172,7 +172,7 @@ def run_prompt(debugger: CommandDebugger, help_text: str, *, silent: bool) -> Co
     return results, "", GOOD
 
 
-def _prompt() -> str:
+def _read_prompt_line() -> str:
     try:
         return input("> ").strip()
     except EOFError:
@@ -180,7 +180,7 @@ def _prompt() -> str:
         return "quit"
 
 
-def _as_data(answer: Answer) -> dict[str, object]:
+def _answer_to_json(answer: Answer) -> dict[str, object]:
     """Convert a command's output to a JSON object, with its lines joined in `text`."""
     data = msgspec.to_builtins(answer)
     assert isinstance(data, dict), "an answer is a record"
@@ -193,14 +193,14 @@ def expand_commands(do_value: str) -> Iterable[str]:
         return [do_value]
     if sys.stdin.isatty():
         return []
-    return _stream_commands() if _is_pipe() else _parse_commands(read_text("-", SCRIPT_BYTES_MAX))
+    return _stream_commands() if _is_stdin_pipe() else _parse_commands(read_text("-", SCRIPT_BYTES_MAX))
 
 
 def _parse_commands(text: str) -> list[str]:
     return [line for line in map(str.strip, text.splitlines()) if line and not line.startswith("#")]
 
 
-def _is_pipe() -> bool:
+def _is_stdin_pipe() -> bool:
     """Return whether standard input is a pipe or a socket."""
     try:
         mode = os.fstat(sys.stdin.fileno()).st_mode

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from tui.state import UiState
     from tui.web.settings import ShareSettings
 
-MINUTES_EACH = 4  # default presentation time per incident
+MINUTES_PER_INCIDENT = 4  # default presentation time per incident
 # In presentation order, from the simplest incident to the one with fifty processes.
 # True marks the incidents that are kept when time is short.
 PLAYLIST = {
@@ -66,7 +66,7 @@ def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> t
 @click.option(
     "--minutes",
     type=click.IntRange(1, 600),
-    help=f"Fit the demo into this many minutes.  [default: {MINUTES_EACH} per incident]",
+    help=f"Fit the demo into this many minutes.  [default: {MINUTES_PER_INCIDENT} per incident]",
 )
 @click.option(
     "--at",
@@ -126,7 +126,7 @@ def command(
         agenda_index=start_at - 1,
         incident_duration_s=incident_duration_s,
         remaining_s=incident_duration_s,
-        headlines=_headlines(slugs),
+        headlines=_load_headlines(slugs),
         recorded_only=recorded,
     )
     require_terminal()
@@ -140,11 +140,11 @@ def command(
 def build_playlist(only: Sequence[str], minutes: int | None) -> tuple[tuple[str, ...], int]:
     """Return the incidents to present and the number of seconds for each, from `--only` and `--minutes`."""
     if only:
-        return tuple(only), (minutes or MINUTES_EACH * len(only)) * 60 // len(only)
+        return tuple(only), (minutes or MINUTES_PER_INCIDENT * len(only)) * 60 // len(only)
     playlist = PLAYLIST | dict.fromkeys(_usable_pack_slugs(), True)
     if minutes is None:
-        return tuple(playlist), MINUTES_EACH * 60
-    fitting = max(1, minutes // MINUTES_EACH)
+        return tuple(playlist), MINUTES_PER_INCIDENT * 60
+    fitting = max(1, minutes // MINUTES_PER_INCIDENT)
     kept = sorted(playlist, key=lambda slug: not playlist[slug])[:fitting]
     return tuple(slug for slug in playlist if slug in kept), minutes * 60 // len(kept)
 
@@ -168,7 +168,7 @@ def _load_spec(slug: str) -> IncidentSpec:
     return load_incident(slug).spec
 
 
-def _print_playlist(slugs: Iterable[str], incident_duration_s: int, runs: Path) -> None:
+def _print_playlist(slugs: Iterable[str], incident_duration_s: int, runs_dir: Path) -> None:
     """Print the playlist with start times, and whether each incident has been rehearsed on this machine."""
     from scenarios.records.outcome import variant_name
     from scenarios.verdict.verdicts import last_good_pair, last_runs
@@ -176,9 +176,9 @@ def _print_playlist(slugs: Iterable[str], incident_duration_s: int, runs: Path) 
 
     slugs = tuple(slugs)
     missing = 0
-    for index, (slug, headline) in enumerate(zip(slugs, _headlines(slugs), strict=True)):
-        recorded_pair = last_good_pair(runs, slug)
-        last = last_runs(runs, slug)
+    for index, (slug, headline) in enumerate(zip(slugs, _load_headlines(slugs), strict=True)):
+        recorded_pair = last_good_pair(runs_dir, slug)
+        last = last_runs(runs_dir, slug)
         verdicts = ", ".join(f"{variant_name(side)} {outcome.verdict}" for side, outcome in last.items())
         status = recording_label(str(recorded_pair[0])) if recorded_pair is not None else verdicts or "not run yet"
         minutes, seconds = divmod(index * incident_duration_s, 60)
@@ -188,19 +188,19 @@ def _print_playlist(slugs: Iterable[str], incident_duration_s: int, runs: Path) 
         print(f"Incidents not recorded: {missing} of {len(slugs)}. Use --rehearse to record them before the demo.")
 
 
-def _rehearse(slugs: Iterable[str], runs: Path) -> int:
+def _rehearse(slugs: Iterable[str], runs_dir: Path) -> int:
     """Rehearse each incident and print the results. Return a nonzero exit code if any is not ready."""
     from scenarios.catalog import command_argument, pack_directory
     from tui.cli.rehearsal import Rehearsal, RehearsalResult, format_rehearsal
 
     async def rehearse_all() -> dict[str, RehearsalResult]:
-        rehearsal = Rehearsal(runs)
+        rehearsal = Rehearsal(runs_dir)
         failing = {}
         try:
             for slug in slugs:
                 print_progress(f"{slug} …")
                 result = await rehearsal.rehearse(slug)
-                print(format_rehearsal(result, runs), flush=True)
+                print(format_rehearsal(result, runs_dir), flush=True)
                 if not result.succeeded:
                     failing[slug] = result
         finally:
@@ -217,7 +217,7 @@ def _rehearse(slugs: Iterable[str], runs: Path) -> int:
     return VIOLATION if failing else GOOD
 
 
-def _headlines(slugs: Iterable[str]) -> tuple[str, ...]:
+def _load_headlines(slugs: Iterable[str]) -> tuple[str, ...]:
     """Return each incident's headline. An incident that cannot be loaded raises here, before the demo starts."""
     specs = [_load_spec(slug) for slug in slugs]
     return tuple(
@@ -225,16 +225,17 @@ def _headlines(slugs: Iterable[str]) -> tuple[str, ...]:
     )
 
 
-def _require_recorded_pairs(slugs: Iterable[str], runs: Path) -> None:
+def _require_recorded_pairs(slugs: Iterable[str], runs_dir: Path) -> None:
+    """Raise an error unless every incident has recorded runs of its broken and its fixed variant."""
     from scenarios.catalog import command_argument
     from scenarios.verdict.verdicts import last_good_pair
 
-    if missing := [slug for slug in slugs if last_good_pair(runs, slug) is None]:
+    if missing := [slug for slug in slugs if last_good_pair(runs_dir, slug) is None]:
         only = ",".join(map(command_argument, missing))
         raise UsageError(f"no recorded runs of {', '.join(missing)}: run faultline demo --rehearse --only {only}")
 
 
-async def _run_presentation(ui: UiState, runs: Path, theme: str, share: ShareSettings | None) -> int:
+async def _run_presentation(ui: UiState, runs_dir: Path, theme: str, share: ShareSettings | None) -> int:
     from cluster.session.idle import IdleSession
     from cluster.telemetry.view import EMPTY
     from tui.app import DashboardOptions
@@ -244,6 +245,8 @@ async def _run_presentation(ui: UiState, runs: Path, theme: str, share: ShareSet
 
     session = IdleSession()
     async with mirror_modes(share) as modes:
-        options = DashboardOptions([IncidentsMode(runs), *modes], lambda app: app.context.controller(DemoMode).enter())
+        options = DashboardOptions(
+            [IncidentsMode(runs_dir), *modes], lambda app: app.context.controller(DemoMode).enter()
+        )
         app = build_app(session, EMPTY, ui, theme, options)
         return INTERRUPTED if await run_app(app, session) else GOOD

@@ -145,33 +145,33 @@ def _check_process_limit() -> Finding:
 def _check_disk() -> Finding:
     """Measure the median latency of a small synced write on the file system that holds run directories."""
     try:
-        with tempfile.NamedTemporaryFile(dir=_run_base()) as file:
+        with tempfile.NamedTemporaryFile(dir=_find_run_dirs_parent()) as file:
             file.write(bytes(1 << 16))
             os.fsync(file.fileno())
-            times = [_measure_s(lambda: _durable_write(file.fileno())) for _ in range(FSYNC_SAMPLES)]
+            times = [_measure_duration_s(lambda: _write_and_sync(file.fileno())) for _ in range(FSYNC_SAMPLES)]
     except (OSError, EnvironmentFailed) as error:
         return Finding("disk", "missing", str(error), "set XDG_RUNTIME_DIR or TMPDIR to a writable directory")
     median_ms = 1_000 * statistics.median(times)
     slow = median_ms > FSYNC_SLOW_MS
-    detail = f"median fsync latency {median_ms:.2f} ms in {_run_base()}"
+    detail = f"median fsync latency {median_ms:.2f} ms in {_find_run_dirs_parent()}"
     return Finding(
         "disk", "note" if slow else "ok", detail, "elections will be slow: use --profile lan" if slow else ""
     )
 
 
-def _run_base() -> Path:
+def _find_run_dirs_parent() -> Path:
     """Return the parent directory of the labs' run directories."""
     from cluster.processes.rundir import base_dir
 
     return base_dir()
 
 
-def _durable_write(descriptor: int) -> None:
+def _write_and_sync(descriptor: int) -> None:
     os.pwrite(descriptor, b"faultline" * 16, 0)
     sync_to_device(descriptor)
 
 
-def _measure_s(operation: Callable[[], None]) -> float:
+def _measure_duration_s(operation: Callable[[], None]) -> float:
     began = time.perf_counter()
     operation()
     return time.perf_counter() - began
@@ -256,12 +256,12 @@ def _check_packages(label: str, names: tuple[str, ...], purpose: str) -> Finding
     """Check that the given packages of the 'incidents' extra are installed."""
     missing = [name for name in names if importlib.util.find_spec(name) is None]
     if missing:
-        detail = f"{' and '.join(missing)} not installed{_missing_wheel_note(missing)}"
+        detail = f"{' and '.join(missing)} not installed{_describe_missing_wheel(missing)}"
         return Finding(label, "note", detail, f"{purpose}: {extras.install_command('incidents', *missing)}")
     return Finding(label, "ok", ", ".join(f"{name} {importlib.metadata.version(name)}" for name in names))
 
 
-def _missing_wheel_note(names: list[str]) -> str:
+def _describe_missing_wheel(names: list[str]) -> str:
     """Return a note if `requirements/bootstrap.py` skipped one of the packages for lack of a wheel, or ""."""
     try:
         left_out = (Path(sys.prefix) / "faultline-left-out.txt").read_text(encoding="utf-8").split()
@@ -302,9 +302,9 @@ def command(as_json: bool) -> int:
     return ENVIRONMENT if any(finding.state == "missing" for finding in findings) else GOOD
 
 
-_MARKS = {"ok": "✓", "note": "·", "missing": "✗"}
+_GLYPH_BY_STATE = {"ok": "✓", "note": "·", "missing": "✗"}
 
 
 def _format_finding(finding: Finding) -> str:
     remedy = f"  → {finding.remedy}" if finding.remedy else ""
-    return f"{_MARKS[finding.state]} {finding.name:<11} {finding.detail}{remedy}"
+    return f"{_GLYPH_BY_STATE[finding.state]} {finding.name:<11} {finding.detail}{remedy}"

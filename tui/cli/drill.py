@@ -2,6 +2,9 @@
 
 In a *drill*, a trainee is paged for a running incident, and must diagnose and mitigate it. SLUG is the incident's name.
 The drill runs in the full-screen console, at a text prompt, or from a script of timed actions.
+
+The `Plan` is the drill's hidden schedule of faults and batches (runs of the service's workload). A `ResultSink`
+receives the result of each finished drill.
 """
 
 from __future__ import annotations
@@ -187,7 +190,7 @@ def command(
         if isinstance(chosen, ClaimedCheckpoint):
             resumed_plan = chosen.log.plan
             resumed = chosen
-            slug = _resumed_slug(chosen, slug)
+            slug = _check_resumed_slug(chosen, slug)
             trainee = trainee or chosen.trainee
             sink = ResultSink(out or chosen.result_file or None)
             scale = chosen.resume_state.scale
@@ -231,7 +234,7 @@ def command(
         around_session=partial(export_drill_metrics, spec),
     )
     if share is not None:
-        return _share_and_report(options, responders, share, sink, as_json=as_json)
+        return _host_team_drill_and_report(options, responders, share, sink, as_json=as_json)
     return _run_and_report(options, plan, actions, sink, interactive=interactive, lines=lines, as_json=as_json)
 
 
@@ -261,7 +264,7 @@ def _check_share_options(
         raise UsageError("--responders cannot be combined with --join: a resumed drill keeps its team")
 
 
-def _share_and_report(
+def _host_team_drill_and_report(
     options: DrillOptions, responders: tuple[str, ...], share: ShareSettings, sink: ResultSink, *, as_json: bool
 ) -> int:
     """Host a team drill, print its result and return the exit code."""
@@ -273,8 +276,8 @@ def _share_and_report(
     try:
         interrupted = host_team_drill(options, team, share)
     finally:  # a drill that was scored is reported even if saving it failed
-        _report(sink, as_json=as_json, interactive=False)
-    return _conclude(sink, interrupted=interrupted, as_json=as_json)
+        _print_last_result(sink, as_json=as_json, interactive=False)
+    return _finish_and_get_exit_code(sink, interrupted=interrupted, as_json=as_json)
 
 
 def _run_and_report(
@@ -296,11 +299,11 @@ def _run_and_report(
                 interrupted = False
                 _run_text_drill(options, plan, actions, interactive=interactive)
     finally:  # a drill that was scored is reported even if saving it failed
-        _report(sink, as_json=as_json, interactive=interactive)
-    return _conclude(sink, interrupted=interrupted, as_json=as_json)
+        _print_last_result(sink, as_json=as_json, interactive=interactive)
+    return _finish_and_get_exit_code(sink, interrupted=interrupted, as_json=as_json)
 
 
-def _conclude(sink: ResultSink, *, interrupted: bool, as_json: bool) -> int:
+def _finish_and_get_exit_code(sink: ResultSink, *, interrupted: bool, as_json: bool) -> int:
     """Return the exit code. With `as_json`, also print an empty result if no drill was completed."""
     if interrupted:
         return INTERRUPTED
@@ -322,14 +325,15 @@ def _normalize_name(name: str) -> str:
     return normalized
 
 
-def _resumed_slug(checkpoint: ClaimedCheckpoint, named: str) -> str:
-    """Return the slug of a resumed drill. Raise `UsageError` unless it is built in, configured or `named`."""
+def _check_resumed_slug(checkpoint: ClaimedCheckpoint, requested_slug: str) -> str:
+    """Return the slug of a resumed drill. Raise `UsageError` unless it is built in, configured or `requested_slug`."""
     from scenarios.catalog import find_entry
 
     slug = checkpoint.log.plan.slug
-    if named not in ("", slug):
+    if requested_slug not in ("", slug):
         raise UsageError(
-            f"the disconnected drill uses a different incident than {named}; to resume that drill, run `faultline "
+            f"the disconnected drill uses a different incident than {requested_slug}; to resume that drill, "
+            "run `faultline "
             "drill --join`"
         )
     try:
@@ -407,7 +411,7 @@ def _run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillActio
         save(options.history_dir, drill)
 
 
-def _report(sink: ResultSink, *, as_json: bool, interactive: bool) -> None:
+def _print_last_result(sink: ResultSink, *, as_json: bool, interactive: bool) -> None:
     """Print the last drill's result, if there is one, and say which files were written."""
     from tui.cli.drill_report import build_drill_json, format_drill_report
 

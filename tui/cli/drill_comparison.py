@@ -21,12 +21,12 @@ from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact_units import format_count
 from scenarios.drill.results import Result, ResultSet
 from scenarios.drill.score import PART_NAMES
-from tui.cli.wrapping import columns, wrap_words
+from tui.cli.wrapping import output_width, wrap_words
 
 CsvRow = dict[str, str | float | None]
 
 _LEGEND = "TTA: time from page to acknowledgment. TTM: time from page to mitigation."
-_SHORT_PART_NAMES = {"recovery": "recov", "diagnosis": "diag", "evidence": "evid", "communication": "comms"}
+_SCORE_PART_ABBREVIATIONS = {"recovery": "recov", "diagnosis": "diag", "evidence": "evid", "communication": "comms"}
 _CSV_COLUMNS = (
     "row",
     "name",
@@ -60,11 +60,11 @@ def format_comparison(result_set: ResultSet) -> str:
     for result in result_set.results:
         plan = result.drill.log.plan
         groups.setdefault((plan.slug, plan.seed, plan.level, result.drill.log.rules), []).append(result)
-    blocks = [list(_exercise_lines(results)) for results in groups.values()]
+    blocks = [list(_format_exercise_lines(results)) for results in groups.values()]
     for comparison in compare(result_set.results):
         if comparison.team.drills > 1:
-            blocks.append(list(_average_lines(comparison)))
-        blocks.append(list(_weak_area_lines(comparison)))
+            blocks.append(list(_format_average_lines(comparison)))
+        blocks.append(list(_format_weak_area_lines(comparison)))
     blocks.append([line for note in (_LEGEND, *list_notes(result_set)) for line in _wrap(note, "", "  ")])
     return "\n\n".join("\n".join(lines) for lines in blocks)
 
@@ -84,19 +84,24 @@ def list_notes(result_set: ResultSet) -> Iterator[str]:
         yield f"Ignored {format_count(len(result_set.duplicates), 'duplicate')} in {files}: each drill is counted once."
 
 
-def _wrap(text: str, first: str, rest: str) -> list[str]:
-    return wrap_words(mask_controls(text), max(len(rest) + 20, columns()), first_prefix=first, next_prefix=rest)
+def _wrap(text: str, first_prefix: str, next_prefix: str) -> list[str]:
+    return wrap_words(
+        mask_controls(text),
+        max(len(next_prefix) + 20, output_width()),
+        first_prefix=first_prefix,
+        next_prefix=next_prefix,
+    )
 
 
-def _table(headings: Sequence[str], rows: Sequence[Sequence[str]]) -> list[str]:
+def _format_table(headings: Sequence[str], rows: Sequence[Sequence[str]]) -> list[str]:
     """Align a table whose first column is a name. Headings are abbreviated if it is wider than the terminal."""
-    lines = _align([headings, *rows])
-    if max(map(cell_len, lines)) > columns():
-        lines = _align([[_SHORT_PART_NAMES.get(heading, heading) for heading in headings], *rows])
+    lines = _align_columns([headings, *rows])
+    if max(map(cell_len, lines)) > output_width():
+        lines = _align_columns([[_SCORE_PART_ABBREVIATIONS.get(heading, heading) for heading in headings], *rows])
     return lines
 
 
-def _align(rows: Sequence[Sequence[str]]) -> list[str]:
+def _align_columns(rows: Sequence[Sequence[str]]) -> list[str]:
     cells = [[mask_controls(cell) for cell in row] for row in rows]
     name_width, *widths = (max(map(cell_len, column)) for column in zip(*cells, strict=True))
     return [
@@ -106,7 +111,7 @@ def _align(rows: Sequence[Sequence[str]]) -> list[str]:
     ]
 
 
-def _exercise_lines(results: Sequence[Result]) -> Iterator[str]:
+def _format_exercise_lines(results: Sequence[Result]) -> Iterator[str]:
     log = results[0].drill.log
     yield mask_controls(f"{log.plan.slug}, seed {log.plan.seed}, level {log.plan.level}, scoring rules {log.rules}")
     parts = [part for part in PART_NAMES if any(part in result.drill.score.max_points for result in results)]
@@ -114,7 +119,7 @@ def _exercise_lines(results: Sequence[Result]) -> Iterator[str]:
     for result in sorted(results, key=lambda item: (bool(exclusion_reason(item.drill)), -item.drill.score.total)):
         score = result.drill.score
         total = "–" if score.unscored_reason else str(score.total)
-        penalty = _penalty_points(result.drill)
+        penalty = _total_penalty_points(result.drill)
         points = [f"{score.parts[part]:g}" if part in score.max_points else "–" for part in parts]
         points.append(f"−{penalty:g}" if penalty else "0")
         rows.append(
@@ -122,27 +127,27 @@ def _exercise_lines(results: Sequence[Result]) -> Iterator[str]:
                 result.person,
                 f"{total}*" if exclusion_reason(result.drill) else total,
                 *(["–"] * len(points) if score.unscored_reason else points),
-                _seconds(score.times.acknowledge_s),
-                _seconds(score.times.recover_s),
+                _format_seconds(score.times.acknowledge_s),
+                _format_seconds(score.times.recover_s),
             )
         )
-    yield from _table(("", "score", *(PART_NAMES[part] for part in parts), "penalty", "TTA", "TTM"), rows)
+    yield from _format_table(("", "score", *(PART_NAMES[part] for part in parts), "penalty", "TTA", "TTM"), rows)
 
 
-def _penalty_points(drill: SavedDrill) -> float:
+def _total_penalty_points(drill: SavedDrill) -> float:
     return round(sum(points for points, _ in explain_penalties(drill)), 1)
 
 
-def _seconds(seconds: float | None) -> str:
+def _format_seconds(seconds: float | None) -> str:
     return "never" if seconds is None else f"{seconds:.0f} s"
 
 
-def _summaries(comparison: Comparison) -> list[tuple[str, Summary]]:
+def _list_labelled_summaries(comparison: Comparison) -> list[tuple[str, Summary]]:
     people = [(person.name, person) for person in comparison.people]
     return [*people, ("(team)", comparison.team)] if len(people) > 1 else people
 
 
-def _average_lines(comparison: Comparison) -> Iterator[str]:
+def _format_average_lines(comparison: Comparison) -> Iterator[str]:
     yield f"Averages, scoring rules {comparison.rules}"
     parts = list(comparison.team.part_percents)
     rows = [
@@ -151,21 +156,21 @@ def _average_lines(comparison: Comparison) -> Iterator[str]:
             str(summary.drills),
             f"{summary.mean_score:.0f}",
             *(f"{summary.part_percents[part]}%" if part in summary.part_percents else "–" for part in parts),
-            _seconds(summary.ack_s),
-            _seconds(summary.mitigate_s),
+            _format_seconds(summary.ack_s),
+            _format_seconds(summary.mitigate_s),
         )
-        for name, summary in _summaries(comparison)
+        for name, summary in _list_labelled_summaries(comparison)
     ]
-    yield from _table(("", "drills", "score", *parts, "TTA", "TTM"), rows)
+    yield from _format_table(("", "drills", "score", *parts, "TTA", "TTM"), rows)
     if not comparison.same_drills:
         yield from _wrap(
             "The participants ran different incidents, seeds or levels, so the ranking is approximate.", "  ", "  "
         )
 
 
-def _weak_area_lines(comparison: Comparison) -> Iterator[str]:
+def _format_weak_area_lines(comparison: Comparison) -> Iterator[str]:
     yield f"Weak areas, scoring rules {comparison.rules} (score parts and incident families below {WEAK_PERCENT}%)"
-    for name, summary in _summaries(comparison):
+    for name, summary in _list_labelled_summaries(comparison):
         areas = {
             "parts": _format_percents(summary.weak_parts),
             "deductions": _format_deductions(summary),
@@ -193,10 +198,10 @@ def _format_deductions(summary: Summary) -> str:
 
 def format_csv(result_set: ResultSet) -> str:
     """Format one table with a row for each drill, each person and the team. The `row` column says which it is."""
-    rows = [_drill_row(result) for result in result_set.results]
+    rows = [_build_drill_csv_row(result) for result in result_set.results]
     for comparison in compare(result_set.results):
-        rows += [_summary_row("person", comparison.rules, person) for person in comparison.people]
-        rows.append(_summary_row("team", comparison.rules, comparison.team))
+        rows += [_build_summary_csv_row("person", comparison.rules, person) for person in comparison.people]
+        rows.append(_build_summary_csv_row("team", comparison.rules, comparison.team))
     output = io.StringIO()
     writer = csv.DictWriter(output, _CSV_COLUMNS, lineterminator="\n")
     writer.writeheader()
@@ -205,7 +210,7 @@ def format_csv(result_set: ResultSet) -> str:
     return output.getvalue()
 
 
-def _drill_row(result: Result) -> CsvRow:
+def _build_drill_csv_row(result: Result) -> CsvRow:
     drill = result.drill
     plan = drill.log.plan
     score = drill.score
@@ -228,18 +233,18 @@ def _drill_row(result: Result) -> CsvRow:
     }
     if not score.unscored_reason:
         row["score"] = score.total
-        row["penalty_points"] = _penalty_points(drill)
+        row["penalty_points"] = _total_penalty_points(drill)
         row["deductions"] = ", ".join(f"{item.code} {item.points:g}" for item in score.deductions)
         for part, maximum in score.max_points.items():
             row[f"{PART_NAMES[part]}_percent"] = round(100 * score.parts[part] / maximum)
     return row
 
 
-def _summary_row(kind: str, rules: int, summary: Summary) -> CsvRow:
+def _build_summary_csv_row(row_kind: str, rules_version: int, summary: Summary) -> CsvRow:
     return {
-        "row": kind,
+        "row": row_kind,
         "name": summary.name,
-        "rules": rules,
+        "rules": rules_version,
         "drills": summary.drills,
         "score": summary.mean_score,
         **{f"{part}_percent": percent for part, percent in summary.part_percents.items()},

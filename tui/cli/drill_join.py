@@ -52,10 +52,10 @@ def join_drill(role: Role, seed: int | None) -> int:
 
 
 def _describe_drills(drills: Iterable[RunningDrill]) -> str:
-    return ", ".join(f"seed {drill.seed}{_terminal_of(drill.pid)}" for drill in drills)
+    return ", ".join(f"seed {drill.seed}{_describe_terminal(drill.pid)}" for drill in drills)
 
 
-def _terminal_of(pid: int) -> str:
+def _describe_terminal(pid: int) -> str:
     terminal = controlling_terminal(pid)
     return f" on {terminal}" if terminal else ""
 
@@ -157,7 +157,7 @@ async def _relay_drill(drill: RunningDrill, role: Role) -> bool:
     return not client.has_left
 
 
-def _forward_input(client: DrillClient, source: int) -> InputLines:
+def _forward_input(client: DrillClient, descriptor: int) -> InputLines:
     """Start sending input lines to the drill. EOF leaves the drill only if the input is a terminal."""
 
     def on_line(line: str) -> None:
@@ -168,9 +168,9 @@ def _forward_input(client: DrillClient, source: int) -> InputLines:
             client.send_command(text)
 
     def on_eof() -> None:
-        if os.isatty(source):
+        if os.isatty(descriptor):
             client.leave()
 
-    lines = InputLines(source, on_line, on_eof, client.leave)
+    lines = InputLines(descriptor, on_line, on_eof, client.leave)
     lines.start()
     return lines

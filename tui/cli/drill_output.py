@@ -22,13 +22,13 @@ import msgspec
 
 from cluster.core.errors import UsageError
 from cluster.text.escaping import escape_controls
-from tui.cli.output_files import write_atomically
+from cluster.text.output_files import write_atomically
 
 if TYPE_CHECKING:
     from scenarios.drill.history import SavedDrill
 
-_STDIN = 0
-_STDOUT = 1
+_STDIN_DESCRIPTOR = 0
+_STDOUT_DESCRIPTOR = 1
 
 
 class ResultSink:
@@ -67,7 +67,7 @@ class ResultSink:
         document = msgspec.json.format(msgspec.json.encode(build_drill_json(drill)), indent=1).decode()
         try:
             if path.is_file() and path.stat().st_size:
-                self.notices.append(f"the previous content of {self._file} is now in {_keep_copy(path).name}")
+                self.notices.append(f"the previous content of {self._file} is now in {_back_up_file(path).name}")
             write_atomically(path, f"{escape_controls(document)}\n".encode(errors="backslashreplace"))
         except OSError as error:
             self.errors.append(
@@ -86,14 +86,14 @@ def _check_writable(file: str) -> None:
         raise OSError(errno.EACCES, os.strerror(errno.EACCES))
     if path.exists() and not path.is_file():  # a pipe or a device
         return
-    if path.exists() and os.path.samestat(path.stat(), os.fstat(_STDOUT)):
+    if path.exists() and os.path.samestat(path.stat(), os.fstat(_STDOUT_DESCRIPTOR)):
         raise UsageError(f"--out: {file} is also standard output; use --json to print the result")
     target = Path(os.path.realpath(path))
     with tempfile.NamedTemporaryFile(dir=target.parent, prefix=f".{target.name}."):
         pass
 
 
-def _keep_copy(path: Path) -> Path:
+def _back_up_file(path: Path) -> Path:
     """Copy a file to the first free name such as `ann.1.json`, and return that path."""
     names = (path.with_name(f"{path.stem}.{number}{path.suffix}") for number in count(1))
     backup = next(name for name in names if not os.path.lexists(name))
@@ -104,7 +104,7 @@ def _keep_copy(path: Path) -> Path:
 def is_background_job() -> bool:
     """Return whether reading the terminal on standard input would stop this process."""
     try:
-        return os.tcgetpgrp(_STDIN) != os.getpgrp()
+        return os.tcgetpgrp(_STDIN_DESCRIPTOR) != os.getpgrp()
     except OSError:  # not the controlling terminal, so job control does not apply
         return False
 
@@ -116,16 +116,16 @@ def stdout_on_terminal() -> Iterator[None]:
     With `drill --json > FILE`, the trainee then sees the console, and FILE receives only the JSON result.
     """
     try:
-        terminal = os.open(os.ttyname(_STDIN), os.O_RDWR | os.O_NOCTTY)
+        terminal = os.open(os.ttyname(_STDIN_DESCRIPTOR), os.O_RDWR | os.O_NOCTTY)
     except OSError:  # after `su`, the device belongs to another user
-        terminal = os.dup(_STDIN)
+        terminal = os.dup(_STDIN_DESCRIPTOR)
     sys.stdout.flush()
-    original = os.dup(_STDOUT)
-    os.dup2(terminal, _STDOUT)
+    original = os.dup(_STDOUT_DESCRIPTOR)
+    os.dup2(terminal, _STDOUT_DESCRIPTOR)
     os.close(terminal)
     try:
         yield
     finally:
         sys.stdout.flush()
-        os.dup2(original, _STDOUT)
+        os.dup2(original, _STDOUT_DESCRIPTOR)
         os.close(original)

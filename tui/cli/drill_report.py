@@ -37,10 +37,10 @@ from scenarios.drill.results import find_spec, spec_for_reports
 from scenarios.spec.model import IncidentSpec
 from tui.cli.exits import GOOD, print_error
 from tui.cli.user_paths import effects_home
-from tui.cli.wrapping import columns, wrap_labelled, wrap_words
+from tui.cli.wrapping import output_width, wrap_labelled, wrap_words
 from tui.widgets.drawing.spans import join_names
 
-_PINS_SHOWN_MAX = 8
+_PINS_SHOWN_MAX = 8  # pins are the log lines that the trainee attached as evidence
 _POINTS_COLUMNS_MIN = 50
 
 
@@ -48,12 +48,16 @@ def format_drill_report(drill: SavedDrill) -> str:
     """Format the debrief: the score with the reason for every part and penalty, the response, and the lesson."""
     spec = spec_for_reports(drill)
     drill = with_effects(drill)
-    facts = [*_incident_lines(drill, spec), *_diagnosis_lines(drill, spec), *_change_lines(drill, spec)]
+    facts = [
+        *_list_incident_fields(drill, spec),
+        *_list_diagnosis_fields(drill, spec),
+        *_list_change_fields(drill, spec),
+    ]
     explanations = (describe_key_signal(spec), " ".join(spec.drill.lesson.split()))
     paragraphs = [
-        [_wrap(_headline(drill)), *_score_lines(drill, spec)],
+        [_wrap(_format_headline(drill)), *_format_score_lines(drill, spec)],
         [_wrap(f"  {label:<10}  {text}") for label, text in facts],
-        *(wrap_words(mask_controls(text), columns()) for text in explanations if text),
+        *(wrap_words(mask_controls(text), output_width()) for text in explanations if text),
     ]
     return "\n\n".join("\n".join(lines) for lines in paragraphs)
 
@@ -62,7 +66,7 @@ def _wrap(line: str) -> str:
     return wrap_labelled(mask_controls(line))
 
 
-def _headline(drill: SavedDrill) -> str:
+def _format_headline(drill: SavedDrill) -> str:
     plan = drill.log.plan
     name = plan.slug if drill.ended else f"{plan.slug} (interrupted)"
     if drill.score.unscored_reason:
@@ -70,14 +74,14 @@ def _headline(drill: SavedDrill) -> str:
     return f"{name}: {drill.score.total} of 100"
 
 
-def _score_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[str]:
+def _format_score_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[str]:
     if drill.score.unscored_reason:
         return
     rows = [(part.name, f"{part.points:g}/{part.maximum}", part.reason) for part in explain_parts(drill, spec)]
     rows += [("penalty", f"−{points:g}", reason) for points, reason in explain_penalties(drill)]
     for name, points, reason in rows:
         label = f"  {name:<13} {points:>7}  "
-        width = max(_POINTS_COLUMNS_MIN, columns())
+        width = max(_POINTS_COLUMNS_MIN, output_width())
         yield from wrap_words(
             mask_controls(reason), width, first_prefix=label, next_prefix=" " * len(label), split_long=True
         )
@@ -85,7 +89,8 @@ def _score_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[str]:
         yield _wrap(f"  Not comparable with other scores: {caveat}.")
 
 
-def _incident_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str, str]]:
+def _list_incident_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str, str]]:
+    """Yield a label and a text for the participants, the level, the batches, the impact and the response times."""
     log = drill.log
     times = drill.score.times
     if drill.trainee:
@@ -103,7 +108,7 @@ def _incident_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str
     )
 
 
-def _diagnosis_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str, str]]:
+def _list_diagnosis_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str, str]]:
     score = drill.score
     mark = " ✓" if score.is_diagnosis_correct else ""
     yield "diagnosis", f"{score.diagnosis or 'none'}{mark}{format_actor(last_diagnosis(drill.log.actions))}"
@@ -128,7 +133,7 @@ def _diagnosis_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[st
         yield "pinned", f"{len(score.pins) - _PINS_SHOWN_MAX} more"
 
 
-def _change_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str, str]]:
+def _list_change_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str, str]]:
     meter = ImpactMeter.for_drill(drill.log, spec.drill)
     for group in group_changes(drill.log):
         changes = [
@@ -168,10 +173,10 @@ def _warn_once(text: str) -> None:
     print_error(text, GOOD)
 
 
-def _batch_glyph(invalid: bool, clean: bool) -> str:
-    if invalid:
+def _batch_glyph(is_invalid: bool, is_clean: bool) -> str:
+    if is_invalid:
         return "?"
-    return "✓" if clean else "✖"
+    return "✓" if is_clean else "✖"
 
 
 def _format_delay(seconds: float | None) -> str:

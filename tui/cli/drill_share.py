@@ -3,6 +3,9 @@
 The host's interface is plain text on standard error, so that the links can be copied, and so that it works the same
 without a terminal.
 
+The *host* is the user who runs the command. *Responders* work on the incident, each in a browser through a personal
+link.
+
 Invariant: nothing printed before the drill ends identifies the incident, because the host may be a responder.
 """
 
@@ -22,7 +25,7 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.text.escaping import escape_controls
 from scenarios.drill.team import Member, Role, Team
-from tui.cli.dashboard import SWITCH_INTERVAL_S
+from tui.cli.dashboard import THREAD_SWITCH_INTERVAL_S
 from tui.cli.drill_output import is_background_job
 from tui.cli.idle_gc import collect_when_idle
 from tui.cli.input_lines import InputLines
@@ -38,7 +41,7 @@ from tui.web.settings import ShareSettings
 DEFAULT_RESPONDERS: Final = ("Commander", "Responder")
 INSTRUCTOR_NAME: Final = "Instructor"
 # Without a host who can type `quit`, the server stops when the drill has ended and no tab was open for this long.
-LINGER_S: Final = 300.0
+UNATTENDED_STOP_DELAY_S: Final = 300.0
 HOST_HELP: Final = """\
 Commands:
   start         start the drill (the commander or instructor can also start it)
@@ -49,7 +52,7 @@ Commands:
   renew NAME    replace a link with a new one
   resume        resume a drill that the instructor has paused
   quit          stop sharing"""
-_STDIN: Final = 0
+_STDIN_DESCRIPTOR: Final = 0
 
 
 def build_team(responders: tuple[str, ...]) -> Team:
@@ -92,7 +95,7 @@ class HostPrompt:
         site.on_presence = self._report_presence
         shared.listeners.append(self._on_change)
 
-    def introduce(self) -> None:
+    def print_introduction(self) -> None:
         self._write("Send each person their own link. Anyone who has a link can join in that role.\n")
         self._print_links()
         self._write(f"\n{HOST_HELP}\n")
@@ -109,7 +112,7 @@ class HostPrompt:
             "help": lambda: self._write(HOST_HELP),
             "quit": self.request_quit,
         }
-        with_name = {"add": self._add, "revoke": self._revoke, "renew": self._renew}
+        with_name = {"add": self._add_responder, "revoke": self._revoke_link, "renew": self._renew_link}
         if command != "quit":
             self._is_quit_pending = False
         try:
@@ -142,7 +145,7 @@ class HostPrompt:
 
     # ---- links ------------------------------------------------------------------------------------------------------
 
-    def _find(self, name: str) -> Member:
+    def _find_member(self, name: str) -> Member:
         if name.casefold() in (OBSERVER.name, OBSERVERS_LABEL):
             return OBSERVER
         if (member := self._shared.team.find(name)) is None:
@@ -150,21 +153,21 @@ class HostPrompt:
             raise UsageError(f"there is no link for {name!r} (choose from {labels})")
         return member
 
-    def _add(self, name: str) -> None:
+    def _add_responder(self, name: str) -> None:
         _reject_reserved_name(name)
         self._print_link(self._site.add_responder(name))
 
-    def _revoke(self, name: str) -> None:
-        member = self._find(name)
+    def _revoke_link(self, name: str) -> None:
+        member = self._find_member(name)
         self._site.revoke(member)
         self._write(f"Link revoked. Type `renew {self._site.links[member].label}` to create a new one.")
 
-    def _renew(self, name: str) -> None:
-        member = self._find(name)
+    def _renew_link(self, name: str) -> None:
+        member = self._find_member(name)
         self._site.links[member].renew()
         self._print_link(member)
 
-    def _describe(self, member: Member) -> str:
+    def _describe_member(self, member: Member) -> str:
         if member == OBSERVER:
             return "Observers (read-only, one link for all)"
         if member.role == Role.INSTRUCTOR:
@@ -175,7 +178,7 @@ class HostPrompt:
         return sorted(self._site.links, key=lambda member: list(Role).index(member.role))
 
     def _print_link(self, member: Member) -> None:
-        self._write(f"{self._describe(member)}\n  {self._site.links[member].url or 'revoked'}")
+        self._write(f"{self._describe_member(member)}\n  {self._site.links[member].url or 'revoked'}")
 
     def _print_links(self) -> None:
         for member in self._list_members():
@@ -185,7 +188,7 @@ class HostPrompt:
         for member in self._list_members():
             tabs = self._shared.count_connections(member)
             state = f"{tabs} connected" if member == OBSERVER else "connected" if tabs else "not connected"
-            self._write(f"{self._describe(member)}: {state if self._site.links[member].token else 'revoked'}")
+            self._write(f"{self._describe_member(member)}: {state if self._site.links[member].token else 'revoked'}")
 
     # ---- events -----------------------------------------------------------------------------------------------------
 
@@ -210,7 +213,7 @@ class HostPrompt:
             self._linger_timer.cancel()
         is_idle = not any(map(self._shared.count_connections, self._site.links))
         if self._is_unattended and is_idle and not self._shared.view.in_progress:
-            self._linger_timer = asyncio.get_running_loop().call_later(LINGER_S, self.stopped.set)
+            self._linger_timer = asyncio.get_running_loop().call_later(UNATTENDED_STOP_DELAY_S, self.stopped.set)
 
     def _describe_progress(self) -> str:
         view = self._shared.view
@@ -220,7 +223,7 @@ class HostPrompt:
             return "The instructor has paused the drill." if view.is_held else "The drill is running."
         ending = "Type `quit` to stop sharing."
         if self._is_unattended:
-            ending = f"Sharing stops {LINGER_S / 60:g} minutes after the last tab is closed."
+            ending = f"Sharing stops {UNATTENDED_STOP_DELAY_S / 60:g} minutes after the last tab is closed."
         if view.debrief is None:
             return f"The drill ended early: {self._shared.run.view.failure}\n{ending}"
         return f"The drill has ended, and the team can download the post-mortem.\n{ending}"
@@ -231,10 +234,10 @@ def host_team_drill(options: DrillOptions, team: Team, settings: ShareSettings) 
 
     Raise `EnvironmentFailed` if the drill itself failed.
     """
-    return asyncio.run(_host(options, team, settings))
+    return asyncio.run(_serve_drill(options, team, settings))
 
 
-async def _host(options: DrillOptions, team: Team, settings: ShareSettings) -> bool:
+async def _serve_drill(options: DrillOptions, team: Team, settings: ShareSettings) -> bool:
     loop = asyncio.get_running_loop()
     styles = load_styles(options.theme)
     shared = SharedDrill(options, team)
@@ -242,15 +245,17 @@ async def _host(options: DrillOptions, team: Team, settings: ShareSettings) -> b
 
     def report_error(error: Exception) -> None:
         errors.append(error)
-        _write(f"faultline: internal error ({type(error).__name__}); details will be printed when sharing stops")
+        _print_to_host(
+            f"faultline: internal error ({type(error).__name__}); details will be printed when sharing stops"
+        )
 
-    sys.setswitchinterval(SWITCH_INTERVAL_S)  # a search in a thread must not delay the other consoles
+    sys.setswitchinterval(THREAD_SWITCH_INTERVAL_S)  # a search in a thread must not delay the other consoles
     collect_when_idle(loop, lambda: None)
     async with serve_team_drill(shared, settings, styles, report_error) as site:
-        prompt = HostPrompt(shared, site, _write)
+        prompt = HostPrompt(shared, site, _print_to_host)
         signalled = _stop_on_signals(prompt)
-        prompt.introduce()
-        commands = InputLines(_STDIN, prompt.execute, prompt.continue_unattended, prompt.continue_unattended)
+        prompt.print_introduction()
+        commands = InputLines(_STDIN_DESCRIPTOR, prompt.execute, prompt.continue_unattended, prompt.continue_unattended)
         can_read = sys.stdin is not None and not is_background_job()
         if can_read:
             commands.start()
@@ -264,17 +269,17 @@ async def _host(options: DrillOptions, team: Team, settings: ShareSettings) -> b
     is_interrupted = bool(signalled) and final_view.in_progress
     await shared.run.close(keep_checkpoint=is_interrupted)
     for text in (*site.errors, *("".join(traceback.format_exception(error)) for error in errors[:1])):
-        _write(text)
+        _print_to_host(text)
     if final_view.failure:
         raise EnvironmentFailed(final_view.failure)
     if was_running and is_interrupted and shared.run.is_resumable:
-        _write(
+        _print_to_host(
             with_launcher_name(
                 "You can resume the drill within ten minutes (the links will change): faultline drill --join --share"
             )
         )
     elif final_view.in_progress:
-        _write("faultline: drill not scored: you quit before it finished")
+        _print_to_host("faultline: drill not scored: you quit before it finished")
     return is_interrupted
 
 
@@ -296,6 +301,6 @@ def _stop_on_signals(prompt: HostPrompt) -> list[signal.Signals]:
     return received
 
 
-def _write(text: str) -> None:
+def _print_to_host(text: str) -> None:
     with suppress(OSError):  # the terminal or the pipe has closed, which must not end the team's drill
         click.echo("\n".join(map(escape_controls, text.split("\n"))), err=True)

@@ -16,14 +16,14 @@ from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, USAGE, print_error
 from tui.cli.incident_options import JSON_OPTION, print_result
 from tui.cli.user_paths import drills_home
-from tui.cli.wrapping import columns, wrap_labelled
+from tui.cli.wrapping import output_width, wrap_labelled
 
 if TYPE_CHECKING:
     from scenarios.drill.history import SavedDrill
     from scenarios.drill.results import Result, ResultSet
 
 _NO_DRILLS = "No saved drills. Start one with `faultline drill`."
-UNNAMED = "me"  # stands for the trainee in the user's own drills that have no name
+UNNAMED_TRAINEE = "me"  # stands for the trainee in the user's own drills that have no name
 
 
 @click.command("drills")
@@ -63,16 +63,20 @@ def command(
             raise UsageError(f"--json cannot be combined with {option}; omit one of them")
     if files and due:
         raise UsageError("--due applies only to your own drills: omit the FILE arguments")
-    found = read_results(files) if files else _own_results()
+    found = read_results(files) if files else _load_own_results()
     drills = [result.drill for result in found.results]
     if postmortem or timeline:
-        _print_document(drills, timeline=timeline)
+        _print_postmortem_or_timeline(drills, timeline=timeline)
     elif rescore:
-        _rescore(found, as_json=as_json)
+        _rescore_and_print(found, as_json=as_json)
     elif as_csv:
         _print_csv(found)
     elif files:
-        document = {**_export(found.results), "comparisons": compare(found.results), "duplicates": found.duplicates}
+        document = {
+            **_build_results_json(found.results),
+            "comparisons": compare(found.results),
+            "duplicates": found.duplicates,
+        }
         print_result(document, lambda: format_comparison(found), as_json=as_json)
     elif due:
         _print_due(drills, as_json=as_json)
@@ -81,7 +85,7 @@ def command(
     return GOOD
 
 
-def _own_results() -> ResultSet:
+def _load_own_results() -> ResultSet:
     """Load the user's own drills, and report the files that cannot be read."""
     from scenarios.drill.history import load_all
     from scenarios.drill.results import Result, ResultSet
@@ -92,7 +96,7 @@ def _own_results() -> ResultSet:
     return ResultSet(tuple(Result(drill.responder_label, drill) for drill in own))
 
 
-def _export(results: Sequence[Result]) -> dict[str, object]:
+def _build_results_json(results: Sequence[Result]) -> dict[str, object]:
     """Build the JSON fields that `read_results` reads back.
 
     `names` lists the person for each drill, because a name taken from a file name is not stored in the drill.
@@ -100,7 +104,7 @@ def _export(results: Sequence[Result]) -> dict[str, object]:
     return {"drills": [result.drill for result in results], "names": [result.person for result in results]}
 
 
-def _print_document(drills: Sequence[SavedDrill], *, timeline: bool) -> None:
+def _print_postmortem_or_timeline(drills: Sequence[SavedDrill], *, timeline: bool) -> None:
     """Print the post-mortem or the timeline of the newest drill."""
     from scenarios.drill.postmortem import render_postmortem, render_timeline
     from scenarios.drill.results import spec_for_reports
@@ -114,25 +118,25 @@ def _print_document(drills: Sequence[SavedDrill], *, timeline: bool) -> None:
     print(render(with_effects(newest), spec_for_reports(newest)), end="")
 
 
-def _print_csv(found: ResultSet) -> None:
+def _print_csv(result_set: ResultSet) -> None:
     from msgspec.structs import replace
 
     from tui.cli.drill_comparison import format_csv, list_notes
 
-    named = tuple(replace(result, person=result.person or UNNAMED) for result in found.results)
-    print(format_csv(replace(found, results=named)), end="")
-    for note in list_notes(found):
+    named = tuple(replace(result, person=result.person or UNNAMED_TRAINEE) for result in result_set.results)
+    print(format_csv(replace(result_set, results=named)), end="")
+    for note in list_notes(result_set):
         print_error(note.removeprefix("* "), GOOD)
 
 
-def _rescore(found: ResultSet, *, as_json: bool) -> None:
+def _rescore_and_print(result_set: ResultSet, *, as_json: bool) -> None:
     from msgspec.structs import replace
 
     from tui.cli.drill_report import format_drill_report
 
-    results = [replace(result, drill=_recompute_score(result.drill)) for result in found.results]
+    results = [replace(result, drill=_recompute_score(result.drill)) for result in result_set.results]
     print_result(
-        _export(results),
+        _build_results_json(results),
         lambda: "\n\n".join(format_drill_report(result.drill) for result in results) or _NO_DRILLS,
         as_json=as_json,
     )
@@ -164,12 +168,12 @@ def _print_history(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
     when = {slug: _format_day(at_s) for slug, at_s in due_times_by_slug(drills).items()}
     print_result(
         {"drills": drills, "due": when},
-        lambda: "\n".join([_format_history(drills, when), *_resumable_notices()]),
+        lambda: "\n".join([_format_history(drills, when), *_describe_resumable_drills()]),
         as_json=as_json,
     )
 
 
-def _resumable_notices() -> Iterable[str]:
+def _describe_resumable_drills() -> Iterable[str]:
     """Yield a notice for each resumable drill, without the incident's name, which the trainee may not know yet."""
     from scenarios.drill.history import list_resumable
 
@@ -191,31 +195,31 @@ def _print_due(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
     due = {drill.log.plan.slug: _format_day(when[drill.log.plan.slug]) for drill in due_drills}
     document = {"drills": due_drills, "due": due}
     print_result(
-        document, lambda: _format_history(due_drills, due) if due_drills else _nothing_due_text(when), as_json=as_json
+        document, lambda: _format_history(due_drills, due) if due_drills else _describe_next_due(when), as_json=as_json
     )
 
 
-def _nothing_due_text(when: dict[str, float]) -> str:
-    if not when:
+def _describe_next_due(due_s_by_slug: dict[str, float]) -> str:
+    if not due_s_by_slug:
         return "No drills are due. Start your first drill with `faultline drill`."
-    slug = min(when, key=lambda slug: when[slug])
-    day = _format_day(when[slug])
+    slug = min(due_s_by_slug, key=lambda slug: due_s_by_slug[slug])
+    day = _format_day(due_s_by_slug[slug])
     return f"No drills are due. The next is {slug} on {day}. Run `faultline drill` to try a new incident."
 
 
-def _format_history(drills: Sequence[SavedDrill], due: dict[str, str]) -> str:
+def _format_history(drills: Sequence[SavedDrill], due_text_by_slug: dict[str, str]) -> str:
     if not drills:
         return _NO_DRILLS
-    lines = _rows(drills, due, "%Y-%m-%d %H:%M")
-    if max(map(len, lines)) > columns():  # too wide: drop the time of day
-        lines = _rows(drills, due, "%Y-%m-%d")
-    return "\n".join([*lines, *_footnote(drills), *_interruption_note(drills)])
+    lines = _format_table(drills, due_text_by_slug, "%Y-%m-%d %H:%M")
+    if max(map(len, lines)) > output_width():  # too wide: drop the time of day
+        lines = _format_table(drills, due_text_by_slug, "%Y-%m-%d")
+    return "\n".join([*lines, *_format_comparability_notes(drills), *_format_interruption_note(drills)])
 
 
-def _rows(drills: Sequence[SavedDrill], due: dict[str, str], date_format: str) -> list[str]:
+def _format_table(drills: Sequence[SavedDrill], due_text_by_slug: dict[str, str], date_format: str) -> list[str]:
     """Format the drills as a table with a header row. `date_format` is the `strftime` format of the date column."""
     cells = [("date", "incident", "score", "level", "seed", "recovered", "next due")]
-    newest_rules = _newest_rules(drills)
+    newest_rules = _newest_rules_version(drills)
     for drill in drills:
         at = time.strftime(date_format, time.localtime(drill.at_s))
         plan = drill.log.plan
@@ -227,7 +231,7 @@ def _rows(drills: Sequence[SavedDrill], due: dict[str, str], date_format: str) -
                 str(plan.level),
                 str(plan.seed),
                 _format_recovery(drill),
-                due.get(plan.slug, ""),
+                due_text_by_slug.get(plan.slug, ""),
             )
         )
     widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
@@ -241,33 +245,33 @@ def _format_day(at_s: float) -> str:
     return time.strftime("%Y-%m-%d", time.localtime(at_s))
 
 
-def _format_points(drill: SavedDrill, newest_rules: int) -> str:
+def _format_points(drill: SavedDrill, newest_rules_version: int) -> str:
     if drill.score.unscored_reason:
         return "–"
-    return f"{drill.score.total}{'*' if _describe_incomparability(drill, newest_rules) else ''}"
+    return f"{drill.score.total}{'*' if _describe_incomparability(drill, newest_rules_version) else ''}"
 
 
-def _describe_incomparability(drill: SavedDrill, newest_rules: int) -> str:
+def _describe_incomparability(drill: SavedDrill, newest_rules_version: int) -> str:
     """Return why a finished drill's score is not comparable with the other listed scores, or "" if it is."""
     from scenarios.drill.comparison import exclusion_reason
 
     if not drill.has_final_score:
         return ""
-    is_older = drill.log.rules != newest_rules
+    is_older = drill.log.rules != newest_rules_version
     return exclusion_reason(drill) or (f"scored under earlier rules (version {drill.log.rules})" if is_older else "")
 
 
-def _newest_rules(drills: Iterable[SavedDrill]) -> int:
+def _newest_rules_version(drills: Iterable[SavedDrill]) -> int:
     return max(drill.log.rules for drill in drills)
 
 
-def _footnote(drills: Sequence[SavedDrill]) -> list[str]:
-    newest_rules = _newest_rules(drills)
+def _format_comparability_notes(drills: Sequence[SavedDrill]) -> list[str]:
+    newest_rules = _newest_rules_version(drills)
     caveats = dict.fromkeys(_describe_incomparability(drill, newest_rules) for drill in drills)
     return [wrap_labelled(f"* not comparable with other scores: {mask_controls(text)}") for text in caveats if text]
 
 
-def _interruption_note(drills: Iterable[SavedDrill]) -> list[str]:
+def _format_interruption_note(drills: Iterable[SavedDrill]) -> list[str]:
     if all(drill.ended for drill in drills):
         return []
     return [

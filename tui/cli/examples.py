@@ -14,18 +14,20 @@ import click
 
 import cluster
 from cluster.core.errors import UsageError
-from cluster.processes.rundir import absolute, require_utf8
+from cluster.processes.rundir import absolute_path, require_utf8
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD
 from tui.cli.incident_options import JSON_OPTION, print_result
 
-SOURCE = Path(cluster.__file__).parent / "examples"
+EXAMPLES_DIR = Path(cluster.__file__).parent / "examples"
 
 
 class Example(NamedTuple):
+    """An example file. `options` are the options of `faultline own` that run it, or None for a library."""
+
     name: str
     description: str
-    options: str | None = None  # of `faultline own`; None for a library
+    options: str | None = None
 
 
 EXAMPLES = (
@@ -70,7 +72,7 @@ def _print_list(as_json: bool) -> None:
 
 
 def _copy_and_print(directory: Path, as_json: bool) -> None:
-    resolved = Path(os.path.realpath(absolute(directory)))
+    resolved = Path(os.path.realpath(absolute_path(directory)))
     require_utf8(resolved)
     copied = copy_examples(directory)
     lines = [f"Copied {len(copied)} of {len(EXAMPLES)} files to {shlex.quote(str(directory))}.", ""]
@@ -100,7 +102,9 @@ def copy_examples(directory: Path) -> list[str]:
         directory.mkdir(parents=True, exist_ok=True)
     except (FileExistsError, NotADirectoryError):
         raise UsageError(f"{directory} or one of its parents is not a directory; choose another path") from None
-    return [example.name for example in EXAMPLES if _copy_new_file(SOURCE / example.name, directory / example.name)]
+    return [
+        example.name for example in EXAMPLES if _copy_new_file(EXAMPLES_DIR / example.name, directory / example.name)
+    ]
 
 
 def _copy_new_file(source: Path, target: Path) -> bool:

@@ -25,7 +25,7 @@ def print_error(text: str, code: int) -> int:
 
     print(
         "\n".join(
-            wrap_for_stderr(f"faultline: {mask_controls(_shortened(line))}")
+            wrap_for_stderr(f"faultline: {mask_controls(_shorten_line(line))}")
             for line in with_launcher_name(text).splitlines() or [""]
         ),
         file=sys.stderr,
@@ -33,7 +33,7 @@ def print_error(text: str, code: int) -> int:
     return code
 
 
-def _shortened(line: str) -> str:
+def _shorten_line(line: str) -> str:
     """Drop the middle of a very long line. The start has the location, and the end often has the cause."""
     half = _LINE_CHARS_MAX // 2
     return line if len(line) <= _LINE_CHARS_MAX else f"{line[:half]} … {line[-half:]}"

@@ -47,7 +47,7 @@ def command(file: str, kind: str, node: str, start: int | None) -> int:
         lines = (
             map(to_json_record, recording.history())
             if kind == "history"
-            else map(_fields_by_name, recording.events(0, recording.count))
+            else map(_event_to_dict, recording.events(0, recording.count))
         )
         for line in lines:
             out.write(escape_controls(encoder.encode(line).decode()).encode() + b"\n")
@@ -57,10 +57,10 @@ def command(file: str, kind: str, node: str, start: int | None) -> int:
     return 0
 
 
-def _export_stdin(file: str, node: str, start: int) -> int:
+def _export_stdin(file: str, node: str, start_number: int) -> int:
     """Write the standard input that a user-supplied node received, so that its program can be rerun alone.
 
-    `start` selects the node's process: 1 for the first, 2 for the one after the first restart, and so on.
+    `start_number` selects the node's process: 1 for the first, 2 for the one after the first restart, and so on.
     """
     from cluster.session.playback import Recording
 
@@ -78,14 +78,14 @@ def _export_stdin(file: str, node: str, start: int) -> int:
         for event in recording.events(0, recording.count):
             if isinstance(event, StdinWritten) and event.node == node:
                 starts = max(starts, event.epoch)
-                if event.epoch == start:
+                if event.epoch == start_number:
                     _write_input(event.data)
     sys.stdout.buffer.flush()
-    if start > starts:
-        raise UsageError(f"--start {start} is out of range (recorded processes of {node}: {starts})")
-    if start < starts:
+    if start_number > starts:
+        raise UsageError(f"--start {start_number} is out of range (recorded processes of {node}: {starts})")
+    if start_number < starts:
         print(
-            f"faultline: {node} was restarted; this is the input of process {start} of {starts} (use --start to "
+            f"faultline: {node} was restarted; this is the input of process {start_number} of {starts} (use --start to "
             "select another)",
             file=sys.stderr,
         )
@@ -101,25 +101,25 @@ def _write_input(data: bytes) -> None:
     sys.stdout.buffer.write(data)
 
 
-def _fields_by_name(event: Event) -> dict[str, object]:
+def _event_to_dict(event: Event) -> dict[str, object]:
     """Convert an event to a dict with named fields. The wire format uses positional arrays."""
     if isinstance(event, StdinWritten):
         text = event.data.decode(errors="replace")
         return {"event": "StdinWritten", "at_us": event.at_us, "node": event.node, "epoch": event.epoch, "data": text}
-    return {"event": exported_name(type(event))} | _json_fields(event)
+    return {"event": exported_name(type(event))} | _struct_to_dict(event)
 
 
-def _json_fields(record: msgspec.Struct) -> dict[str, object]:
+def _struct_to_dict(record: msgspec.Struct) -> dict[str, object]:
     """Return a record's fields under their stored names, which do not change when a field is renamed."""
-    values = map(_json_value, msgspec.structs.astuple(record))
+    values = map(_to_json_value, msgspec.structs.astuple(record))
     return dict(zip(record.__struct_encode_fields__, values, strict=True))
 
 
-def _json_value(value: object) -> object:
+def _to_json_value(value: object) -> object:
     if isinstance(value, msgspec.Struct):
-        return _json_fields(value)
+        return _struct_to_dict(value)
     if isinstance(value, tuple):
-        return [_json_value(item) for item in value]
+        return [_to_json_value(item) for item in value]
     if isinstance(value, dict):
         return {str(key): item for key, item in value.items()}
     if isinstance(value, bytes):  # only `NodeState.heartbeats`
@@ -129,5 +129,8 @@ def _json_value(value: object) -> object:
         if report is None:
             return None
         tuning, peers = report
-        return {"tuning": _json_fields(tuning), "peers": {peer: _json_value(each) for peer, each in peers.items()}}
+        return {
+            "tuning": _struct_to_dict(tuning),
+            "peers": {peer: _to_json_value(each) for peer, each in peers.items()},
+        }
     return value

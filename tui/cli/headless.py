@@ -31,27 +31,27 @@ from tui.cli.metrics_option import export_lab_metrics
 from tui.cli.script_player import Steps, run_script
 from tui.cli.summary import describe_unexpected_exit, format_report, format_spoken_report
 
-CLOSE_DEADLINE_S = 10.0  # for the lab to stop
+LAB_STOP_TIMEOUT_S = 10.0
 # The wait for outstanding script results at the end of the run.
 # Commands that need a leader time out after 4 s, and a script's last line may run at the very end.
-ANSWERED_DEADLINE_S = 5.0
-EXITS_SHOWN_MAX = 20  # on standard error
+SCRIPT_RESULTS_TIMEOUT_S = 5.0
+UNEXPECTED_EXITS_SHOWN_MAX = 20  # on standard error
 
 
-def run_headless(spec: LabSpec, steps: Steps, for_us: Micros, *, as_json: bool, lines: bool = False) -> int:
+def run_headless(spec: LabSpec, steps: Steps, duration_us: Micros, *, as_json: bool, lines: bool = False) -> int:
     """Start a lab, run the script `steps`, print the report and return the exit code.
 
-    The final check starts no earlier than `for_us` after the cluster is ready. With `lines`, also print events as they
-    occur, and format the text report for screen readers.
+    The final check starts no earlier than `duration_us` after the cluster is ready. With `lines`, also print events as
+    they occur, and format the text report for screen readers.
     """
-    run, interrupted = asyncio.run(_run(spec, steps, for_us, lines))
+    run, interrupted = asyncio.run(_run_lab(spec, steps, duration_us, lines))
     reporter = run.reporter
     document = reporter.document()
     document["set"] = dict(spec.tuning)
     if run.is_kept:
         document["kept"] = run.lab
         print_error(f"the lab is still running; to attach: faultline attach {run.lab} (add --stop to stop it)", GOOD)
-    failure = run.why_failed()
+    failure = run.describe_failure()
     verdict = run.derive_verdict()
     if failure:
         document["exit_code"] = ENVIRONMENT
@@ -65,9 +65,9 @@ def run_headless(spec: LabSpec, steps: Steps, for_us: Micros, *, as_json: bool, 
         print_error(write_error, GOOD)  # a failed write does not change the verdict
     if failure:
         raise EnvironmentFailed(failure)
-    for exit_report in document["unexpected_exits"][:EXITS_SHOWN_MAX]:
+    for exit_report in document["unexpected_exits"][:UNEXPECTED_EXITS_SHOWN_MAX]:
         print_error(describe_unexpected_exit(exit_report), GOOD)
-    if (more := document["totals"]["unexpected_exits"] - EXITS_SHOWN_MAX) > 0:
+    if (more := document["totals"]["unexpected_exits"] - UNEXPECTED_EXITS_SHOWN_MAX) > 0:
         print_error(f"and {more} more unexpected exit{'s' * (more != 1)}", GOOD)
     if interrupted:
         return INTERRUPTED
@@ -76,7 +76,7 @@ def run_headless(spec: LabSpec, steps: Steps, for_us: Micros, *, as_json: bool, 
     return int(verdict.code)
 
 
-async def _run(spec: LabSpec, steps: Steps, for_us: Micros, lines: bool) -> tuple[_HeadlessRun, bool]:
+async def _run_lab(spec: LabSpec, steps: Steps, duration_us: Micros, lines: bool) -> tuple[_HeadlessRun, bool]:
     """Run the lab to its end. Return the run and whether a signal interrupted it, even during the final checks."""
     interrupt = asyncio.Event()
     stop_on_signals(interrupt)
@@ -85,23 +85,24 @@ async def _run(spec: LabSpec, steps: Steps, for_us: Micros, lines: bool) -> tupl
     export_lab_metrics(lambda: run.reporter.view)
     async with asyncio.TaskGroup() as tasks:
         receiver = tasks.create_task(run.receive_events())
-        scenario = tasks.create_task(run.run_scenario(for_us))
+        scenario = tasks.create_task(run.run_scenario(duration_us))
         stopper = tasks.create_task(interrupt.wait())
         await asyncio.wait({scenario, stopper, receiver}, return_when=asyncio.FIRST_COMPLETED)
         stopper.cancel()
         scenario.cancel()
         if receiver.done() and not interrupt.is_set():
-            run.failed = run.lost or f"the lab ended early: {run.reporter.view.closed}"
+            run.failure = run.connection_error or f"the lab ended early: {run.reporter.view.closed}"
         await session.close()
         if not run.reporter.view.kept:
             with suppress(TimeoutError):  # not closed: `clean_exit` stays false
-                async with asyncio.timeout(CLOSE_DEADLINE_S):
+                async with asyncio.timeout(LAB_STOP_TIMEOUT_S):
                     await receiver
         receiver.cancel()
     return run, interrupt.is_set()
 
 
 def stop_on_signals(interrupt: asyncio.Event) -> None:
+    """Set `interrupt` on SIGINT, SIGTERM or SIGHUP, unless the signal is ignored, as under `nohup`."""
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) is not signal.SIG_IGN:  # respect nohup
             asyncio.get_running_loop().add_signal_handler(number, interrupt.set)
@@ -123,20 +124,20 @@ class _HeadlessRun(LabDriver):
             ):
                 print(mask_controls(line), flush=True)
 
-    async def run_scenario(self, for_us: Micros) -> None:
-        """Wait for the cluster, run the script, wait until `for_us` has passed, then run the final checks."""
+    async def run_scenario(self, duration_us: Micros) -> None:
+        """Wait for the cluster, run the script, wait until `duration_us` has passed, then run the final checks."""
         reporter = self.reporter
         if not await self.wait_until_ready():
             return
         zero_s = asyncio.get_running_loop().time()
         await run_script(self.session, reporter.script, zero_s)
-        await asyncio.sleep(max(0.0, zero_s + for_us / SECOND - asyncio.get_running_loop().time()))
+        await asyncio.sleep(max(0.0, zero_s + duration_us / SECOND - asyncio.get_running_loop().time()))
         with suppress(TimeoutError):
             await self.resume_if_frozen()
         with suppress(TimeoutError):  # the report lists commands without a response
-            await self.wait_until(lambda: not reporter.script.pending, ANSWERED_DEADLINE_S)
+            await self.wait_until(lambda: not reporter.script.pending, SCRIPT_RESULTS_TIMEOUT_S)
         with suppress(TimeoutError):  # on timeout, the verdict is "unknown"
-            await self.heal_and_audit()
+            await self.heal_and_check_writes()
 
     async def resume_if_frozen(self) -> None:
         if self.reporter.view.frozen:

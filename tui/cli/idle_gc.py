@@ -11,10 +11,10 @@ from collections.abc import Callable
 
 from tui.shell.frame_clock import Timers
 
-IDLE_S = 1.0
+INPUT_IDLE_S = 1.0
 # Young-generation collections before a full one: Python's default, and the limit for when input is never idle.
-DUE_AFTER = 10
-OVERDUE_AFTER = 100
+YOUNG_COLLECTIONS_UNTIL_DUE = 10
+YOUNG_COLLECTIONS_UNTIL_FORCED = 100
 
 
 def collect_when_idle(timers: Timers, get_ui_state: Callable[[], object]) -> None:
@@ -23,13 +23,13 @@ def collect_when_idle(timers: Timers, get_ui_state: Callable[[], object]) -> Non
     `get_ui_state` must return a different object whenever input has changed the UI state.
     """
     gc.freeze()  # half of all objects are modules, styles and panes
-    gc.set_threshold(*gc.get_threshold()[:2], OVERDUE_AFTER)
+    gc.set_threshold(*gc.get_threshold()[:2], YOUNG_COLLECTIONS_UNTIL_FORCED)
     gc.enable()
 
     def poll(before: object) -> None:
         now = get_ui_state()
-        if now is before and gc.get_count()[2] >= DUE_AFTER:
+        if now is before and gc.get_count()[2] >= YOUNG_COLLECTIONS_UNTIL_DUE:
             gc.collect()
-        timers.call_later(IDLE_S, lambda: poll(now))
+        timers.call_later(INPUT_IDLE_S, lambda: poll(now))
 
     poll(None)

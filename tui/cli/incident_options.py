@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from scenarios.spec.model import IncidentSpec
     from scenarios.verdict.report import PairResult
 
-_EXITS = {"PASS": GOOD, "FAIL": VIOLATION, "VACUOUS": UNKNOWN, "ERROR": ENVIRONMENT}
+_EXIT_CODE_BY_VERDICT = {"PASS": GOOD, "FAIL": VIOLATION, "VACUOUS": UNKNOWN, "ERROR": ENVIRONMENT}
 F = TypeVar("F", bound=Callable[..., Any])
 
 
@@ -73,7 +73,7 @@ _BACKENDS_HELP = (
     "kv=etcd://HOST:PORT,HOST:PORT. For TLS, use rediss://, mqtts:// or "
     "etcds://…?cacert=FILE&cert=FILE&key=FILE. To start the locally installed etcd, use kv=etcd."
 )
-_OPTIONS = (
+_RUN_OPTIONS = (
     click.option("--seed", type=click.IntRange(0, 2**32 - 1), help="Workload seed.  [default: random]"),
     click.option(
         "--scale",
@@ -100,26 +100,26 @@ class VariantChoice(click.Choice[str]):
 
 def run_options(command: F) -> F:
     """Add the options shared by all commands that run an incident."""
-    for option in reversed(_OPTIONS):
+    for option in reversed(_RUN_OPTIONS):
         command = option(command)
     return command
 
 
 def ensure_runs_dir(requested: str) -> Path:
     """Create and return the directory for run records: `requested`, or the default in the user's state directory."""
-    from cluster.processes.rundir import absolute
+    from cluster.processes.rundir import absolute_path
 
-    path = absolute(requested) if requested else runs_home()
+    path = absolute_path(requested) if requested else runs_home()
     path.mkdir(mode=0o700, parents=True, exist_ok=True)
     return path
 
 
-def parse_backends(texts: Iterable[str], spec: IncidentSpec) -> dict[str, tuple[str, ...]]:
+def parse_backends(option_values: Iterable[str], spec: IncidentSpec) -> dict[str, tuple[str, ...]]:
     """Parse `--backend NAME=URL[,URL…]` values and validate them against the incident's backends."""
     from scenarios.run.servers import check_urls
 
     urls_by_name: dict[str, tuple[str, ...]] = {}
-    for text in texts:
+    for text in option_values:
         name, equals, urls = text.strip().strip("\"'").partition("=")
         name = name.strip().lower()
         if not equals or not name.isalnum():  # do not echo the value: it may contain a password
@@ -129,7 +129,7 @@ def parse_backends(texts: Iterable[str], spec: IncidentSpec) -> dict[str, tuple[
 
 
 def probe_backends(
-    texts: Iterable[str], spec: IncidentSpec, settings_per_run: Iterable[Mapping[str, str]], scale: float | None
+    option_values: Iterable[str], spec: IncidentSpec, settings_per_run: Iterable[Mapping[str, str]], scale: float | None
 ) -> tuple[dict[str, tuple[str, ...]], float]:
     """Parse `--backend` values and probe the servers that runs with these settings will use.
 
@@ -138,7 +138,7 @@ def probe_backends(
     """
     from scenarios.run.external_servers import probe_external_servers
 
-    checked = parse_backends(texts, spec)
+    checked = parse_backends(option_values, spec)
     if scale is None:
         scale = float(measure_scale(spec.scenario.core_share))
         if scale > 1:
@@ -167,7 +167,7 @@ def report_unexpected_exits(outcomes: Iterable[Outcome]) -> None:
 
 def exit_code(verdict: str) -> int:
     """Return the exit code for the verdict of one run."""
-    return _EXITS[verdict]
+    return _EXIT_CODE_BY_VERDICT[verdict]
 
 
 def comparison_exit_code(outcomes: Iterable[Any]) -> int:

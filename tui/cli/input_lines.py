@@ -13,15 +13,18 @@ from collections.abc import Callable
 
 from cluster.runtime.platform import try_add_reader
 
-BYTES_MAX = 4_096  # of one line
+LINE_BYTES_MAX = 4_096
 _POLL_INTERVAL_S = 0.02
 
 
 class InputWatcher:
-    """Calls `on_readable` whenever reading `source` would not block. Unlike `loop.add_reader`, it accepts any file."""
+    """Calls `on_readable` whenever reading `descriptor` would not block.
 
-    def __init__(self, source: int, on_readable: Callable[[], None]) -> None:
-        self._source = source
+    Unlike `loop.add_reader`, it accepts any file.
+    """
+
+    def __init__(self, descriptor: int, on_readable: Callable[[], None]) -> None:
+        self._source = descriptor
         self._on_readable = on_readable
         self._next_poll: asyncio.Handle | None = None
 
@@ -48,14 +51,14 @@ class InputLines:
     """Calls `on_line` for each line, `on_eof` at every EOF (including Ctrl-D), and `on_error` if a read fails."""
 
     def __init__(
-        self, source: int, on_line: Callable[[str], None], on_eof: Callable[[], None], on_error: Callable[[], None]
+        self, descriptor: int, on_line: Callable[[str], None], on_eof: Callable[[], None], on_error: Callable[[], None]
     ) -> None:
-        self._source = source
+        self._source = descriptor
         self._on_line = on_line
         self._on_eof = on_eof
         self._on_error = on_error
         self._partial_line = b""
-        self._watcher = InputWatcher(source, self._read)
+        self._watcher = InputWatcher(descriptor, self._read)
 
     def start(self) -> None:
         self._watcher.start()
@@ -65,13 +68,13 @@ class InputLines:
 
     def _read(self) -> None:
         try:
-            data = os.read(self._source, BYTES_MAX)
+            data = os.read(self._source, LINE_BYTES_MAX)
         except OSError:
             self.stop()
             self._on_error()
             return
         *lines, self._partial_line = (self._partial_line + (data or b"\n" * bool(self._partial_line))).split(b"\n")
-        self._partial_line = self._partial_line[-BYTES_MAX:]
+        self._partial_line = self._partial_line[-LINE_BYTES_MAX:]
         for line in lines:
             self._on_line(line.decode("utf-8", "replace").strip())
         if not data:

@@ -7,8 +7,8 @@ import re
 import shlex
 import shutil
 
-STARTED_AS = "FAULTLINE_STARTED_AS"  # path by which the launcher script was invoked
-_COMMAND = re.compile(r"(?<![\w./:=-])faultline(?=`| +(--?[a-z]|[a-z]+\b))")
+LAUNCHER_PATH_VARIABLE = "FAULTLINE_STARTED_AS"  # path by which the launcher script was invoked
+_PROGRAM_NAME_IN_COMMAND = re.compile(r"(?<![\w./:=-])faultline(?=`| +(--?[a-z]|[a-z]+\b))")
 
 
 def with_launcher_name(text: str) -> str:
@@ -16,12 +16,12 @@ def with_launcher_name(text: str) -> str:
 
     Only an occurrence followed by a subcommand, an option or a closing backquote counts as a command.
     """
-    name = os.environ.get(STARTED_AS, "")
+    name = os.environ.get(LAUNCHER_PATH_VARIABLE, "")
     if "/" not in name or "faultline" not in text or shutil.which("faultline"):
         return text
     from tui.cli import LazyCommandGroup
 
     name = shlex.quote(name)
-    return _COMMAND.sub(
+    return _PROGRAM_NAME_IN_COMMAND.sub(
         lambda found: name if (found[1] or "-")[0] == "-" or found[1] in LazyCommandGroup.HELP else found[0], text
     )

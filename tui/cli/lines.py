@@ -72,7 +72,7 @@ OWN_QUERIES: Queries = {
 }
 
 
-def run_lines(spec: LabSpec, steps: Steps) -> int:
+def run_line_client(spec: LabSpec, steps: Steps) -> int:
     """Start a lab and run the line-based client. Return the exit code."""
 
     async def open_and_run() -> int:
@@ -81,7 +81,7 @@ def run_lines(spec: LabSpec, steps: Steps) -> int:
     return asyncio.run(open_and_run())
 
 
-def attach_lines(run_dir: str, *, observe: bool) -> int:
+def attach_line_client(run_dir: str, *, observe: bool) -> int:
     """Attach the line-based client to a running lab. Return the exit code."""
 
     async def attach_and_run() -> int:
@@ -119,8 +119,8 @@ async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
     async with asyncio.TaskGroup() as tasks:
         coroutines = (
             client.receive_events(),
-            client.announce(),
-            client.submit(),
+            client.announce_periodically(),
+            client.submit_queued_commands(),
             run_script_when_ready(client.store, session, client.script),
         )
         others = [tasks.create_task(work) for work in coroutines]
@@ -209,7 +209,7 @@ class LineClient:
             print_line(plain_text.spell_out_symbols(f"Lost the connection to the lab: {error}."))
         self.finished.set()
 
-    async def announce(self) -> None:
+    async def announce_periodically(self) -> None:
         """Poll the announcer, so that a settled state is announced even when no events arrive."""
         while True:
             await asyncio.sleep(POLL_INTERVAL_S)
@@ -237,7 +237,7 @@ class LineClient:
             self._confirming_quit = was_confirming_quit
             self.request_quit()
         elif line.split(" ")[0] in ("help", "h", "?"):
-            for text in _help(line.partition(" ")[2].strip(), self.store.view):
+            for text in _format_help(line.partition(" ")[2].strip(), self.store.view):
                 print_line(text)
         elif (line := "" if line == "status" else line) in (queries := _select_queries(self.store.view)):
             for text in queries[line][0](self.store.view):
@@ -281,7 +281,7 @@ class LineClient:
         self._pending_count += 1
         self._commands.put_nowait(text)
 
-    async def submit(self) -> None:
+    async def submit_queued_commands(self) -> None:
         """Submit the queued commands in order."""
         while True:
             text = await self._commands.get()
@@ -357,7 +357,7 @@ def _select_queries(view: ClusterView) -> Queries:
     return OWN_QUERIES if view.is_own else QUERIES
 
 
-def _help(topic: str, view: ClusterView) -> list[str]:
+def _format_help(topic: str, view: ClusterView) -> list[str]:
     """Return the help for one command, or the overview if `topic` is empty."""
     if not topic:
         queries = _select_queries(view)

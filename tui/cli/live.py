@@ -206,7 +206,7 @@ def command(
     if lines and not sys.stdin.isatty():  # piped input is a script
         headless = True
         script = script or "-"
-    _check_report(headless=headless, lines=lines, as_json=as_json, for_us=for_us)
+    _check_output_options(headless=headless, lines=lines, as_json=as_json, for_us=for_us)
     if headless or lines:
         reject_share(share, "--headless or --lines")
     if damaged and not data:
@@ -236,19 +236,19 @@ def command(
     if record:
         check_recording_path(record)
     steps = _load_script(script, nodes_of(spec), optional=is_script_optional)
-    _check_data(data, nodes_of(spec), damaged=damaged)
+    _check_data_dir(data, nodes_of(spec), damaged=damaged)
     if headless:
         from tui.cli.headless import run_headless
 
-        return run_headless(spec, steps, run_length(for_us, steps), as_json=as_json, lines=lines)
+        return run_headless(spec, steps, headless_duration_us(for_us, steps), as_json=as_json, lines=lines)
     if lines:
-        from tui.cli.lines import run_lines
+        from tui.cli.lines import run_line_client
 
-        return run_lines(spec, steps)
+        return run_line_client(spec, steps)
     return run_dashboard(spec, steps, theme=theme, ascii_only=ascii_only, reads_stdin=script == "-", share=share)
 
 
-def _check_report(*, headless: bool, lines: bool, as_json: bool, for_us: Micros | None) -> None:
+def _check_output_options(*, headless: bool, lines: bool, as_json: bool, for_us: Micros | None) -> None:
     """Raise `UsageError` if the output options conflict."""
     if not headless and (as_json or for_us is not None):
         raise UsageError("--for and --json require --headless")
@@ -256,15 +256,15 @@ def _check_report(*, headless: bool, lines: bool, as_json: bool, for_us: Micros 
         raise UsageError("--json cannot be combined with --lines")
 
 
-def _check_data(data: str, nodes: tuple[NodeId, ...], *, damaged: bool) -> None:
+def _check_data_dir(data: str, nodes: tuple[NodeId, ...], *, damaged: bool) -> None:
     """Inspect the existing node data in `--data`: repair damaged logs if requested, and warn about missing ones."""
     if damaged:
-        _keep_readable_logs(Path(data), nodes)
+        _repair_damaged_logs(Path(data), nodes)
     if data:
         _warn_about_missing_logs(Path(data), nodes)
 
 
-def _keep_readable_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
+def _repair_damaged_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
     """Replace each damaged log with its readable part, and report what is lost."""
     from cluster.node.log_repair import repair_log
 
@@ -289,7 +289,7 @@ def _warn_about_missing_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
         print_error(f"{node} has no log in {data / node}: it starts empty, with no record of its earlier votes", GOOD)
 
 
-def run_length(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:
+def headless_duration_us(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:
     """Return the length of a headless run. Raises `UsageError` if `--for` ends it before some line has a result."""
     from cluster.telemetry.script.schedule import default_run_length_us, first_result_due_us
 

@@ -83,7 +83,7 @@ def command(
     rows: list[Row] = []
     for number, (label, variant, settings) in enumerate(plans, 1):
         print_progress(f"{slug}: {number} of {len(plans)}: {variant_name(label)} …")
-        rows.append(build_row(label, run_incident(RunOptions(variant, settings, seed, scale, urls), first=not rows)))
+        rows.append(build_row(label, run_incident(RunOptions(variant, settings, seed, scale, urls), is_first=not rows)))
     skipped = {name_of_run(settings): reason for settings, reason in skip_reasons.items() if reason}
     table = build_table(spec, rows)
     document = {"slug": slug, "seed": seed, "rows": rows, "left_out": skipped, "table": table}
@@ -95,7 +95,7 @@ def command(
         document["effects"] = effects
         if not effects.minimal_fix and (warning := served_warning(spec.drill, rows[-1].outcome, SERVED_MIN)):
             print_progress(f"{slug}: warning: {warning}")
-        saved = _minimal_fix_text(effects, _save_effects(effects, incident.pack))
+        saved = _format_minimal_fix(effects, _save_effects(effects, incident.pack))
     print_result(
         document,
         lambda: format_matrix(rows, skipped, table) + saved,
@@ -120,7 +120,7 @@ def _measure_mitigations(
         if label not in measured:
             print_progress(f"{spec.slug}: testing {label} as a fix …")
             measured[label] = e.measure_run(
-                spec, settings, run_incident(replace(options, settings=settings), first=False)
+                spec, settings, run_incident(replace(options, settings=settings), is_first=False)
             )
         return measured[label].is_fix
 
@@ -133,9 +133,9 @@ def _measure_mitigations(
     )
     unmitigated = e.measure_run(spec, (), rows[0].outcome)
     print_progress(f"{spec.slug}: repeating the broken run to measure run-to-run variance …")
-    repeats = [run_incident(options, first=False)]
+    repeats = [run_incident(options, is_first=False)]
     if repeats[0].violations.count != unmitigated.violations:
-        repeats += [run_incident(options, first=False) for _ in range(2)]
+        repeats += [run_incident(options, is_first=False) for _ in range(2)]
     repeat_counts = tuple(outcome.violations.count for outcome in repeats if outcome.verdict == unmitigated.verdict)
     minimal_fix = e.find_minimal_fix(e.fixed_settings(spec), is_fix)
     effects = e.Effects(
@@ -167,6 +167,6 @@ def _save_effects(effects: Effects, pack: Path | None) -> Path | None:
     return save(home, effects) if home is not None else None
 
 
-def _minimal_fix_text(effects: Effects, file: Path | None) -> str:
+def _format_minimal_fix(effects: Effects, file: Path | None) -> str:
     location = f" Saved to {file}." if file is not None else ""
     return f"\n\nMinimal fix: {join_names(effects.minimal_fix) or 'none found'}.{location}"

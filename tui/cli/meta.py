@@ -75,7 +75,7 @@ def command(
         print_progress(f"{slug}: {case_spec.name} …")
         cases.append(
             check_case(
-                case_spec, run_incident(RunOptions(case_spec.base, settings, seed, scale, urls), first=not cases)
+                case_spec, run_incident(RunOptions(case_spec.base, settings, seed, scale, urls), is_first=not cases)
             )
         )
     document = {"slug": slug, "seed": seed, "cases": cases, "left_out": skipped}

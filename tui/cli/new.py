@@ -22,7 +22,7 @@ def command(directory: str, as_json: bool) -> int:
     The incident is named after the directory. Existing files are never overwritten. For a tutorial, see
     docs/new-incident.md.
     """
-    from cluster.processes.rundir import absolute, require_utf8
+    from cluster.processes.rundir import absolute_path, require_utf8
     from cluster.text.plaintext import mask_controls
     from scenarios.catalog import reserved_slug_error
     from scenarios.packs.scaffold import FILES, create_incident
@@ -31,7 +31,7 @@ def command(directory: str, as_json: bool) -> int:
     if not directory:
         raise UsageError("DIR is an empty string: name the directory to create, such as my-incident")
     path = Path(os.path.expanduser(directory))
-    resolved = Path(os.path.realpath(absolute(path)))
+    resolved = Path(os.path.realpath(absolute_path(path)))
     require_utf8(resolved)
     slug = suggest_slug(resolved.name)
     if reserved_slug_error(slug):

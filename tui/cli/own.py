@@ -1,4 +1,8 @@
-"""`faultline own`: run a user's Maelstrom-protocol nodes, or the servers of a server file, under faults."""
+"""`faultline own`: run a user's Maelstrom-protocol nodes, or the servers of a server file, under faults.
+
+There are two kinds of nodes. A *message node* is a program that exchanges JSON messages on standard input and output. A
+*server* is a real server, such as etcd, that a *server file* (TOML) describes.
+"""
 
 from __future__ import annotations
 
@@ -28,15 +32,16 @@ from tui.option_types import Duration, OperationsPerSecond
 HEADLESS_RUN_US: Micros = 20 * SECOND
 NODE_INIT_TIMEOUT_US: Micros = 10 * SECOND
 
-_TRANSACTIONS = ("txn-list-append", "txn-rw-register")
+_TRANSACTION_WORKLOADS = ("txn-list-append", "txn-rw-register")
 # The options that only some workloads use.
-_WORKLOADS_OF_OPTION = {
+_WORKLOADS_BY_OPTION = {
     "topology": ("broadcast",),
-    "consistency": _TRANSACTIONS,
-    "key_count": ("lin-kv", "kafka", *_TRANSACTIONS),
-    "max_txn_length": _TRANSACTIONS,
-    "max_writes_per_key": ("kafka", *_TRANSACTIONS),
+    "consistency": _TRANSACTION_WORKLOADS,
+    "key_count": ("lin-kv", "kafka", *_TRANSACTION_WORKLOADS),
+    "max_txn_length": _TRANSACTION_WORKLOADS,
+    "max_writes_per_key": ("kafka", *_TRANSACTION_WORKLOADS),
 }
+# The options that imply a headless run: parameter name -> flag.
 _HEADLESS_OPTIONS = {
     "as_json": "--json",
     "test_count": "--test-count",
@@ -81,6 +86,8 @@ Exit codes:
 
 
 class _OwnCommand(click.Command):
+    """A command that answers an unknown option by explaining how to pass options to the user's program."""
+
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         try:
             return super().parse_args(ctx, args)
@@ -205,16 +212,18 @@ def command(**options: Any) -> int:
     spec = _build_spec(options)
     assert spec.own is not None
     steps = _load_script(options["script"], spec)
-    for_us = _run_length(options["for_us"], steps)
+    for_us = _headless_duration_us(options["for_us"], steps)
     _warn_about_unused_options(options, spec.own)
     if options["headless"] or any(options[name] for name in _HEADLESS_OPTIONS) or not _has_terminal(options["script"]):
-        from tui.cli.own_headless import Output, run_own_headless
+        from tui.cli.own_headless import OutputOptions, run_own_headless
 
         reject_share(options["share"], "--headless or its options")
         runs = options["test_count"] or 1
         if runs > 1 and (spec.record or spec.keep):
             raise UsageError("--test-count cannot be combined with --record or --keep")
-        output = Output(options["as_json"], options["log_stderr"], options["log_net_send"], options["log_net_recv"])
+        output = OutputOptions(
+            options["as_json"], options["log_stderr"], options["log_net_send"], options["log_net_recv"]
+        )
         return run_own_headless(spec, steps, for_us, runs, output)
 
     from tui.cli.dashboard import run_dashboard
@@ -232,7 +241,7 @@ def command(**options: Any) -> int:
 
 def _warn_about_unused_options(options: dict[str, Any], own: OwnSpec) -> None:
     """Name the options that have no effect. They are not errors, because Maelstrom accepts them."""
-    for name, workloads in _WORKLOADS_OF_OPTION.items():
+    for name, workloads in _WORKLOADS_BY_OPTION.items():
         if options[name] is not None and own.workload not in workloads:
             option = f"--{name.replace('_', '-')}"
             print_error(
@@ -347,7 +356,7 @@ def _load_script(path: str, spec: LabSpec) -> list[ScriptLine]:
     return parse_script_lines(text, name, spec.members, dialect_of(spec))
 
 
-def _run_length(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:
-    from tui.cli.live import run_length
+def _headless_duration_us(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:
+    from tui.cli.live import headless_duration_us
 
-    return run_length(for_us, steps) if for_us or steps else HEADLESS_RUN_US
+    return headless_duration_us(for_us, steps) if for_us or steps else HEADLESS_RUN_US

@@ -22,14 +22,14 @@ from cluster.telemetry.script.verdict import RunVerdict
 from cluster.telemetry.traffic import DELIVERED, FAILED, FINISHED, RUNNING, STARTING, MessagesLogged, StderrLogged
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, INTERRUPTED, print_error
-from tui.cli.headless import ANSWERED_DEADLINE_S, CLOSE_DEADLINE_S, stop_on_signals
+from tui.cli.headless import LAB_STOP_TIMEOUT_S, SCRIPT_RESULTS_TIMEOUT_S, stop_on_signals
 from tui.cli.metrics_option import export_lab_metrics
 from tui.cli.own_headless_report import format_client_addresses, format_own_report
 from tui.cli.own_options import create_log_dir
 from tui.cli.script_player import Steps, run_script
 
 
-class Output(NamedTuple):
+class OutputOptions(NamedTuple):
     """The format of the report, and what to print to standard error during the run."""
 
     as_json: bool = False
@@ -38,17 +38,17 @@ class Output(NamedTuple):
     log_receive: bool = False
 
 
-def run_own_headless(spec: LabSpec, steps: Steps, for_us: Micros, runs: int, output: Output) -> int:
-    """Run the lab up to `runs` times, until one run does not pass. Print the reports and return the exit code.
+def run_own_headless(spec: LabSpec, steps: Steps, duration_us: Micros, runs_max: int, output: OutputOptions) -> int:
+    """Run the lab up to `runs_max` times, until one run does not pass. Print the reports and return the exit code.
 
     With `as_json`, only the last report is printed.
     """
     assert spec.own is not None
     document: dict[str, Any] = {}
-    for number in range(runs):
+    for number in range(runs_max):
         seed = None if spec.seed is None else (spec.seed + number) % (SEED_MAX + 1)
         run_spec = replace(spec, seed=seed, own=replace(spec.own, log_dir=create_log_dir()))
-        run = asyncio.run(run_once(run_spec, steps, for_us, output))
+        run = asyncio.run(run_once(run_spec, steps, duration_us, output))
         verdict = run.derive_verdict()
         document = build_own_document(run.reporter, verdict, INTERRUPTED if run.is_interrupted else int(verdict.code))
         document["runs"] = number + 1
@@ -74,7 +74,7 @@ def _print_notices(run: OwnRun, verdict: RunVerdict) -> None:
         print_error(verdict.reason.replace("\n", " "), verdict.code)
 
 
-async def run_once(spec: LabSpec, steps: Steps, for_us: Micros, output: Output) -> OwnRun:
+async def run_once(spec: LabSpec, steps: Steps, duration_us: Micros, output: OutputOptions) -> OwnRun:
     """Start a lab, run it to its end, and close it."""
     interrupt = asyncio.Event()
     stop_on_signals(interrupt)
@@ -83,15 +83,15 @@ async def run_once(spec: LabSpec, steps: Steps, for_us: Micros, output: Output) 
     export_lab_metrics(lambda: run.reporter.view)
     async with asyncio.TaskGroup() as tasks:
         receiver = tasks.create_task(run.receive_events())
-        scenario = tasks.create_task(run.run_scenario(for_us))
-        waits = [tasks.create_task(interrupt.wait()), tasks.create_task(run.wait_until_over())]
+        scenario = tasks.create_task(run.run_scenario(duration_us))
+        waits = [tasks.create_task(interrupt.wait()), tasks.create_task(run.wait_until_ended())]
         await asyncio.wait({receiver, *waits}, return_when=asyncio.FIRST_COMPLETED)
         for task in (scenario, *waits):
             task.cancel()
         has_failed = run.phase == FAILED
         await session.close(end=has_failed)
         if has_failed or not run.reporter.view.kept:
-            await asyncio.wait({receiver}, timeout=CLOSE_DEADLINE_S)
+            await asyncio.wait({receiver}, timeout=LAB_STOP_TIMEOUT_S)
         receiver.cancel()
     run.is_interrupted = interrupt.is_set()
     return run
@@ -100,7 +100,7 @@ async def run_once(spec: LabSpec, steps: Steps, for_us: Micros, output: Output) 
 class OwnRun:
     """Drives one headless run, and feeds its events to a `Reporter`."""
 
-    def __init__(self, session: LiveSession, steps: Steps, output: Output) -> None:
+    def __init__(self, session: LiveSession, steps: Steps, output: OutputOptions) -> None:
         self._session = session
         self._output = output
         self._lost = ""
@@ -129,27 +129,27 @@ class OwnRun:
         async with self._batch_received:
             await self._batch_received.wait_for(condition)
 
-    async def wait_until_over(self) -> None:
+    async def wait_until_ended(self) -> None:
         await self._wait_until(lambda: self.phase in (FINISHED, FAILED))
 
-    async def run_scenario(self, for_us: Micros) -> None:
-        """Wait for the nodes, run the script, wait until `for_us` has passed, and start the final checks."""
+    async def run_scenario(self, duration_us: Micros) -> None:
+        """Wait for the nodes, run the script, wait until `duration_us` has passed, and start the final checks."""
         await self._wait_until(lambda: self.phase != STARTING)
         if self.phase == RUNNING:
             for line in format_client_addresses(self.reporter.view):
                 print_error(line, GOOD)
         async with asyncio.TaskGroup() as tasks:
-            script = tasks.create_task(self._run_script(for_us))
+            script = tasks.create_task(self._run_script(duration_us))
             await self._wait_until(lambda: self.phase != RUNNING)  # a nemesis run finishes at its first violation
             script.cancel()
 
-    async def _run_script(self, for_us: Micros) -> None:
+    async def _run_script(self, duration_us: Micros) -> None:
         loop = asyncio.get_running_loop()
         zero_s = loop.time()
         await run_script(self._session, self.reporter.script, zero_s)
-        await asyncio.sleep(max(0.0, zero_s + for_us / SECOND - loop.time()))
+        await asyncio.sleep(max(0.0, zero_s + duration_us / SECOND - loop.time()))
         with suppress(TimeoutError):  # the report lists commands without a response
-            await asyncio.wait_for(self._wait_until(lambda: not self.reporter.script.pending), ANSWERED_DEADLINE_S)
+            await asyncio.wait_for(self._wait_until(lambda: not self.reporter.script.pending), SCRIPT_RESULTS_TIMEOUT_S)
         await self._session.submit("finish")
 
     def derive_verdict(self) -> RunVerdict:

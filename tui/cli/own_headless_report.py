@@ -1,4 +1,7 @@
-"""Formats the report of `faultline own --headless` as text."""
+"""Formats the report of `faultline own --headless` as text.
+
+The input is the JSON report. Each part of it becomes one or more rows, which are pairs of a label and a text.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ from cluster.text.plaintext import mask_controls
 from tui.cli.script_report import Row, format_rows, script_rows
 from tui.cli.summary import format_fault, format_operations, other_command_row
 
-_SCRIPT_ORIGIN = "; script times are relative to this time, all others to lab start"
+_TIME_ORIGIN_NOTE = "; script times are relative to this time, all others to lab start"
 _WARNINGS_SHOWN_MAX = 10
 _LEADERS_SHOWN_MAX = 12
 
@@ -45,7 +48,7 @@ def _build_rows(report: dict[str, Any]) -> list[Row]:
     return [
         (
             "started",
-            f"{started} at {(report['started_ms'] or 0) / 1000:.1f} s{_SCRIPT_ORIGIN if report['script'] else ''}",
+            f"{started} at {(report['started_ms'] or 0) / 1000:.1f} s{_TIME_ORIGIN_NOTE if report['script'] else ''}",
         ),
         *(_election_rows(report) if has_servers else _leader_rows(report["leaders"])),
         *[(f"fault #{fault['id']}", format_fault(fault)) for fault in report["faults"]],
@@ -99,10 +102,10 @@ def _message_row(report: dict[str, Any]) -> Row:
     return "messages", f"{messages['total']} sent, {messages['dropped']} dropped{per_operation}"
 
 
-def _quantile_rows(metrics: dict[str, float], name: str) -> list[Row]:
-    keys = {quantile: f"{name}_{quantile}_ms" for quantile in ("p50", "p99", "max")}
+def _quantile_rows(metrics: dict[str, float], metric: str) -> list[Row]:
+    keys = {quantile: f"{metric}_{quantile}_ms" for quantile in ("p50", "p99", "max")}
     values = [f"{quantile} {metrics[key]:.1f} ms" for quantile, key in keys.items() if key in metrics]
-    return [(name, ", ".join(values))] if values else []
+    return [(metric, ", ".join(values))] if values else []
 
 
 def _check_row(name: str, check: dict[str, Any]) -> Row:

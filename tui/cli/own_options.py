@@ -14,13 +14,13 @@ from cluster.commands.quantities import read_duration, read_number
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros
-from cluster.maelstrom.nemesis import NEMESES
+from cluster.maelstrom.nemesis import NEMESIS_KINDS
 from tui.cli.user_paths import state_home
 
-RUNS_KEPT = 50  # log directories to keep, one per run
+LOG_DIRS_KEPT = 50  # one per run
 
 _LATENCY_MAX_US: Micros = 60 * SECOND
-_RUN_NAME = re.compile(r"[0-9]{8}-[0-9]{6}-[0-9a-f]{4}\Z")
+_LOG_DIR_NAME = re.compile(r"[0-9]{8}-[0-9]{6}-[0-9a-f]{4}\Z")
 
 
 class Latency(click.ParamType[Micros]):
@@ -52,15 +52,15 @@ def parse_nemesis(text: str) -> tuple[str, ...]:
     if kinds == ("none",):
         return ()
     for kind in kinds:
-        if kind not in NEMESES:
-            hint = did_you_mean(kind, NEMESES) or f" (choose from {', '.join(NEMESES)})"
+        if kind not in NEMESIS_KINDS:
+            hint = did_you_mean(kind, NEMESIS_KINDS) or f" (choose from {', '.join(NEMESIS_KINDS)})"
             raise UsageError(f"--nemesis: unknown fault {kind[:40]!r}{hint}")
     return kinds
 
 
-def check_nemesis(kinds: tuple[str, ...], nodes: int) -> None:
+def check_nemesis(kinds: tuple[str, ...], node_count: int) -> None:
     """Raise `UsageError` if there are too few nodes for one of the faults."""
-    if "partition" in kinds and nodes < 2:
+    if "partition" in kinds and node_count < 2:
         raise UsageError("--nemesis partition needs at least 2 nodes")
 
 
@@ -80,5 +80,5 @@ def create_log_dir() -> str:
 
 
 def _remove_old_logs(parent: Path) -> None:
-    for old in sorted(path for path in parent.iterdir() if _RUN_NAME.match(path.name))[:-RUNS_KEPT]:
+    for old in sorted(path for path in parent.iterdir() if _LOG_DIR_NAME.match(path.name))[:-LOG_DIRS_KEPT]:
         shutil.rmtree(old, ignore_errors=True)

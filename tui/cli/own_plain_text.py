@@ -13,7 +13,7 @@ from tui.modes.own.servers.view import describe_server_state, find_server
 from tui.modes.own.view import find_leader, first_violation, node_state, traffic_of
 from tui.widgets.drawing.spans import count
 
-_STATES = {"follower": "running", "leader": "the leader", "stale": "a stale leader", "dead": "down"}
+_STATE_DESCRIPTIONS = {"follower": "running", "leader": "the leader", "stale": "a stale leader", "dead": "down"}
 
 
 def identify_state(view: ClusterView) -> Hashable:
@@ -55,4 +55,4 @@ def describe_node(view: ClusterView, node: NodeId) -> str:
     state = node_state(view, node)
     counts = traffic_of(view, node)
     messages = f"{count(counts.sent, 'message')} sent, {counts.received} received, {counts.unread} unread"
-    return f"{node} is {_STATES.get(state, state)}: {messages}."
+    return f"{node} is {_STATE_DESCRIPTIONS.get(state, state)}: {messages}."

@@ -22,7 +22,7 @@ from tui.cli.incident_options import (
     run_options,
 )
 from tui.cli.run_in_series import run_one
-from tui.cli.wrapping import columns, wrap_report
+from tui.cli.wrapping import output_width, wrap_report
 
 if TYPE_CHECKING:
     from scenarios.records.outcome import Outcome
@@ -55,13 +55,13 @@ def command(
     outcomes: list[Outcome] = []
     for variant in VARIANTS:
         print_progress(f"{slug}: {variant_name(variant)} …")
-        outcomes.append(run_one(incident, RunOptions(variant, (), seed, scale, urls), runs_path, first=not outcomes))
+        outcomes.append(run_one(incident, RunOptions(variant, (), seed, scale, urls), runs_path, is_first=not outcomes))
     pair = compare_pair(incident.spec, *outcomes)
-    differing = _differences(incident.spec, outcomes)
+    differing = _compare_records(incident.spec, outcomes)
 
     def format_text() -> str:
         compared = (
-            ["", "Differences (broken → fixed):", *render_plain_text(differing, columns())]
+            ["", "Differences (broken → fixed):", *render_plain_text(differing, output_width())]
             if differing is not None
             else []
         )
@@ -106,7 +106,7 @@ def _warn_about_drill(spec: IncidentSpec, broken: Outcome, fixed: Outcome) -> No
         print_progress(f"{spec.slug}: warning: {warning}")
 
 
-def _differences(spec: IncidentSpec, outcomes: list[Outcome]) -> Differences | None:
+def _compare_records(spec: IncidentSpec, outcomes: list[Outcome]) -> Differences | None:
     """Compare the records of the two runs. Return None if a run ended in ERROR or its records are unreadable."""
     from scenarios.drill.effects import load_minimal_fix
     from scenarios.watch.description import load_updates

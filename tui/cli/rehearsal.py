@@ -1,6 +1,6 @@
 """`faultline demo --rehearse`: run and record the demo's incidents without the UI.
 
-Each incident runs twice: as the broken variant, and then as the fixed variant (`side` selects one of the two). As in
+Each incident runs twice: as the broken variant, and then as the fixed variant. As in
 the demo, a run's processes start in advance. The run is *ready* once only its workload remains to be started.
 
 A rehearsal checks the verdicts, and measures the two delays that the audience would notice:
@@ -46,7 +46,7 @@ class RehearsalResult(msgspec.Struct, frozen=True):
     succeeded: bool
     verdicts: dict[str, str]
     startup_s: float = 0.0
-    gap_s: float = 0.0
+    between_runs_s: float = 0.0
     duration_s: float = 0.0
     problem: str = ""
     crashed: bool = False
@@ -81,29 +81,29 @@ class Rehearsal:
             await self._wait_until(lambda: self._is_ready("canonical"), running)
             gap_s = time.monotonic() - verdict_s
             self._runs.start_workload("canonical")
-        return self._result(slug, startup_s, gap_s, time.monotonic() - began_s)
+        return self._build_result(slug, startup_s, gap_s, time.monotonic() - began_s)
 
     async def _wait_until(self, condition: Callable[[], bool], running: asyncio.Task[None]) -> None:
         while not (condition() or running.done()):
             self._view_changed.clear()
             await self._view_changed.wait()
 
-    def _is_ready(self, side: str) -> bool:
-        run = self._runs.view.runs.get(side)
+    def _is_ready(self, variant: str) -> bool:
+        run = self._runs.view.runs.get(variant)
         return (
             run is not None
             and (run.phase == "waiting" or run.is_over)
-            and not self._runs.view.is_from_earlier_session(side)
+            and not self._runs.view.is_from_earlier_session(variant)
         )
 
-    def _is_finished(self, side: str) -> bool:
-        run = self._runs.view.runs.get(side)
+    def _is_finished(self, variant: str) -> bool:
+        run = self._runs.view.runs.get(variant)
         return run is not None and run.is_over
 
-    def _result(self, slug: str, startup_s: float, gap_s: float, elapsed_s: float) -> RehearsalResult:
+    def _build_result(self, slug: str, startup_s: float, gap_s: float, elapsed_s: float) -> RehearsalResult:
         runs = self._runs.view.runs
         outcomes = [runs[side].outcome for side in SIDES if side in runs]
-        verdicts = {side: _verdict(runs[side].outcome if side in runs else None) for side in SIDES}
+        verdicts = {side: _format_verdict(runs[side].outcome if side in runs else None) for side in SIDES}
         failure = next(
             (
                 f"{variant_name(side)}: {runs[side].lost_reason}"
@@ -123,7 +123,7 @@ class Rehearsal:
         )
 
 
-def _verdict(outcome: Outcome | None) -> str:
+def _format_verdict(outcome: Outcome | None) -> str:
     if outcome is None:
         return "no verdict"
     return f"{outcome.verdict} {outcome.violations.count}" if outcome.violations.count else outcome.verdict
@@ -138,9 +138,10 @@ def format_rehearsal(result: RehearsalResult, runs_dir: Path) -> str:
     more = [result.problem] if result.problem else []
     if result.startup_s > LONG_WAIT_S:
         more.append(f"startup takes {result.startup_s:.0f} s: use the time to ask the audience the opening question")
-    if result.gap_s > LONG_WAIT_S:
+    if result.between_runs_s > LONG_WAIT_S:
         more.append(
-            f"there is a {result.gap_s:.0f} s wait between the broken and fixed runs: use the time to discuss the fixes"
+            f"there is a {result.between_runs_s:.0f} s wait between the broken and fixed runs: "
+            "use the time to discuss the fixes"
         )
     if not result.succeeded:
         more.append(describe_fallback(runs_dir, result.slug))

@@ -24,10 +24,11 @@ if TYPE_CHECKING:
     from scenarios.watch.request import RunOptions
 
 
-def run_one(incident: Incident, options: RunOptions, runs_dir: Path, *, first: bool) -> Outcome:
+def run_one(incident: Incident, options: RunOptions, runs_dir: Path, *, is_first: bool) -> Outcome:
     """Run an incident once, and store its records under the directory `runs_dir`.
 
-    `first` marks the first run of the series, which propagates `EnvironmentFailed`. Later runs return an ERROR outcome.
+    `is_first` marks the first run of the series, which propagates `EnvironmentFailed`. Later runs return an ERROR
+    outcome.
     """
     from scenarios.records.outcome import outcome_without_run
     from scenarios.run.runner import run
@@ -36,7 +37,7 @@ def run_one(incident: Incident, options: RunOptions, runs_dir: Path, *, first: b
     try:
         return run(incident, options, runs_dir)
     except EnvironmentFailed as error:
-        if first:  # no verdict is lost, and the later runs would fail the same way
+        if is_first:  # no verdict is lost, and the later runs would fail the same way
             raise
         resolved_settings = resolve_settings(incident.spec, options.variant, options.settings)
         return outcome_without_run(
@@ -44,7 +45,7 @@ def run_one(incident: Incident, options: RunOptions, runs_dir: Path, *, first: b
         )
 
 
-def run_autoscaled(incident: Incident, options: RunOptions, runs_dir: Path, *, first: bool) -> Outcome:
+def run_autoscaled(incident: Incident, options: RunOptions, runs_dir: Path, *, is_first: bool) -> Outcome:
     """Like `run_one`, but raise the scale to what the machine's load requires.
 
     If the run is VACUOUS (it proved nothing) and its workload did not finish, retry once with a larger scale, unless
@@ -57,7 +58,7 @@ def run_autoscaled(incident: Incident, options: RunOptions, runs_dir: Path, *, f
     if required_scale > options.scale:
         print_progress(f"{slug}: {scale_notice(required_scale)}")
         options = replace(options, scale=required_scale)
-    outcome = run_one(incident, options, runs_dir, first=first)
+    outcome = run_one(incident, options, runs_dir, is_first=is_first)
     if (
         outcome.verdict != "VACUOUS"
         or retry_scale(options.scale) <= options.scale
@@ -67,4 +68,4 @@ def run_autoscaled(incident: Incident, options: RunOptions, runs_dir: Path, *, f
     print_progress(
         f"{slug}: the run ended before its workload finished; retrying with --scale {retry_scale(options.scale):g}"
     )
-    return run_one(incident, replace(options, scale=retry_scale(options.scale)), runs_dir, first=False)
+    return run_one(incident, replace(options, scale=retry_scale(options.scale)), runs_dir, is_first=False)

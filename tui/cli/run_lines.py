@@ -18,12 +18,12 @@ from tui.modes.lab.panes.plain_text import spell_out_symbols
 class RunAnnouncer:
     """Prints a sentence when a run changes phase, a fault starts or ends, or the vulnerable window opens or closes.
 
-    The *vulnerable window* is the period in which a fault can cause the failure. `side` is the run's key in
+    The *vulnerable window* is the period in which a fault can cause the failure. `variant` is the run's key in
     `IncidentView.runs`, which holds the broken and the fixed run.
     """
 
-    def __init__(self, side: str) -> None:
-        self._side = side
+    def __init__(self, variant: str) -> None:
+        self._side = variant
         self._announced_state: tuple[object, ...] = ()
 
     def on_view_change(self, view: IncidentView) -> None:
@@ -31,14 +31,15 @@ class RunAnnouncer:
         run = view.runs.get(self._side)
         if run is None or self._side not in view.running_sides or run.description is None:
             return
-        state = _announced_state(run)
+        state = _identify_run_state(run)
         if state != self._announced_state:
             self._announced_state = state
             text, _ = describe_progress(view, self._side, run, at_onset=True)
             print_line(spell_out_symbols(text))
 
 
-def _announced_state(run: RunView) -> tuple[object, ...]:
+def _identify_run_state(run: RunView) -> tuple[object, ...]:
+    """Return a value that changes whenever the run needs a new announcement."""
     return (
         run.phase,
         bool(run.workload_start_ns),
@@ -49,10 +50,10 @@ def _announced_state(run: RunView) -> tuple[object, ...]:
 
 def run_with_announcements(slug: str, options: RunOptions, runs_dir: Path) -> int:
     """Run an incident with live announcements, and return the exit code of its verdict."""
-    return asyncio.run(_run(slug, options, runs_dir))
+    return asyncio.run(_run_and_announce(slug, options, runs_dir))
 
 
-async def _run(slug: str, options: RunOptions, runs_dir: Path) -> int:
+async def _run_and_announce(slug: str, options: RunOptions, runs_dir: Path) -> int:
     announcer = RunAnnouncer(options.variant)
     incident_runs = IncidentRuns(
         runs_dir,

@@ -38,7 +38,12 @@ from tui.tools.screenshots.catalog import (
 # Recording attempts per run. Elections are random, so not every run has a stale leader beside a new one.
 RECORDING_ATTEMPTS = 4
 DRILL_BATCHES = 24  # the most workload runs in the drill that is captured
-NAMES = (*(shot.name for shot in (*SHOTS, *INCIDENT_SHOTS)), DRILL_SHOT.name, DEBUG_SHOT.name, ANIMATION.name)
+SCREENSHOT_NAMES = (
+    *(shot.name for shot in (*SHOTS, *INCIDENT_SHOTS)),
+    DRILL_SHOT.name,
+    DEBUG_SHOT.name,
+    ANIMATION.name,
+)
 
 
 @click.command("screenshots")
@@ -46,7 +51,11 @@ NAMES = (*(shot.name for shot in (*SHOTS, *INCIDENT_SHOTS)), DRILL_SHOT.name, DE
     "--out", type=click.Path(file_okay=False), default="screenshots", show_default=True, help="Output directory."
 )
 @click.option(
-    "--only", "chosen", multiple=True, type=click.Choice(NAMES), help="Generate only this screenshot (repeatable)."
+    "--only",
+    "chosen",
+    multiple=True,
+    type=click.Choice(SCREENSHOT_NAMES),
+    help="Generate only this screenshot (repeatable).",
 )
 @click.option(
     "--recordings",
@@ -88,33 +97,35 @@ def _print_progress(text: str) -> None:
     print(f"faultline: {text}", file=sys.stderr)
 
 
-def _capture_lab(run: LabRun, shots: list[LabShot], path: Path, out: Path) -> None:
+def _capture_lab(run: LabRun, shots: list[LabShot], recording: Path, out_dir: Path) -> None:
     from tui.tools.screenshots.capture import capture_dashboard
     from tui.tools.screenshots.svg import write_svg_and_png
 
-    views = _views_of_shots(run, shots, path)
+    views = _load_or_record_views(run, shots, recording)
     for shot in shots:
         write_svg_and_png(
-            asyncio.run(capture_dashboard(views[shot.name], shot.size, shot.keys)).svg, shot.size[0], out / shot.name
+            asyncio.run(capture_dashboard(views[shot.name], shot.size, shot.keys)).svg,
+            shot.size[0],
+            out_dir / shot.name,
         )
-        _print_progress(f"{out / shot.name}.svg and .png")
+        _print_progress(f"{out_dir / shot.name}.svg and .png")
 
 
-def _capture_incident(shot: IncidentShot, runs: Path, out: Path) -> None:
+def _capture_incident(shot: IncidentShot, runs_dir: Path, out_dir: Path) -> None:
     from tui.tools.screenshots.capture import capture_dashboard
     from tui.tools.screenshots.svg import write_svg_and_png
 
-    view = asyncio.run(_load_or_run_pair(shot, runs))
+    view = asyncio.run(_load_or_run_pair(shot, runs_dir))
     ui = UiState(screen=shot.screen).updated(IncidentState(slug=shot.slug))
     write_svg_and_png(
         asyncio.run(capture_dashboard(EMPTY, shot.size, shot.keys, ui, incidents=view)).svg,
         shot.size[0],
-        out / shot.name,
+        out_dir / shot.name,
     )
-    _print_progress(f"{out / shot.name}.svg and .png")
+    _print_progress(f"{out_dir / shot.name}.svg and .png")
 
 
-async def _capture_drill(runs: Path, out: Path) -> None:
+async def _capture_drill(runs_dir: Path, out_dir: Path) -> None:
     """Run a real drill until its first alert, and capture the on-call console."""
     from scenarios.drill.factory import load_drill_spec
     from tui.modes.drill.handle import open_sole_handle
@@ -130,7 +141,7 @@ async def _capture_drill(runs: Path, out: Path) -> None:
         seed=shot.seed,
         scale=1.0,
         backends={},
-        runs_dir=runs,
+        runs_dir=runs_dir,
         history_dir=None,
         effects_dir=None,
         blind=True,
@@ -150,11 +161,11 @@ async def _capture_drill(runs: Path, out: Path) -> None:
         await drill.close()
     if screenshot is None:
         raise EnvironmentFailed(f"no alert fired in the {shot.slug} drill: retry when the host is idle")
-    write_svg_and_png(screenshot.svg, shot.size[0], out / shot.name)
-    _print_progress(f"{out / shot.name}.svg and .png")
+    write_svg_and_png(screenshot.svg, shot.size[0], out_dir / shot.name)
+    _print_progress(f"{out_dir / shot.name}.svg and .png")
 
 
-async def _capture_debugger(out: Path) -> None:
+async def _capture_debugger(out_dir: Path) -> None:
     """Run a simulation, and capture the debugger."""
     from cluster.sim.debugger import Debugger
     from cluster.sim.setup import Setup
@@ -169,16 +180,16 @@ async def _capture_debugger(out: Path) -> None:
     screenshot = await capture_dashboard(
         EMPTY, shot.size, shot.keys, UiState(screen="time", has_lab=False), debugged=run
     )
-    write_svg_and_png(screenshot.svg, shot.size[0], out / shot.name)
-    _print_progress(f"{out / shot.name}.svg and .png")
+    write_svg_and_png(screenshot.svg, shot.size[0], out_dir / shot.name)
+    _print_progress(f"{out_dir / shot.name}.svg and .png")
 
 
-async def _load_or_run_pair(shot: IncidentShot, runs: Path) -> IncidentView:
+async def _load_or_run_pair(shot: IncidentShot, runs_dir: Path) -> IncidentView:
     """Load a saved pair of runs, or run a new one. Raise `EnvironmentFailed` unless the verdicts are FAIL and PASS."""
     from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 
     incident_runs = IncidentRuns(
-        runs, lambda view: None, lambda text, bad: _print_progress(text), RunDefaults(seed=shot.seed, scale=1.0)
+        runs_dir, lambda view: None, lambda text, bad: _print_progress(text), RunDefaults(seed=shot.seed, scale=1.0)
     )
     await incident_runs.load_catalog()
     await incident_runs.select_and_load(shot.slug)
@@ -191,49 +202,49 @@ async def _load_or_run_pair(shot: IncidentShot, runs: Path) -> IncidentView:
     ]
     if verdicts != ["FAIL", "PASS"]:
         raise EnvironmentFailed(
-            f"{shot.slug}: expected verdicts FAIL and PASS, got {' and '.join(verdicts)} (see {runs}); try again"
+            f"{shot.slug}: expected verdicts FAIL and PASS, got {' and '.join(verdicts)} (see {runs_dir}); try again"
         )
     return incident_runs.view
 
 
-def _views_of_shots(run: LabRun, shots: list[LabShot], path: Path) -> dict[str, ClusterView]:
+def _load_or_record_views(run: LabRun, shots: list[LabShot], recording: Path) -> dict[str, ClusterView]:
     """Return the view for each shot, from the existing recording or from up to `RECORDING_ATTEMPTS` new ones."""
-    attempts_left = 1 if path.exists() else RECORDING_ATTEMPTS
+    attempts_left = 1 if recording.exists() else RECORDING_ATTEMPTS
     while True:
-        if not path.exists():
-            _record(run, path)
-        views = _views(path, shots)
+        if not recording.exists():
+            _record_lab_run(run, recording)
+        views = _find_views(recording, shots)
         attempts_left = attempts_left - 1
         missing = ", ".join(shot.name for shot in shots if shot.name not in views)
         if not missing:
             return views
         if not attempts_left:
             raise EnvironmentFailed(
-                f"run {run.name} never reached the state needed for screenshot {missing} ({path}): record it again"
+                f"run {run.name} never reached the state needed for screenshot {missing} ({recording}): record it again"
             )
         _print_progress(f"the run did not reach the state needed for screenshot {missing}; recording again")
-        path.unlink()
+        recording.unlink()
 
 
-def _record(run: LabRun, path: Path) -> None:
+def _record_lab_run(run: LabRun, recording: Path) -> None:
     from tui.cli.headless import run_headless
 
     _print_progress(f"recording {run.name}: {run.node_count} nodes for {run.duration_s} s")
     report = io.StringIO()
     # Record into a temporary directory, so that an unfinished recording is never reused.
     with (
-        tempfile.TemporaryDirectory(prefix=".unfinished-", dir=path.parent) as folder,
+        tempfile.TemporaryDirectory(prefix=".unfinished-", dir=recording.parent) as folder,
         contextlib.redirect_stdout(report),
     ):
-        unfinished = Path(folder) / path.name
+        unfinished = Path(folder) / recording.name
         spec = LabSpec(nodes=run.node_count, voters=run.voter_count, record=str(unfinished))
         code = run_headless(spec, parse_script_lines(run.script, run.name), run.duration_s * SECOND, as_json=False)
         if code != GOOD:
             raise EnvironmentFailed(f"run {run.name} exited with code {code}:\n{report.getvalue()}")
-        unfinished.rename(path)
+        unfinished.rename(recording)
 
 
-def _views(path: Path, shots: list[LabShot]) -> dict[str, ClusterView]:
+def _find_views(path: Path, shots: list[LabShot]) -> dict[str, ClusterView]:
     """Return the view for each shot by name, omitting shots whose state never occurs in the recording."""
     from cluster.session.playback import Recording
     from tui.tools.screenshots.conditions import view_when
@@ -245,10 +256,10 @@ def _views(path: Path, shots: list[LabShot]) -> dict[str, ClusterView]:
     return {name: view for name, view in views.items() if view is not None}
 
 
-def _record_animation(out: Path) -> None:
+def _record_animation(out_dir: Path) -> None:
     from tui.tools.screenshots.animation import record_terminal, write_gif
 
-    path = out / f"{ANIMATION.name}.gif"
+    path = out_dir / f"{ANIMATION.name}.gif"
     _print_progress(f"recording {ANIMATION.name}: {ANIMATION.duration_s:.0f} s")
     write_gif(record_terminal(ANIMATION.arguments, ANIMATION.size, ANIMATION.keystrokes, ANIMATION.duration_s), path)
     _print_progress(str(path))

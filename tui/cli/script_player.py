@@ -23,8 +23,8 @@ if TYPE_CHECKING:
     from cluster.session.protocol import Session
     from tui.shell.store import Store
 
-Steps = Sequence[ScriptLine]
-_UNFINISHED = (CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE, CommandOutcome.CANCELLED)
+Steps = Sequence[ScriptLine]  # the lines of a script, each with its time and command
+_UNFINISHED_OUTCOMES = (CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE, CommandOutcome.CANCELLED)
 
 
 def is_cluster_ready(view: ClusterView) -> bool:
@@ -61,11 +61,11 @@ async def run_script_when_ready(store: Store, session: Session, script: ScriptTr
     await run_script(session, script, asyncio.get_running_loop().time() - late_us / SECOND)
 
 
-async def run_script(session: Session, script: ScriptTracker, zero_s: float) -> None:
-    """Submit each line at its time after `zero_s` (event loop time). Return once the last line is submitted."""
+async def run_script(session: Session, script: ScriptTracker, time_zero_s: float) -> None:
+    """Submit each line at its time after `time_zero_s` (event loop time). Return once the last line is submitted."""
     loop = asyncio.get_running_loop()
     for index, line in enumerate(script.lines):
-        await asyncio.sleep(max(0.0, zero_s + line.at_us / SECOND - loop.time()))
+        await asyncio.sleep(max(0.0, time_zero_s + line.at_us / SECOND - loop.time()))
         script.record_submitted(index, await session.submit(line.command.canonical()))
 
 
@@ -75,5 +75,5 @@ def derive_interactive_verdict(view: ClusterView, script: ScriptTracker) -> RunV
         from cluster.telemetry.own_report import derive_own_verdict
 
         return derive_own_verdict(view, script.results.snapshot(), is_interactive=True)
-    finished = [line for line in script.results.snapshot() if line.overall.outcome not in _UNFINISHED]
+    finished = [line for line in script.results.snapshot() if line.overall.outcome not in _UNFINISHED_OUTCOMES]
     return derive_verdict(finished, violated=any(check.state == "violated" for check in view.checks.values()))

@@ -83,9 +83,9 @@ _COUNTER_LABELS = {
 }
 
 _SEEDS_MAX = 100_000_000
-_PROGRESS_EVERY_S = 2.0
+_PROGRESS_INTERVAL_S = 2.0
 # Suggest `faultline compile` if the sweep needs this much longer. Compiling halves that time, which repays its cost.
-WORTH_COMPILING_S = 240.0
+SUGGEST_COMPILE_REMAINING_S = 240.0
 
 
 @click.command("sim", epilog=EPILOG)
@@ -199,10 +199,12 @@ def command(
         gossip_checks=gossip_checks,
         has_script=bool(script),
     )
-    lines = _script(script, template.members) if script else []
+    lines = _load_script(script, template.members) if script else []
     template = msgspec.structs.replace(template, script=encode_script(lines))
     progress = _Progress(seeds[1] - seeds[0] + 1)
-    totals = sweep(template, *seeds, _engine(engine, jobs), stop_after=stop_after, progress=progress.show, script=lines)
+    totals = sweep(
+        template, *seeds, _create_engine(engine, jobs), stop_after=stop_after, progress=progress.show, script=lines
+    )
     progress.end()
     repros, write_error = write_repros(totals, Path(out))
     code, reason = _exit_status(totals, seeds[1] - seeds[0] + 1)
@@ -217,12 +219,12 @@ def command(
     return print_error(reason, code) if reason else code
 
 
-def _script(path: str, nodes: tuple[NodeId, ...]) -> list[ScriptLine]:
+def _load_script(path: str, nodes: tuple[NodeId, ...]) -> list[ScriptLine]:
     name, text = read_script(path)
     return parse_simulated_script(text, name, nodes)
 
 
-def _engine(address: str, jobs: int) -> Engine:
+def _create_engine(address: str, jobs: int) -> Engine:
     """Return the engine that runs the seeds: Dask if `address` is set, else this process or a process pool."""
     if address:
         from cluster.sweep.dask_engine import cluster_engine
@@ -234,12 +236,12 @@ def _engine(address: str, jobs: int) -> Engine:
     return process_pool_engine(jobs)
 
 
-def _exit_status(totals: SweepTotals, seeds: int) -> tuple[int, str]:
+def _exit_status(totals: SweepTotals, seed_count: int) -> tuple[int, str]:
     """Return the exit code, and the line for standard error if it needs one."""
     if not totals.interrupted:
         verdict = totals.derive_verdict()
         return int(verdict.code), verdict.reason
-    progress = f"interrupted after {totals.seeds:,} of {seeds:,} seeds"
+    progress = f"interrupted after {totals.seeds:,} of {seed_count:,} seeds"
     return (ENVIRONMENT, f"{totals.error_message}: {progress}") if totals.error_message else (INTERRUPTED, progress)
 
 
@@ -249,8 +251,8 @@ def _exit_status(totals: SweepTotals, seeds: int) -> tuple[int, str]:
 class _Progress:
     """Shows a sweep's progress: one updating line on a terminal, and an occasional line on other streams."""
 
-    def __init__(self, seeds: int) -> None:
-        self._seeds = seeds
+    def __init__(self, seed_count: int) -> None:
+        self._seeds = seed_count
         self._shown_s = time.monotonic()
         self._line_shown = False
         self._is_terminal = sys.stderr.isatty()
@@ -258,10 +260,10 @@ class _Progress:
 
     def show(self, totals: SweepTotals) -> None:
         now_s = time.monotonic()
-        if now_s - self._shown_s < (0.2 if self._is_terminal else _PROGRESS_EVERY_S * 5):
+        if now_s - self._shown_s < (0.2 if self._is_terminal else _PROGRESS_INTERVAL_S * 5):
             return
         left_s = totals.wall_s * (self._seeds - totals.seeds) / max(1, totals.seeds)
-        if not self._advised and totals.wall_s > _PROGRESS_EVERY_S and left_s > WORTH_COMPILING_S:
+        if not self._advised and totals.wall_s > _PROGRESS_INTERVAL_S and left_s > SUGGEST_COMPILE_REMAINING_S:
             self._advised = True
             self.end()
             print_error(

@@ -27,7 +27,7 @@ from tui.cli.launcher_name import with_launcher_name
 from tui.cli.repro_files import describe_divergence, has_usable_recording, load_repro
 
 
-class _Finding(msgspec.Struct, frozen=True):
+class _Violation(msgspec.Struct, frozen=True):
     """A violation in a report.
 
     Attributes:
@@ -43,7 +43,7 @@ class _Finding(msgspec.Struct, frozen=True):
     at_step: int = 0
 
 
-class _Search(msgspec.Struct, frozen=True):
+class _SearchResult(msgspec.Struct, frozen=True):
     """The result of searching for a stored violation.
 
     `seed` and `violation` are None if it was not found. `repro` is the path of the newly saved file.
@@ -51,7 +51,7 @@ class _Search(msgspec.Struct, frozen=True):
 
     runs: int
     seed: int | None = None
-    violation: _Finding | None = None
+    violation: _Violation | None = None
     repro: str = ""
 
 
@@ -60,7 +60,7 @@ def replay_repro(path: str, seeds: range, out: Path, *, as_json: bool) -> int:
     repro = load_repro(path)
     outcome = try_replay(repro)
     same = is_same_run(repro, outcome)
-    replayed = _finding_of(outcome)
+    replayed = _violation_from_outcome(outcome)
     search = None
     if not same:
         print_error(f"{path}: {describe_divergence(repro)}", GOOD)
@@ -71,31 +71,31 @@ def replay_repro(path: str, seeds: range, out: Path, *, as_json: bool) -> int:
         search = _search_and_save(repro, seeds, out / f"{Path(path).stem}-found.json")
 
     if as_json:
-        print(json.dumps(_build_document(repro, outcome, search), ensure_ascii=False))
+        print(json.dumps(_build_json_report(repro, outcome, search), ensure_ascii=False))
     else:
-        print(with_launcher_name("\n".join(map(mask_controls, _report_lines(repro, path, outcome, search)))))
+        print(with_launcher_name("\n".join(map(mask_controls, _format_report(repro, path, outcome, search)))))
 
     if replayed.monitor or (search is not None and search.violation is not None):
         return VIOLATION
     return GOOD if same else UNKNOWN
 
 
-def _finding_of(outcome: Outcome | None) -> _Finding:
+def _violation_from_outcome(outcome: Outcome | None) -> _Violation:
     if outcome is None or outcome.violation is None:
-        return _Finding()
-    return _Finding(
+        return _Violation()
+    return _Violation(
         outcome.violation.check_name, outcome.violation.evidence, outcome.violation.witness, outcome.at_step
     )
 
 
-def _stored_finding(repro: Repro) -> _Finding:
-    return _Finding(repro.monitor, repro.evidence, repro.witness, repro.at_step)
+def _violation_from_repro(repro: Repro) -> _Violation:
+    return _Violation(repro.monitor, repro.evidence, repro.witness, repro.at_step)
 
 
-def _search_and_save(repro: Repro, seeds: range, file: Path) -> _Search:
+def _search_and_save(repro: Repro, seeds: range, file: Path) -> _SearchResult:
     result = search_for_violation(repro, seeds)
     if result.found is None:
-        return _Search(result.runs)
+        return _SearchResult(result.runs)
     smallest = shrink(result.found)
     saved = str(file)
     try:
@@ -104,46 +104,46 @@ def _search_and_save(repro: Repro, seeds: range, file: Path) -> _Search:
     except OSError as error:
         print_error(f"{file}: {error.strerror}", ENVIRONMENT)  # the violation is still reported
         saved = ""
-    return _Search(result.runs, smallest.setup.seed, _finding_of(smallest), saved)
+    return _SearchResult(result.runs, smallest.setup.seed, _violation_from_outcome(smallest), saved)
 
 
-def _build_document(repro: Repro, outcome: Outcome | None, search: _Search | None) -> dict[str, object]:
+def _build_json_report(repro: Repro, outcome: Outcome | None, search: _SearchResult | None) -> dict[str, object]:
     return {
         "seed": repro.setup.seed,
         "mistakes": repro.setup.mistakes,
-        **msgspec.structs.asdict(_finding_of(outcome)),
+        **msgspec.structs.asdict(_violation_from_outcome(outcome)),
         "same": is_same_run(repro, outcome),
         "trace_hash": "" if outcome is None else outcome.trace_hash,
         "simulator_revision": SIMULATOR_REVISION,
         "edited": repro.edited,
         "stored": {
-            **msgspec.structs.asdict(_stored_finding(repro)),
+            **msgspec.structs.asdict(_violation_from_repro(repro)),
             "simulator_revision": repro.simulator_revision or None,
         },
         "search": msgspec.to_builtins(search),
     }
 
 
-def _report_lines(repro: Repro, path: str, outcome: Outcome | None, search: _Search | None) -> Iterator[str]:
-    yield from _setup_lines(repro)
-    replayed = _finding_of(outcome)
+def _format_report(repro: Repro, path: str, outcome: Outcome | None, search: _SearchResult | None) -> Iterator[str]:
+    yield from _format_setup(repro)
+    replayed = _violation_from_outcome(outcome)
     if is_same_run(repro, outcome):
-        yield from _finding_lines("result", replayed)
+        yield from _format_violation("result", replayed)
         return
-    yield from _finding_lines("stored result", _stored_finding(repro))
+    yield from _format_violation("stored result", _violation_from_repro(repro))
     if outcome is None:
         yield "this run: stopped, because a saved debugger command refers to a step or message that does not exist"
     elif replayed.monitor or repro.edited or not repro.monitor:
-        yield from _finding_lines("this run", replayed)
+        yield from _format_violation("this run", replayed)
     else:
         yield "this run: diverged from the stored run and did not reach the violation"
     if search is not None:
-        yield from _search_lines(search)
+        yield from _format_search_result(search)
     if has_usable_recording(repro):
         yield f"stored recording: faultline debug {quote_path(path)}"
 
 
-def _setup_lines(repro: Repro) -> Iterator[str]:
+def _format_setup(repro: Repro) -> Iterator[str]:
     setup = repro.setup
     yield f"seed {setup.seed}, {setup.nodes} nodes"
     if setup.mistakes:
@@ -160,18 +160,18 @@ def _setup_lines(repro: Repro) -> Iterator[str]:
             yield from (f"  {display_command(line)}" for line in lines)
 
 
-def _finding_lines(label: str, finding: _Finding) -> Iterator[str]:
-    if not finding.monitor:
+def _format_violation(label: str, violation: _Violation) -> Iterator[str]:
+    if not violation.monitor:
         yield f"{label}: no violation"
         return
-    yield f"{label}: violation of '{display_check(finding.monitor)}' at step {finding.at_step}"
-    yield from (f"  {line}" for line in (finding.evidence, *finding.witness))
+    yield f"{label}: violation of '{display_check(violation.monitor)}' at step {violation.at_step}"
+    yield from (f"  {line}" for line in (violation.evidence, *violation.witness))
 
 
-def _search_lines(search: _Search) -> Iterator[str]:
+def _format_search_result(search: _SearchResult) -> Iterator[str]:
     if search.violation is None:
         yield f"search: not found in {search.runs} runs. The bug may still be present; use --seeds to try more seeds."
         return
-    yield from _finding_lines(f"found again with seed {search.seed}", search.violation)
+    yield from _format_violation(f"found again with seed {search.seed}", search.violation)
     if search.repro:
         yield f"new repro: {search.repro}"

@@ -23,7 +23,7 @@ from tui.state import Row, UiState
 ENTER_ALT_SCREEN = "\x1b[?1049h\x1b[?25l\x1b[2J"
 LEAVE_ALT_SCREEN = "\x1b[?25h\x1b[?1049l"
 # SGR codes for the style names of `tui.widgets.themes`. Other styles are drawn as plain text.
-_ATTRIBUTES = {
+_SGR_ATTRIBUTES = {
     "title": "1",
     "heading": "1",
     "badge": "7",
@@ -33,7 +33,7 @@ _ATTRIBUTES = {
     "faint": "2",
     "line": "2",
 }
-_COLOURS = {
+_SGR_COLOURS = {
     "accent": "36",
     "key": "33;1",
     "good": "32",
@@ -55,7 +55,7 @@ class Splash:
         self._terminal = sys.__stdout__
         self._view = view
         self._ui = ui
-        self._styles = _ATTRIBUTES if "NO_COLOR" in os.environ else _ATTRIBUTES | _COLOURS
+        self._styles = _SGR_ATTRIBUTES if "NO_COLOR" in os.environ else _SGR_ATTRIBUTES | _SGR_COLOURS
         self._drawn = ""
         self._handed_over = self._closed = False
 

@@ -16,7 +16,7 @@ from cluster.text.plaintext import mask_controls
 from tui.cli.script_report import Row, format_rows, outcome_label, script_rows
 from tui.modes.lab.panes.plain_text import spell_out_symbols
 
-_TIME_ORIGINS = "script times are relative to the first election; all others are relative to lab start"
+_TIME_ORIGIN_NOTE = "script times are relative to the first election; all others are relative to lab start"
 
 
 def format_exit_summary(view: ClusterView) -> str:
@@ -69,26 +69,28 @@ def _format_count(number: int, noun: str) -> str:
 
 def format_report(report: dict[str, Any]) -> str:
     """Format a headless report as a table."""
-    return "\n".join([_heading(report), *format_rows(_rows(report))])
+    return "\n".join([_format_heading(report), *format_rows(_build_rows(report))])
 
 
 def format_spoken_report(report: dict[str, Any]) -> str:
     """Format a headless report without columns or symbols: `acked: 90 acknowledged writes, none lost`."""
-    rows = (mask_controls(f"{label.replace('#', '')}: {text}" if label else text) for label, text in _rows(report))
-    return spell_out_symbols("\n".join([_heading(report), *rows]))
+    rows = (
+        mask_controls(f"{label.replace('#', '')}: {text}" if label else text) for label, text in _build_rows(report)
+    )
+    return spell_out_symbols("\n".join([_format_heading(report), *rows]))
 
 
-def _heading(report: dict[str, Any]) -> str:
+def _format_heading(report: dict[str, Any]) -> str:
     size = f"{_format_count(report['nodes'], 'node')}, {_format_count(report['voters'], 'voter')}"
     return f"{size}, profile {report['profile']}, seed {report['seed']}"
 
 
-def _rows(report: dict[str, Any]) -> list[Row]:
+def _build_rows(report: dict[str, Any]) -> list[Row]:
     totals = report["totals"]
     return [
-        ("ready", f"{_ms(report['ready_ms'])}, first leader {_ms(report['leader_ms'])}"),
+        ("ready", f"{_format_ms(report['ready_ms'])}, first leader {_format_ms(report['leader_ms'])}"),
         ("leaders", ", ".join(f"{x['node']} (term {x['term']})" for x in report["leaders"]) or "none"),
-        *([("times", _TIME_ORIGINS)] if report["script"] else []),
+        *([("times", _TIME_ORIGIN_NOTE)] if report["script"] else []),
         *[(f"fault #{fault['id']}", format_fault(fault)) for fault in report["faults"]],
         *[("unexpected", describe_unexpected_exit(found)) for found in report["unexpected_exits"]],
         *_truncation_rows(report, "unexpected_exits", "unexpected exits"),
@@ -96,18 +98,21 @@ def _rows(report: dict[str, Any]) -> list[Row]:
         *[other_command_row(entry) for entry in report["other_commands"] if entry["outcome"] != CommandOutcome.DONE],
         *_truncation_rows(report, "other_commands", "commands from outside the script"),
         ("operations", format_operations(report["ops"])),
-        ("outages", f"longest gap {_ms(report['unavailable_ms'])}, total {_ms(report['unavailable_total_ms'])}"),
+        (
+            "outages",
+            f"longest gap {_format_ms(report['unavailable_ms'])}, total {_format_ms(report['unavailable_total_ms'])}",
+        ),
         ("suspicions", f"{totals['verdicts']} ({totals['false_verdicts']} false)"),
         *_tuning_rows(report),
-        ("acked", _acked(report)),
-        ("history", _yes_no(report["linearizable"], "linearizable", "NOT LINEARIZABLE")),
-        ("invariants", _invariants(report["invariants"], totals["violations"])),
+        ("acked", _describe_acked_writes(report)),
+        ("history", _format_optional_bool(report["linearizable"], "linearizable", "NOT LINEARIZABLE")),
+        ("invariants", _describe_invariants(report["invariants"], totals["violations"])),
         *[
             ("VIOLATION", f"{display_check(found['light'])}: {found['evidence']}")
             for found in report["invariants"]["violations"]
         ],
         *_truncation_rows(report, "violations", "violations"),
-        ("exit", _exit(report)),
+        ("exit", _describe_shutdown(report)),
     ]
 
 
@@ -131,28 +136,35 @@ def _tuning_rows(report: dict[str, Any]) -> list[Row]:
         values = ", ".join(f"{field} {value}" for field, value in changes.items()) or "profile defaults"
         cause = f" ({period['cause']})" if period["cause"] in ("undo", "reset") else ""
         rows += [
-            (f"tuning {number}", f"{values}{cause}, from {period['at_ms'] / 1000:.1f} s {_until(period['ended_ms'])}"),
-            ("", _false_suspicions(period)),
-            ("", _detections(period)),
+            (
+                f"tuning {number}",
+                f"{values}{cause}, from {period['at_ms'] / 1000:.1f} s {_format_fault_end(period['ended_ms'])}",
+            ),
+            ("", _describe_false_suspicions(period)),
+            ("", _describe_detections(period)),
         ]
     return [*rows, *_truncation_rows(report, "tunings", "tunings")]
 
 
-def _false_suspicions(period: Mapping[str, Any]) -> str:
+def _describe_false_suspicions(period: Mapping[str, Any]) -> str:
     count = f"{_format_count(period['false_suspicions'], 'false suspicion')} in {period['duration_ms'] / 1000:.1f} s"
     return f"{count} ({period['false_per_min']:.1f} per minute)" if period["false_per_min"] else count
 
 
-def _detections(period: Mapping[str, Any]) -> str:
+def _describe_detections(period: Mapping[str, Any]) -> str:
     count = _format_count(period["detections"], "correct suspicion")
     if not period["detections"]:
         return count
-    return f"{count}, mean detection time {_ms(period['detection_mean_ms'])}, max {_ms(period['detection_max_ms'])}"
+    return (
+        f"{count}, mean detection time {_format_ms(period['detection_mean_ms'])}, "
+        f"max {_format_ms(period['detection_max_ms'])}"
+    )
 
 
-def _truncation_rows(report: dict[str, Any], name: str, noun: str) -> list[Row]:
-    omitted = report["truncated"].get(name)
-    return [("truncated", f"{omitted} of {report['totals'][name]} {noun} are not listed")] if omitted else []
+def _truncation_rows(report: dict[str, Any], list_name: str, noun: str) -> list[Row]:
+    """Return a row that says how many items of a list the report omits, or no row if the list is complete."""
+    omitted = report["truncated"].get(list_name)
+    return [("truncated", f"{omitted} of {report['totals'][list_name]} {noun} are not listed")] if omitted else []
 
 
 def other_command_row(entry: dict[str, Any]) -> Row:
@@ -161,7 +173,7 @@ def other_command_row(entry: dict[str, Any]) -> Row:
     return outcome_label(entry["outcome"]), f"{display_command(entry['text'])} ({origin}): {entry['detail']}"
 
 
-def _ms(value: float | None) -> str:
+def _format_ms(value: float | None) -> str:
     return "not measured" if value is None else f"{value:.0f} ms"
 
 
@@ -169,13 +181,13 @@ def format_fault(fault: dict[str, Any]) -> str:
     start = f"{display_command(fault['what'])}, from {fault['at_ms'] / 1000:.1f} s"
     nodes_by_end: dict[str, list[str]] = {}
     for target in fault["targets"]:
-        nodes_by_end.setdefault(_until(target["ended_ms"]), []).append(target["node"])
+        nodes_by_end.setdefault(_format_fault_end(target["ended_ms"]), []).append(target["node"])
     if len(nodes_by_end) < 2:
-        return f"{start} {_until(fault['ended_ms'])}"
+        return f"{start} {_format_fault_end(fault['ended_ms'])}"
     return f"{start}: " + "; ".join(f"{','.join(nodes)} {until}" for until, nodes in nodes_by_end.items())
 
 
-def _until(ended_ms: float | None) -> str:
+def _format_fault_end(ended_ms: float | None) -> str:
     return "to the end" if ended_ms is None else f"to {ended_ms / 1000:.1f} s"
 
 
@@ -185,25 +197,25 @@ def describe_unexpected_exit(entry: dict[str, Any]) -> str:
     return f"{process} exited at {entry['at_ms'] / 1000:.1f} s: {entry['how']}"
 
 
-def _exit(report: Mapping[str, Any]) -> str:
+def _describe_shutdown(report: Mapping[str, Any]) -> str:
     if "kept" in report:
         return "none: the lab is still running"
     return "clean" if report["clean_exit"] else "NOT CLEAN"
 
 
-def _acked(report: dict[str, Any]) -> str:
+def _describe_acked_writes(report: dict[str, Any]) -> str:
     if report["acked_lost"] is None:
         return "not verified"
     return f"{_format_count(report['acked'], 'acknowledged write')}, {report['acked_lost'] or 'none'} lost"
 
 
-def _yes_no(value: bool | None, yes: str, no: str) -> str:
+def _format_optional_bool(value: bool | None, yes: str, no: str) -> str:
     if value is None:
         return "unknown"
     return yes if value else no
 
 
-def _invariants(invariants: dict[str, Any], violations: int) -> str:
+def _describe_invariants(invariants: dict[str, Any], violation_count: int) -> str:
     unknown = [display_check(name) for name, state in invariants["states"].items() if state == "unknown"]
-    summary = f"{_format_count(violations, 'violation')} in {_format_count(invariants['checked'], 'check')}"
+    summary = f"{_format_count(violation_count, 'violation')} in {_format_count(invariants['checked'], 'check')}"
     return summary + (f"; unknown: {', '.join(unknown)}" if unknown else "")

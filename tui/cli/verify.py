@@ -25,11 +25,11 @@ def command(run_dir: Path, incident: str, as_json: bool) -> int:
 
     The verdict is ERROR if a record was changed, removed or reordered.
     """
-    from cluster.processes.rundir import absolute
+    from cluster.processes.rundir import absolute_path
     from scenarios.catalog import resolve_incident
     from scenarios.verdict.report import format_run
     from scenarios.verdict.verdicts import verify
 
-    outcome = verify(absolute(run_dir), resolve_incident(incident) if incident else "")
+    outcome = verify(absolute_path(run_dir), resolve_incident(incident) if incident else "")
     print_result(outcome, lambda: wrap_report(format_run(outcome)), as_json=as_json)
     return exit_code(outcome.verdict)

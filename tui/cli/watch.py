@@ -56,7 +56,7 @@ def show_finished_run(run_dir: Path, *, theme: str, ascii_only: bool, share: Sha
 
 
 async def _run_dashboard(
-    ui: UiState, theme: str, runs_dir: Path, begin: Callable[[FaultlineApp], None], share: ShareSettings | None
+    ui: UiState, theme: str, runs_dir: Path, on_start: Callable[[FaultlineApp], None], share: ShareSettings | None
 ) -> int:
     from tui.app import DashboardOptions
     from tui.cli.dashboard import build_app, run_app
@@ -64,7 +64,7 @@ async def _run_dashboard(
 
     session = IdleSession()
     async with mirror_modes(share) as modes:
-        app = build_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs_dir), *modes], begin))
+        app = build_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs_dir), *modes], on_start))
         return INTERRUPTED if await run_app(app, session) else GOOD
 
 

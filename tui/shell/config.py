@@ -25,7 +25,7 @@ from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml
 from cluster.text.input_files import read_json, read_text
 from cluster.text.input_limits import SETTINGS_BYTES_MAX, STATE_BYTES_MAX
 from cluster.text.plaintext import look_alike_hint
-from tui.state import HISTORY_MAX
+from tui.state import COMMAND_HISTORY_MAX
 
 FILE_NAME = "config.toml"
 CHOICES_NAME = "choices.json"
@@ -162,7 +162,7 @@ def load_config(
         values,
         tuple(complaints[:WARNINGS_MAX]),
         is_new_user=SENT_COMMAND_KEY not in saved,
-        history=lines[-HISTORY_MAX:],
+        history=lines[-COMMAND_HISTORY_MAX:],
     )
 
 

@@ -8,7 +8,7 @@ from typing import Protocol
 from rich.cells import cell_len
 
 from tui.shell.controller import Context
-from tui.terminal.clipboard import Clipboard, describe_length
+from tui.terminal.clipboard import Clipboard, describe_copied_text
 from tui.widgets.rows import RowPane
 
 # The size at which a pane is rendered for a copy.
@@ -57,7 +57,7 @@ class CopyHandler:
         """Record the text that the user selected with the mouse."""
         self._selected = text
         if text:
-            self._dashboard.show_toast(f"{describe_length(text)} selected: press ctrl+c to copy")
+            self._dashboard.show_toast(f"{describe_copied_text(text)} selected: press ctrl+c to copy")
 
     def clear_selection(self) -> None:
         """Clear the mouse selection, for example because another key was pressed."""

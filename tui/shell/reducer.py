@@ -16,7 +16,7 @@ import msgspec
 from msgspec.structs import replace
 
 from tui.shell.line_editor import prompt_after_key
-from tui.state import HISTORY_MAX, PRESSED_MAX, ModeState, Prompt, UiState
+from tui.state import COMMAND_HISTORY_MAX, RECENT_KEYS_MAX, ModeState, Prompt, UiState
 
 SCROLL_MAX = 1_000_000
 
@@ -180,7 +180,7 @@ def _edit_prompt(ui: UiState, action: PromptKeyTyped) -> UiState:
 def _remember_command(ui: UiState, action: CommandEntered) -> UiState:
     """Append the line to the history, removing an earlier duplicate."""
     older = tuple(line for line in ui.history if line != action.line)
-    return replace(ui, history=(*older, action.line)[-HISTORY_MAX:])
+    return replace(ui, history=(*older, action.line)[-COMMAND_HISTORY_MAX:])
 
 
 def _close_topmost(ui: UiState, action: EscapePressed) -> UiState:
@@ -198,7 +198,7 @@ _RULES: dict[type, Callable[[UiState, Any], UiState]] = {
     PaneChosen: _pane_chosen,
     FlagToggled: _toggle,
     KeyPressed: lambda ui, action: (
-        replace(ui, pressed=(*ui.pressed, action.key)[-PRESSED_MAX:]) if ui.presenting else ui
+        replace(ui, pressed=(*ui.pressed, action.key)[-RECENT_KEYS_MAX:]) if ui.presenting else ui
     ),
     Scrolled: _scrolled,
     PromptOpened: lambda ui, action: replace(ui, prompt=action.prompt),

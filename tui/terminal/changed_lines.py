@@ -26,7 +26,7 @@ class ChangedLines(CompositorUpdate):
         return "".join([f"\x1b[{y + 1};{x + 1}H{text}" for x, y, text in self.lines])
 
 
-def changed_lines(
+def build_line_update(
     changed: Collection[Region], visible: Mapping[Widget, tuple[Region, Region]], console: Console
 ) -> ChangedLines | None:
     """Return the update for the `changed` regions, or None if Textual must render the frame.

@@ -19,7 +19,7 @@ from tui.widgets.drawing.spans import count
 
 # xterm's size limit for one OSC 52 sequence, which other terminals have adopted.
 CLIPBOARD_BYTES_MAX = 74_994
-FILE_NAME = "copied.txt"
+SAVED_COPY_NAME = "copied.txt"
 COMMAND_TIMEOUT_S = 3.0
 
 
@@ -32,11 +32,14 @@ class Dashboard(Protocol):
 
 
 class Clipboard:
-    """Copies text with `command`, or with OSC 52 if that is None. `home` is the directory of the saved copy, if any."""
+    """Copies text with `command`, or with OSC 52 if that is None.
 
-    def __init__(self, dashboard: Dashboard, home: Path | None, command: str | None = None) -> None:
+    `state_dir` is the directory of the saved copy, if any.
+    """
+
+    def __init__(self, dashboard: Dashboard, state_dir: Path | None, command: str | None = None) -> None:
         self._dashboard = dashboard
-        self._state_dir = home
+        self._state_dir = state_dir
         self._command = command
 
     def copy(self, text: str, *, secret_name: str = "") -> None:
@@ -48,7 +51,7 @@ class Clipboard:
         if not text.strip():
             self._dashboard.show_toast("nothing to copy", bad=True)
             return
-        description = secret_name or describe_length(text)
+        description = secret_name or describe_copied_text(text)
         saved_path = "" if secret_name else self._save_copy(text)
         saved = f"; saved to {saved_path}" if saved_path else ""
         if self._command is not None:
@@ -66,24 +69,24 @@ class Clipboard:
                 bad=not saved_path,
             )
 
-    async def _send_to_clipboard_command(self, command: str, text: str, description: str, saved: str) -> None:
+    async def _send_to_clipboard_command(self, command: str, text: str, description: str, saved_note: str) -> None:
         """Pipe the text to the user's clipboard command. Raise `EnvironmentFailed` if the command fails.
 
-        The report names the text by `description`, and ends with the note `saved`.
+        The report names the text by `description`, and ends with the note `saved_note`.
         """
         try:
-            failure = await _clipboard_command_error(shlex.split(command), text)
+            failure = await _run_clipboard_command(shlex.split(command), text)
         except (OSError, ValueError) as error:
             failure = str(error)
         if failure:
-            raise EnvironmentFailed(f"clipboard command {command!r} failed: {failure}{saved}")
-        self._dashboard.show_toast(f"copied {description}{saved}")
+            raise EnvironmentFailed(f"clipboard command {command!r} failed: {failure}{saved_note}")
+        self._dashboard.show_toast(f"copied {description}{saved_note}")
 
     def _save_copy(self, text: str) -> str:
         """Write the text to a file. Return the path for display, or "" if no file was written."""
         if self._state_dir is None:
             return ""
-        path = self._state_dir / FILE_NAME
+        path = self._state_dir / SAVED_COPY_NAME
         try:
             path.write_text(f"{text}\n", encoding="utf-8", errors="replace")
         except OSError:
@@ -92,11 +95,11 @@ class Clipboard:
         return f"~{str(path).removeprefix(home)}" if str(path).startswith(f"{home}/") else str(path)
 
 
-async def _clipboard_command_error(words: Sequence[str], text: str) -> str:
+async def _run_clipboard_command(argv: Sequence[str], text: str) -> str:
     """Run a clipboard command with `text` as its input. Return the reason for a failure, or "" on success."""
     quiet = asyncio.subprocess.DEVNULL
     process = await asyncio.create_subprocess_exec(
-        *words, stdin=asyncio.subprocess.PIPE, stdout=quiet, stderr=quiet, env=clipboard_environment()
+        *argv, stdin=asyncio.subprocess.PIPE, stdout=quiet, stderr=quiet, env=clipboard_environment()
     )
     try:
         await asyncio.wait_for(process.communicate(text.encode(errors="replace")), COMMAND_TIMEOUT_S)
@@ -107,7 +110,7 @@ async def _clipboard_command_error(words: Sequence[str], text: str) -> str:
     return f"exited with status {process.returncode}" if process.returncode else ""
 
 
-def describe_length(text: str) -> str:
+def describe_copied_text(text: str) -> str:
     """Describe copied text in a toast: quote a short line, otherwise count the lines."""
     lines = text.count("\n") + 1
     return f"“{text}”" if lines == 1 and len(text) <= 40 else count(lines, "line")

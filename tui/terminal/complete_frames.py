@@ -14,7 +14,7 @@ from typing import Any
 
 from textual.screen import Screen
 
-from tui.terminal.changed_lines import changed_lines
+from tui.terminal.changed_lines import build_line_update
 from tui.widgets.rows import RowPane
 
 DELAY_S_MAX = 0.25
@@ -53,7 +53,7 @@ class CompleteFrames(Screen[Any]):
         compositor = self._compositor
         lines = None
         if self.app.screen is self and compositor._dirty_regions:
-            lines = changed_lines(compositor._dirty_regions, compositor.visible_widgets, self.app.console)
+            lines = build_line_update(compositor._dirty_regions, compositor.visible_widgets, self.app.console)
         if lines is None:
             super()._compositor_refresh()
         else:

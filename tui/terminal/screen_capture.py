@@ -32,7 +32,7 @@ class Capture(NamedTuple):
     background: Color
 
 
-def on_display(app: App[Any], callback: Callable[[], None]) -> None:
+def set_frame_callback(app: App[Any], callback: Callable[[], None]) -> None:
     """Call `callback` after each frame that the app displays, even if it is headless. An app has one such callback."""
     app.post_display_hook = callback  # type: ignore[method-assign]
 

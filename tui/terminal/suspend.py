@@ -34,7 +34,7 @@ class Dashboard(Protocol):
 
 
 @runtime_checkable
-class _Pausable(Protocol):
+class _ReplaySession(Protocol):
     """A session that replays a recording."""
 
     @property
@@ -49,7 +49,7 @@ class Suspender:
     def __init__(self, dashboard: Dashboard, session: Session, resync: Callable[[ClusterView], None]) -> None:
         self._dashboard = dashboard
         self._session = session
-        self._playback = session if isinstance(session, _Pausable) else None
+        self._playback = session if isinstance(session, _ReplaySession) else None
         self._resync = resync
         self._was_playing = self._is_suspended = False
 

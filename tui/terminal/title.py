@@ -10,10 +10,10 @@ POP_TITLE = "\x1b[23;2t"
 
 
 class TerminalTitle:
-    """Keeps the terminal's title equal to `title()`. Call `refresh` after every change."""
+    """Keeps the terminal's title equal to `get_title()`. Call `refresh` after every change."""
 
-    def __init__(self, title: Callable[[], str], write: Callable[[str], object]) -> None:
-        self._title = title
+    def __init__(self, get_title: Callable[[], str], write: Callable[[str], object]) -> None:
+        self._title = get_title
         self._write = write
         self._written = ""
         self._is_active = False

@@ -1,4 +1,4 @@
-"""The interface of a workload, and what several workloads share."""
+"""`Workload`, the base class of all workloads, with its operations, clients and key selection."""
 
 from __future__ import annotations
 
@@ -79,14 +79,14 @@ class Workload:
         return True
 
 
-def require_field(response: Body, field: str, shape: Any = Any, expected: str = "") -> Any:
-    """Return a response field. Raise `InvalidMessage` unless it has the type `shape`, which `expected` describes."""
+def require_field(response: Body, field: str, expected_type: Any = Any, type_description: str = "") -> Any:
+    """Return a response field. Raise `InvalidMessage`, quoting `type_description`, unless it has `expected_type`."""
     if field not in response:
         raise InvalidMessage(f'{response["type"]} has no "{field}": {quote_value(response)}')
     try:
-        msgspec.convert(response[field], shape)
+        msgspec.convert(response[field], expected_type)
     except msgspec.ValidationError:
-        text = f'"{field}" in {response["type"]} must be {expected}, got {quote_value(response[field])}'
+        text = f'"{field}" in {response["type"]} must be {type_description}, got {quote_value(response[field])}'
         raise InvalidMessage(text) from None
     return response[field]
 
@@ -94,12 +94,12 @@ def require_field(response: Body, field: str, shape: Any = Any, expected: str = 
 class KeyPool:
     """A fixed number of active integer keys. A key is replaced by a new one after `uses_max` uses."""
 
-    def __init__(self, count: int, uses_max: int, rng: Rng) -> None:
+    def __init__(self, key_count: int, uses_max: int, rng: Rng) -> None:
         self._uses_max = uses_max
         self._rng = rng
-        self._uses = [0] * count
-        self.active = list(range(count))
-        self.created = count
+        self._uses = [0] * key_count
+        self.active = list(range(key_count))
+        self.created = key_count
 
     def pick(self) -> int:
         """Return a random active key, without counting a use."""

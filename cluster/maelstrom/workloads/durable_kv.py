@@ -19,7 +19,7 @@ from cluster.maelstrom.workloads.lin_kv import LinKv, build_read, build_write
 from cluster.telemetry.control import SLOT_PREFIX, OwnSpec
 
 SLOTS_MAX: Final = 2_000  # the final reads cover this many of the newest acknowledged slots
-_SLOT_SHARE = 0.3  # of the operations, within the limit that `_SLOT_INTERVAL_US` sets
+_SLOT_WRITE_RATIO = 0.3  # of the operations, within the limit that `_SLOT_INTERVAL_US` sets
 _SLOT_INTERVAL_US: Micros = 100 * MS
 
 
@@ -32,7 +32,7 @@ class DurableKv(LinKv):
         self._acknowledged: deque[str] = deque(maxlen=SLOTS_MAX)
 
     def next_operation(self, client: Client) -> Operation:
-        if self._clock.lab_us < self._slot_due_us or self._rng.random() >= _SLOT_SHARE:
+        if self._clock.lab_us < self._slot_due_us or self._rng.random() >= _SLOT_WRITE_RATIO:
             return super().next_operation(client)
         self._slot_due_us = self._clock.lab_us + _SLOT_INTERVAL_US
         self._slots_written += 1

@@ -11,8 +11,8 @@ from cluster.maelstrom.message import Body
 from cluster.maelstrom.workloads.base import Client, KeyPool, Operation, Workload, require_field
 from cluster.telemetry.control import OwnSpec
 
-_KEYS = 4
-_WRITES_PER_KEY = 128
+_DEFAULT_KEY_COUNT = 4
+_DEFAULT_WRITES_PER_KEY = 128
 _REASSIGN_PROBABILITY = 0.02
 
 
@@ -29,7 +29,9 @@ class _Consumer:
 class Kafka(Workload):
     def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng) -> None:
         super().__init__(options, nodes, rng)
-        self._keys = KeyPool(options.key_count or _KEYS, options.max_writes_per_key or _WRITES_PER_KEY, rng)
+        self._keys = KeyPool(
+            options.key_count or _DEFAULT_KEY_COUNT, options.max_writes_per_key or _DEFAULT_WRITES_PER_KEY, rng
+        )
         self._consumers: dict[Client, _Consumer] = {}
         self._committed: dict[str, int] = {}
         self._highest_sent: dict[str, int] = {}  # the highest acknowledged offset of each key
@@ -50,7 +52,7 @@ class Kafka(Workload):
             or list(consumer.positions) != keys
             or self._rng.random() < _REASSIGN_PROBABILITY
         ):
-            return self._assign(client, {key: self._committed.get(key, 0) for key in keys})
+            return self._assign_logs(client, {key: self._committed.get(key, 0) for key in keys})
         if choice < 0.55:
             return _build_list_committed(keys)
         if choice < 0.7 and consumer.uncommitted:
@@ -59,7 +61,7 @@ class Kafka(Workload):
             return Operation("commit_offsets", offsets, {"type": "commit_offsets", "offsets": offsets})
         return _build_poll(consumer.positions)
 
-    def _assign(self, client: Client, positions: dict[str, int]) -> Operation:
+    def _assign_logs(self, client: Client, positions: dict[str, int]) -> Operation:
         self._consumers[client] = _Consumer(client.process, positions)
         return Operation("assign", list(positions), None)
 
@@ -93,7 +95,7 @@ class Kafka(Workload):
     def final_operations(self, client: Client) -> Iterator[Operation]:
         """Poll every log from its start, so that lost messages show."""
         keys = [str(key) for key in range(self._keys.created)]
-        yield self._assign(client, dict.fromkeys(keys, 0))
+        yield self._assign_logs(client, dict.fromkeys(keys, 0))
         consumer = self._consumers[client]
         while consumer.has_advanced:
             yield _build_poll(consumer.positions)

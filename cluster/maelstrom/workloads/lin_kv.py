@@ -52,7 +52,7 @@ class LinKv(Workload):
         return map(build_read, self._keys.active)
 
 
-def read_scalar(text: str) -> int | str:
+def parse_key_or_value(text: str) -> int | str:
     """Convert a key or value from text to JSON. The workload's own keys and values are integers."""
     return int(text) if _INTEGER.match(text) else text
 

@@ -10,8 +10,8 @@ from cluster.maelstrom.message import Body, InvalidMessage, quote_value
 from cluster.maelstrom.workloads.base import Client, KeyPool, Operation, Workload, require_field
 from cluster.telemetry.control import OwnSpec
 
-_KEYS = 10
-_WRITES_PER_KEY = 16
+_DEFAULT_KEY_COUNT = 10
+_DEFAULT_WRITES_PER_KEY = 16
 
 
 class RwRegister(Workload):
@@ -19,7 +19,9 @@ class RwRegister(Workload):
 
     def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng) -> None:
         super().__init__(options, nodes, rng)
-        self._keys = KeyPool(options.key_count or _KEYS, options.max_writes_per_key or _WRITES_PER_KEY, rng)
+        self._keys = KeyPool(
+            options.key_count or _DEFAULT_KEY_COUNT, options.max_writes_per_key or _DEFAULT_WRITES_PER_KEY, rng
+        )
 
     def next_operation(self, client: Client) -> Operation:
         length = 1 + self._rng.randrange(self._options.max_txn_length)

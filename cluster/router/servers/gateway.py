@@ -82,7 +82,7 @@ class Gateway:
 
     def expire(self, init_timeout_us: Micros) -> None:
         """Time out requests and adapter handshakes, and close the connections of abandoned requests."""
-        self.clients.expire()
+        self.clients.time_out_overdue()
         for name in [name for name in self._requests if not self.clients.is_pending(name)]:
             self._requests.pop(name).cancel()
         for node, started_us in list(self._adapter_started_us.items()):

@@ -12,7 +12,7 @@ from typing import Final
 
 from cluster.maelstrom.errors import ErrorCode, error_body
 from cluster.maelstrom.message import Body
-from cluster.maelstrom.workloads.lin_kv import read_scalar
+from cluster.maelstrom.workloads.lin_kv import parse_key_or_value
 from cluster.router.servers.connection import Connection, InvalidResponse
 
 RESPONSE_BYTES_MAX: Final = 2 * 1024 * 1024
@@ -83,7 +83,7 @@ class KvClient:
             value = await self._read(connection, key)
             if value is None:
                 return error_body(ErrorCode.KEY_DOES_NOT_EXIST, "no such key")
-            return {"type": "read_ok", "value": read_scalar(value.decode(errors="replace"))}
+            return {"type": "read_ok", "value": parse_key_or_value(value.decode(errors="replace"))}
         if request["type"] == "write":
             await self._write(connection, key, _encode(request["value"]))
             return {"type": "write_ok"}

@@ -112,11 +112,15 @@ class ServerRouter:
         self._monitors = {
             server.node: ServerMonitor(server, spec.own, clock, outbox, self._roles) for server in spec.servers
         }
-        self._adapter_nodes = {control.adapter_of(node): node for node in spec.nodes}
+        self._adapter_nodes = {control.adapter_process_name(node): node for node in spec.nodes}
         log_dir = Path(spec.log_dir)
         self._server_output = OutputReader(log_dir, {server.node: server.name for server in spec.servers})
         self._adapter_output = OutputReader(
-            log_dir, {control.adapter_of(server.node): control.adapter_of(server.name) for server in spec.servers}
+            log_dir,
+            {
+                control.adapter_process_name(server.node): control.adapter_process_name(server.name)
+                for server in spec.servers
+            },
         )
         self._pids: dict[NodeId, int] = {}
         self._monitoring: dict[NodeId, asyncio.Task[None]] = {}

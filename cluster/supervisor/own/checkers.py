@@ -42,9 +42,10 @@ NEMESIS: Final = "nemesis"  # the client name of the nemesis, which injects rand
 SUCCESSES_MIN: Final = 10  # a run with fewer successful operations is vacuous
 
 _PARTITION_KINDS = ("cut", "isolate", "reject")
-_CHECK_OF_SEVERITY = {Severity.VIOLATION: PROTOCOL, Severity.TWO_LEADERS: ELECTION_SAFETY, Severity.CRASH: NO_CRASHES}
-_READS = ("read", "poll", "list_committed_offsets")
-_REPETITION_PREFIX = repetition_client_name(0).removesuffix("0")
+_CHECK_BY_SEVERITY = {Severity.VIOLATION: PROTOCOL, Severity.TWO_LEADERS: ELECTION_SAFETY, Severity.CRASH: NO_CRASHES}
+_READ_OPERATIONS = ("read", "poll", "list_committed_offsets")
+# The start of the client name under which an `every` command submits its commands.
+_EVERY_CLIENT_PREFIX = repetition_client_name(0).removesuffix("0")
 _LATENCIES_MAX = 2_000_000
 _WITNESS_LINES_MAX = 60
 # Above this share of timeouts without any fault, the nodes are too slow for the rate.
@@ -87,9 +88,9 @@ class OwnCheckers(LiveCheckers):
             if not self._is_finishing:
                 self._feed_check(in_lab_time)
             if not line.is_final and line.f != "assign":
-                self._count(line)
+                self._count_operation(line)
                 self._gaps.feed(replace(in_lab_time, kind="ok") if line.error == NOT_SWAPPED else in_lab_time)
-                if line.kind == "ok" and line.f not in _READS:
+                if line.kind == "ok" and line.f not in _READ_OPERATIONS:
                     self.record_write(line.at_us)
         self._latencies += history.latencies_us
         self._all_latencies_us.extend(history.latencies_us[: _LATENCIES_MAX - len(self._all_latencies_us)])
@@ -125,7 +126,7 @@ class OwnCheckers(LiveCheckers):
         self._publish(NodeWarning(problem.node, now_us(), text + suppressed))
         if problem.severity is Severity.UNSUPPORTED:
             self._unsupported = self._unsupported or problem.text
-        elif check := _CHECK_OF_SEVERITY.get(problem.severity):
+        elif check := _CHECK_BY_SEVERITY.get(problem.severity):
             first, count = self._violations.get(check, (problem, 0))
             self._violations[check] = (first, count + 1 + problem.suppressed)
             self._emit_problem_statuses(now_us())
@@ -172,7 +173,7 @@ class OwnCheckers(LiveCheckers):
         self._publish(
             RunChecked(
                 now,
-                vacuous=self._explain_vacuity(result.vacuous),
+                vacuous=self._explain_vacuity(result.vacuous_reason),
                 witness=tuple(line[:LINE_CHARS_MAX] for line in result.witness[:_WITNESS_LINES_MAX]),
                 notes=self._build_notes(result),
                 metrics={**self._compute_metrics(), **(result.metrics or {})},
@@ -193,12 +194,13 @@ class OwnCheckers(LiveCheckers):
         evidence = f"{succeeded} of {invoked} operations succeeded ({succeeded / invoked:.2%}; required {required:.2%})"
         return CheckStatus(OK if succeeded / invoked >= required else VIOLATED, invoked, evidence)
 
-    def _explain_vacuity(self, from_checker: str) -> str:
+    def _explain_vacuity(self, checker_reason: str) -> str:
+        """Return why the run proves nothing, or "". `checker_reason` is the reason that the workload's checker gave."""
         if self._unsupported:
             return self._unsupported
         if self._counts["ok"] < SUCCESSES_MIN:
             return f"only {self._counts['ok']} operations succeeded; at least {SUCCESSES_MIN} are needed"
-        return from_checker or self._find_ineffective_partition()
+        return checker_reason or self._find_ineffective_partition()
 
     def _find_ineffective_partition(self) -> str:
         """Describe a partition that dropped nothing. Nodes that never exchange messages cannot be affected by one."""
@@ -206,12 +208,13 @@ class OwnCheckers(LiveCheckers):
         return "" if number is None else f"partition #{number} dropped no message between nodes"
 
     def _find_partition_without_drops(self) -> int | None:
+        """Return the fault ID of a partition that dropped no message, or None."""
         drops = self._traffic.drops_by_fault
         # Repeated and overlapping partitions count as one: some are cut short, or lose their drops to another.
         pooled = {
             number
             for number, fault in self._partitions.items()
-            if fault.by == NEMESIS or number in self._overlapped or fault.by.startswith(_REPETITION_PREFIX)
+            if fault.by == NEMESIS or number in self._overlapped or fault.by.startswith(_EVERY_CLIENT_PREFIX)
         }
         has_pool_dropped = any(drops.get(number) for number in pooled)
         for number in self._partitions:

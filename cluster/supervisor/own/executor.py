@@ -11,14 +11,14 @@ from cluster.commands.command import BaseCommand
 from cluster.commands.verbs import own
 from cluster.core.errors import UsageError
 from cluster.maelstrom.control import AwaitQuiescence, Response, RunCommand
-from cluster.supervisor.executor import CommandAnswer, CommandExecutor
+from cluster.supervisor.executor import CommandExecutor, ResponseOrPending
 from cluster.supervisor.own.lab import OwnLab
 from cluster.telemetry.command_outcome import AlreadySatisfied, CommandFailed, CommandOutcome, CommandResult
 from cluster.telemetry.roster import build_roster
 from cluster.telemetry.traffic import FINISHED, FINISHING, RUNNING, Intervened
 
 _BUILT_IN_CONDITIONS = ("suspected", "voter")  # the `expect` conditions that only the built-in nodes support
-_RATE_IF_UNSET = 20.0  # operations per second, if the `workload` command turns on a workload that has no rate
+_DEFAULT_RATE = 20.0  # operations per second, if the `workload` command turns on a workload that has no rate
 
 
 class OwnExecutor(CommandExecutor):
@@ -30,7 +30,7 @@ class OwnExecutor(CommandExecutor):
         super().__init__(lab)
         self._step_lock = asyncio.Lock()
 
-    def _dispatch(self, command: model.Command, issuer: str, text: str) -> CommandAnswer:
+    def _dispatch(self, command: model.Command, issuer: str, text: str) -> ResponseOrPending:
         parsed: BaseCommand = command
         self._check_phase(parsed)
         if isinstance(parsed, own.Finish):
@@ -48,7 +48,7 @@ class OwnExecutor(CommandExecutor):
         if isinstance(parsed, model.Expect) and parsed.condition in _BUILT_IN_CONDITIONS:
             raise UsageError(f"'{parsed.condition}' is supported only by the built-in nodes")
         if isinstance(parsed, model.Workload) and not self._lab.workload.rate:
-            self._lab.workload.rate = _RATE_IF_UNSET
+            self._lab.workload.rate = _DEFAULT_RATE
         return super()._dispatch(command, issuer, text)
 
     def _check_phase(self, command: BaseCommand) -> None:
@@ -71,7 +71,7 @@ class OwnExecutor(CommandExecutor):
             raise UsageError(
                 f"read mode '{command.mode}' is supported only by the built-in nodes: use 'get {command.key}'"
             )
-        self._check_can_wait()
+        self._check_slow_command_allowed()
 
     def _send_to_router(self, command: BaseCommand) -> asyncio.Future[Response]:
         return self._lab.router.request(partial(RunCommand, text=command.canonical()))
@@ -106,5 +106,5 @@ class OwnExecutor(CommandExecutor):
             lab.fleet.set_paused(node, False, "step")
             quiescence = await lab.router.request(partial(AwaitQuiescence, node=node))
             if not lab.ending:
-                lab.faults.reconcile(because="freeze")
+                lab.faults.reconcile(reason="freeze")
             return delivery.text if quiescence.is_ok else f"{delivery.text}; {node} was still busy after 1 s"

@@ -92,18 +92,18 @@ class BatchCheck:
         summary = summarize_result(result)
         metrics = {name: float(value) for name, value in result.metrics.items()}
         if result.verdict is Verdict.INVALID:
-            witness = tuple(line for anomaly in result.anomalies for line in _explain(anomaly))
+            witness = tuple(line for anomaly in result.anomalies for line in _explain_anomaly(anomaly))
             # The first line repeats the summary.
             return FinalResult(CheckStatus(VIOLATED, count, summary), witness[1:], metrics=metrics)
         if result.verdict is Verdict.VALID:
             return FinalResult(CheckStatus(OK, count, ""), metrics=metrics)
         vacuous = summary if result.verdict is Verdict.VACUOUS else ""
-        return FinalResult(CheckStatus(UNKNOWN, count, summary), vacuous=vacuous, metrics=metrics)
+        return FinalResult(CheckStatus(UNKNOWN, count, summary), vacuous_reason=vacuous, metrics=metrics)
 
 
-def _explain(anomaly: Anomaly) -> list[str]:
+def _explain_anomaly(anomaly: Anomaly) -> list[str]:
     """Return an anomaly's summary and witness, and the lost values if they are too many for the summary."""
-    lines = explain_anomaly(anomaly, _locate_by_time)
+    lines = explain_anomaly(anomaly, _format_time_span)
     values = ", ".join(map(str, anomaly.details.get("elements", ())))
     if anomaly.name == "lost" and len(values) > _LOST_LINE_CHARS_MAX:
         lines += textwrap.wrap(
@@ -117,6 +117,6 @@ def _explain(anomaly: Anomaly) -> list[str]:
     return lines
 
 
-def _locate_by_time(operation: Operation) -> str:
+def _format_time_span(operation: Operation) -> str:
     end = "…" if operation.completed_ns is None else f"{operation.completed_ns / 1e9:.3f}"
     return f"{(operation.invoked_ns or 0) / 1e9:.3f} to {end} s"

@@ -61,7 +61,7 @@ class OwnLab(Lab):
 
     Args:
         record_event: Writes an event to the recording only.
-        end: Requests the shutdown of the lab, with a reason.
+        request_shutdown: Requests the shutdown of the lab, with a reason.
     """
 
     checkers: OwnCheckers
@@ -79,13 +79,13 @@ class OwnLab(Lab):
         tasks: asyncio.TaskGroup,
         record_history: Callable[[HistoryLine], None],
         record_event: Callable[[e.Event], None],
-        end: Callable[[str], None],
+        request_shutdown: Callable[[str], None],
     ) -> None:
         assert spec.own is not None, "this class is only for user-supplied nodes"
         self.options = spec.own
         super().__init__(spec, location, event_hub, children, tasks, record_history)
         self._record_event = record_event
-        self._end = end
+        self._end = request_shutdown
         self.router = RouterLink(self._handle_router_report)
         self.workload.send_rate = self.router.send
         self._paused: tuple[str, ...] = ()
@@ -96,10 +96,10 @@ class OwnLab(Lab):
     def _create_checkers(self, record_history: Callable[[HistoryLine], None]) -> OwnCheckers:
         return OwnCheckers(self.options, self.event_hub.emit, record_history, self.clock)
 
-    def _describe(self) -> e.LabOpened:
+    def _build_opened_event(self) -> e.LabOpened:
         program = shlex.join(argument.decode(errors="replace") for argument in self.options.command)
         return replace(
-            super()._describe(),
+            super()._build_opened_event(),
             profile="",
             tuning=None,
             kind=traffic.OWN,
@@ -122,9 +122,9 @@ class OwnLab(Lab):
         if self.phase != traffic.FAILED and not self.ending:
             self.event_hub.emit(traffic.PhaseChanged(now_us(), traffic.FAILED, reason, is_usage_error))
             self._cancel_schedules()
-            self.tasks.create_task(self._end_after_failure())
+            self.tasks.create_task(self._shut_down_after_failure())
 
-    async def _end_after_failure(self) -> None:
+    async def _shut_down_after_failure(self) -> None:
         await self.event_hub.wait_until(lambda view: bool(view.operators), 5 * SECOND)  # so that one sees the error
         self._end("the run failed")
 
@@ -145,7 +145,7 @@ class OwnLab(Lab):
         self._enter_phase(traffic.RUNNING)
         self.workload.set_rate(self.workload.rate)
         if self.options.for_us:
-            self._schedules.append(self.tasks.create_task(self._finish_after(self.options.for_us)))
+            self._schedules.append(self.tasks.create_task(self._finish_after_delay(self.options.for_us)))
         if self.options.nemesis:
             self._schedules.append(self.tasks.create_task(self._run_nemesis(execute)))
 
@@ -157,7 +157,7 @@ class OwnLab(Lab):
             lambda view: all(node.process == "up" for node in view.nodes.values()), FOREVER_US
         )
 
-    async def _finish_after(self, duration_us: Micros) -> None:
+    async def _finish_after_delay(self, duration_us: Micros) -> None:
         await self.clock.sleep(duration_us)
         self.finish()
 
@@ -249,7 +249,7 @@ class OwnLab(Lab):
             self._fail(f"the router {status}{cause}")
         elif name in self._daemonized:
             self._fail(
-                f"{self.members.name_of(name)} exited and left background processes, which faultline killed; "
+                f"{self.members.display_name(name)} exited and left background processes, which faultline killed; "
                 f"configure it to run in the foreground (see {self.members.log_path(name)})"
             )
         elif self.router.is_open:  # otherwise the node lost its pipes, and the router's exit is reported next

@@ -31,12 +31,12 @@ class OwnMembers(Members):
     def log_dir(self) -> Path:
         return Path(self._options.log_dir or self._location.log_dir)
 
-    def name_of(self, process: str) -> str:
+    def display_name(self, process: str) -> str:
         """Return the name of a process in messages and log files."""
         return process
 
     def log_path(self, process: str) -> Path:
-        return self.log_dir / f"{self.name_of(process)}.log"
+        return self.log_dir / f"{self.display_name(process)}.log"
 
     @property
     def router_socket(self) -> str:

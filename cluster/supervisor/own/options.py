@@ -12,7 +12,7 @@ from cluster.core.types import NODES_MAX, NodeId, is_node_id
 
 DEFAULT_NODES = 5
 
-_CLIENTS = re.compile(r"([0-9]{1,6})(n?)\Z")
+_CLIENT_COUNT = re.compile(r"([0-9]{1,6})(n?)\Z")
 
 
 def parse_nodes(count: int | None, names: str) -> tuple[NodeId, ...]:
@@ -36,12 +36,12 @@ def parse_nodes(count: int | None, names: str) -> tuple[NodeId, ...]:
     return nodes
 
 
-def parse_clients(text: str, nodes: int) -> int:
+def parse_clients(text: str, node_count: int) -> int:
     """Return the number of clients from `--clients`: a count, or a count per node such as `2n`."""
-    found = _CLIENTS.match(text.strip().lower())
+    found = _CLIENT_COUNT.match(text.strip().lower())
     if found is None:
         raise UsageError(f"--clients: expected a number, or a number per node such as 2n, got {text[:40]!r}")
-    return int(found[1]) * (nodes if found[2] else 1)
+    return int(found[1]) * (node_count if found[2] else 1)
 
 
 def parse_leader(text: str) -> tuple[str, str]:

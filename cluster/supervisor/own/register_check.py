@@ -18,19 +18,19 @@ from cluster.supervisor.own.final_result import FinalResult
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.violations import ViolationDetail
 
-_IDLE_KEYS_KEPT = 100  # keys whose history is kept, in addition to twice `hot_keys`
+_IDLE_KEYS_KEPT = 100  # keys whose history is kept, in addition to twice the active keys
 _KEY_LINES_MAX = 10_000  # history lines kept per key; the batch checker cannot check a key with more
-_VERBS = {"read": "read", "write": "wrote", "cas": "swapped"}
+_PAST_TENSE_BY_OPERATION = {"read": "read", "write": "wrote", "cas": "swapped"}
 
 
 class RegisterCheck:
-    """The `HistoryCheck` of the lin-kv workload. `hot_keys` is `OwnSpec.key_count`: the keys in use at a time."""
+    """The `HistoryCheck` of the lin-kv workload. `active_key_count` is the number of keys in use at a time."""
 
     name = "linearizable"
 
-    def __init__(self, hot_keys: int) -> None:
+    def __init__(self, active_key_count: int) -> None:
         self._checker = LiveChecker()
-        self._keys_max = 2 * hot_keys + _IDLE_KEYS_KEPT
+        self._keys_max = 2 * active_key_count + _IDLE_KEYS_KEPT
         self._recent: dict[str, list[HistoryLine]] = {}  # by key, least recently used first
         self._suspect: dict[str, list[HistoryLine]] = {}  # of idle keys that are violated or undecided
         self._incomplete: set[str] = set()  # the keys that have lost lines
@@ -49,17 +49,18 @@ class RegisterCheck:
         else:
             self._incomplete.add(line.key)
         if len(self._recent) > self._keys_max:
-            self._retire(next(iter(self._recent)))
+            self._retire_key(next(iter(self._recent)))
 
-    def _retire(self, key: str) -> None:
+    def _retire_key(self, key: str) -> None:
+        """Stop checking an idle key. Keep its history only if the batch checker will need it."""
         lines = self._recent.pop(key)
         self._checker.retire(key)
-        if key in self._suspect_keys():
+        if key in self._violated_or_undecided_keys():
             self._suspect[key] = lines
         else:
             self._incomplete.add(key)
 
-    def _suspect_keys(self) -> list[str]:
+    def _violated_or_undecided_keys(self) -> list[str]:
         checker = self._checker
         return [checker.violations[0].key] if checker.violations else list(checker.unknown)
 
@@ -67,9 +68,9 @@ class RegisterCheck:
         checker = self._checker
         if not checker.violations:
             return CheckStatus(checker.state, checker.checked, checker.evidence)
-        return self._violated(checker.violations[0].detail)
+        return self._build_violated_status(checker.violations[0].detail)
 
-    def _violated(self, detail: ViolationDetail) -> CheckStatus:
+    def _build_violated_status(self, detail: ViolationDetail) -> CheckStatus:
         action = _describe_action(detail.operation, detail.values)
         evidence = f"key {detail.key} is not linearizable: c{detail.process} {action} on {', '.join(detail.nodes)}"
         # Without `operation`, screens show this evidence instead of the text for the built-in clients.
@@ -88,7 +89,7 @@ class RegisterCheck:
         status = self.status()
         vacuous = self._explain_vacuity()
         live_witness = checker.violations[0].witness if checker.violations else ()
-        keys = self._suspect_keys()
+        keys = self._violated_or_undecided_keys()
         if not keys or self._incomplete.intersection(keys):
             return FinalResult(status, live_witness, vacuous)
         histories = self._suspect | self._recent
@@ -102,15 +103,18 @@ class RegisterCheck:
             detail = ViolationDetail(
                 (culprit.node,), _unquote(finding.key) or "", _values_of(culprit), culprit.f, int(culprit.process)
             )
-            return FinalResult(self._violated(detail), _describe_witness(witness), vacuous)
+            return FinalResult(self._build_violated_status(detail), _describe_witness(witness), vacuous)
         covers_all_unknown = len(keys) < VIOLATIONS_MAX and checker.key_count < Bounds().keys_max
         if result.verdict == LINEARIZABLE and not checker.violations and covers_all_unknown:
             status = CheckStatus(OK, status.checked, "")
         return FinalResult(status, live_witness, vacuous)
 
 
-def _describe_action(f: str, values: tuple[str | None, ...]) -> str:
-    return f"{_VERBS[f]} {' → '.join('no value' if value is None else value for value in values)}"
+def _describe_action(operation_name: str, values: tuple[str | None, ...]) -> str:
+    return (
+        f"{_PAST_TENSE_BY_OPERATION[operation_name]} "
+        f"{' → '.join('no value' if value is None else value for value in values)}"
+    )
 
 
 def _unquote(text: str | None) -> str | None:

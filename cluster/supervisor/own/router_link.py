@@ -51,19 +51,19 @@ class RouterLink:
         else:
             self._unsent.append(message)
 
-    def submit(self, build: Callable[[int], ToRouter], on_response: Callable[[Response], None]) -> None:
-        """Send the request that `build` creates from a request number."""
+    def submit(self, build_request: Callable[[int], ToRouter], on_response: Callable[[Response], None]) -> None:
+        """Send the request that `build_request` creates from a request number."""
         if self._has_ended:
             on_response(Response(0, False, _ROUTER_GONE))
             return
         self._last_request += 1
         self._callbacks[self._last_request] = on_response
-        self.send(build(self._last_request))
+        self.send(build_request(self._last_request))
 
-    def request(self, build: Callable[[int], ToRouter]) -> asyncio.Future[Response]:
+    def request(self, build_request: Callable[[int], ToRouter]) -> asyncio.Future[Response]:
         """Send a request now, and return a future for its response."""
         future: asyncio.Future[Response] = asyncio.get_running_loop().create_future()
-        self.submit(build, lambda response: None if future.done() else future.set_result(response))
+        self.submit(build_request, lambda response: None if future.done() else future.set_result(response))
         return future
 
     def _receive(self, connection: CallbackConnection[FromRouter], report: FromRouter) -> None:

@@ -67,8 +67,10 @@ class ServerCheckers(OwnCheckers):
         if self._options.workload == "lin-kv":
             self._emit_status(self._durability.name, self._durability.finish(), now)
 
-    def _explain_vacuity(self, from_checker: str) -> str:
-        return super()._explain_vacuity(from_checker) if self._options.workload else self._find_ineffective_partition()
+    def _explain_vacuity(self, checker_reason: str) -> str:
+        return (
+            super()._explain_vacuity(checker_reason) if self._options.workload else self._find_ineffective_partition()
+        )
 
     def _find_ineffective_partition(self) -> str:
         if self._partitions and not self._traffic.node_messages:
@@ -82,7 +84,7 @@ class ServerCheckers(OwnCheckers):
     def _build_notes(self, result: FinalResult) -> tuple[str, ...]:
         notes = [
             f"{self._describe_leaders(overlap)} "
-            f"from {overlap.began_us / SECOND:.1f} to {overlap.last_us / SECOND:.1f} s"
+            f"from {overlap.began_us / SECOND:.1f} to {overlap.last_seen_us / SECOND:.1f} s"
             for overlap in self._overlaps.confirmed
         ]
         if not self._options.workload:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from cluster.commands import model
 from cluster.commands.command import BaseCommand
 from cluster.core.errors import UsageError
-from cluster.supervisor.executor import CommandAnswer
+from cluster.supervisor.executor import ResponseOrPending
 from cluster.supervisor.own.executor import OwnExecutor
 from cluster.telemetry.control import SLOT_PREFIX
 from cluster.telemetry.traffic import FINISHED, FINISHING, RUNNING
@@ -16,7 +16,7 @@ _NO_WORKLOAD = (
 
 
 class ServerExecutor(OwnExecutor):
-    def _dispatch(self, command: model.Command, issuer: str, text: str) -> CommandAnswer:
+    def _dispatch(self, command: model.Command, issuer: str, text: str) -> ResponseOrPending:
         if isinstance(command, model.Workload) and command.rate != 0 and not self._lab.options.workload:
             raise UsageError(_NO_WORKLOAD)
         return super()._dispatch(command, issuer, text)

@@ -30,10 +30,10 @@ class ServerLab(OwnLab):
     def _create_checkers(self, record_history: Callable[[HistoryLine], None]) -> ServerCheckers:
         return ServerCheckers(self.options, self.event_hub.emit, record_history, self.clock)
 
-    def _describe(self) -> e.LabOpened:
+    def _build_opened_event(self) -> e.LabOpened:
         assert self.options.servers is not None, "this class is only for server files"
         program = self.options.servers.path[:LINE_CHARS_MAX]
-        return replace(super()._describe(), program=program, servers=self.members.describe_servers())
+        return replace(super()._build_opened_event(), program=program, servers=self.members.describe_servers())
 
     async def _start_nodes(self) -> None:
         """Start each server once its dependencies are ready, and wait for the clients and the first leader."""
@@ -57,7 +57,7 @@ class ServerLab(OwnLab):
     def handle_event(self, event: e.Event) -> None:
         super().handle_event(event)
         if isinstance(event, e.NodeReady):
-            self._start_adapter(control.adapter_of(event.node))
+            self._start_adapter(control.adapter_process_name(event.node))
 
     def _send_plan(self, plan: FaultPlan) -> None:
         partitions = tuple(link for lease in self.leases.active() for link in lease.plan.links if link.cut)
@@ -73,7 +73,7 @@ class ServerLab(OwnLab):
         self._start_adapter(adapter)
 
     def _report_exit(self, exit: e.UnexpectedExit, status: str, cause: str) -> None:
-        name = self.members.name_of(exit.process)
+        name = self.members.display_name(exit.process)
         log = f"(see {self.members.log_path(exit.process)})"
         if self.phase == traffic.STARTING:
             is_clean = exit.exit_code == 0 and exit.process not in self.members.adapters
@@ -94,7 +94,7 @@ class ServerLab(OwnLab):
             case control.Problem(severity=control.Severity.MISCONFIGURED):
                 self._fail(report.text, is_usage_error=True)
             case control.Problem(severity=control.Severity.ADAPTER_FATAL) if self.phase == traffic.STARTING:
-                self._fail(f"{report.text} (see {self.members.log_path(control.adapter_of(report.node))})")
+                self._fail(f"{report.text} (see {self.members.log_path(control.adapter_process_name(report.node))})")
             case _:
                 super()._handle_router_report(report)
 

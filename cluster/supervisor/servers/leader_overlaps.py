@@ -15,7 +15,7 @@ from cluster.telemetry.servers import LEADER
 from cluster.telemetry.traffic import TrafficCounted
 
 OVERLAP_MIN_US: Final[Micros] = 2 * SECOND
-OVERLAPS_MAX: Final = 5  # that are kept for the report
+OVERLAPS_MAX: Final = 5  # the most that the run's report lists
 _REPORTS_MIN = 4  # so that a stall of the router between two reports does not count
 
 
@@ -26,12 +26,12 @@ class Overlap:
     nodes: tuple[NodeId, ...]
     term: int
     began_us: Micros
-    last_us: Micros
-    reports: int = 0
+    last_seen_us: Micros
+    report_count: int = 0  # the traffic reports that showed the overlap
 
     @property
     def is_confirmed(self) -> bool:
-        return self.reports >= _REPORTS_MIN and self.last_us - self.began_us >= OVERLAP_MIN_US
+        return self.report_count >= _REPORTS_MIN and self.last_seen_us - self.began_us >= OVERLAP_MIN_US
 
 
 class LeaderOverlaps:
@@ -58,9 +58,9 @@ class LeaderOverlaps:
         newly_confirmed = []
         for overlap in self._open.values():
             was_confirmed = overlap.is_confirmed
-            counted_us = overlap.last_us if was_confirmed else overlap.began_us
-            overlap.last_us = lab_us
-            overlap.reports += 1
+            counted_us = overlap.last_seen_us if was_confirmed else overlap.began_us
+            overlap.last_seen_us = lab_us
+            overlap.report_count += 1
             if overlap.is_confirmed:
                 self.total_us += lab_us - counted_us
                 if not was_confirmed:

@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 
 from cluster.core.types import NodeId
-from cluster.maelstrom.control import LaunchSpec, ServerSetup, adapter_of
+from cluster.maelstrom.control import LaunchSpec, ServerSetup, adapter_process_name
 from cluster.servers.model import Allocation, Server
 from cluster.servers.placeholders import expand_servers
 from cluster.supervisor.own.members import ROUTER, OwnMembers
@@ -34,7 +34,9 @@ class ServerMembers(OwnMembers):
         self._allocations = {server.node: self._allocate(server, free_ports) for server in file.servers}
         self.servers = {server.node: server for server in expand_servers(file, self._allocations, self._location.run)}
         self.adapters = {
-            adapter_of(node): node for node, server in self.servers.items() if server.client and server.client.command
+            adapter_process_name(node): node
+            for node, server in self.servers.items()
+            if server.client and server.client.command
         }
         super()._register_processes()
         for adapter in self.adapters:
@@ -48,9 +50,9 @@ class ServerMembers(OwnMembers):
             proxy_ports={name: next(free_ports) for name in server.proxied},
         )
 
-    def name_of(self, process: str) -> str:
+    def display_name(self, process: str) -> str:
         if process in self.adapters:
-            return adapter_of(self.name_of(self.adapters[process]))
+            return adapter_process_name(self.display_name(self.adapters[process]))
         return self.servers[process].name if process in self.servers else process
 
     def describe_servers(self) -> tuple[ServerInfo, ...]:

@@ -132,7 +132,7 @@ def check_run(workload, create_node):
 @pytest.mark.parametrize("workload", WORKLOADS)
 def test_single_copy_passes(workload):
     result = check_run(workload, lambda: Node(is_set=workload == "g-set").receive)
-    assert (result.status.state, result.vacuous) == ("ok", "")
+    assert (result.status.state, result.vacuous_reason) == ("ok", "")
     assert result.status.checked > 200
 
 

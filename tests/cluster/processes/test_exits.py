@@ -7,7 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from cluster.processes.exits import LINE_CHARS_MAX, LINES_MAX, OutOfMemoryKills, describe_exit, log_size, read_log_tail
+from cluster.processes.exits import (
+    LINE_CHARS_MAX,
+    LOG_TAIL_LINES_MAX,
+    OutOfMemoryKills,
+    describe_exit,
+    log_size,
+    read_log_tail,
+)
 from tests.cluster.supervisor.fakes import fake_lab
 
 GROUP = """\
@@ -50,7 +57,7 @@ def test_last_log_lines_are_from_this_process_and_bounded(tmp_path: Path) -> Non
     with log.open("a") as file:
         file.write("\n".join(f"line {number}" for number in range(5_000)) + "\n\n" + "x" * 1_000 + "\n")
     words = read_log_tail(log, began)
-    assert len(words) == LINES_MAX
+    assert len(words) == LOG_TAIL_LINES_MAX
     assert words[-2:] == ("line 4999", "x" * LINE_CHARS_MAX)
     log.write_text("new log\n")  # the log was rotated
     assert read_log_tail(log, 10_000) == ("new log",)

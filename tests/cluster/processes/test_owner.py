@@ -35,7 +35,7 @@ async def main(children, log):
         print(children.describe_exit(await exits.get(), log, "a: ").description)
     children.spawn("b", "__main__:hang", b"", log)
     children.signal("b", signal.SIGSTOP)
-    result = await children.shut_down(grace_s=0.05, zygote_s=10)
+    result = await children.shut_down(grace_s=0.05, zygote_grace_s=10)
     print(exits.get_nowait(), len(result.survivors), result.zygote.code)
 
 folder = Path(sys.argv[1])

@@ -82,35 +82,35 @@ def test_sweep_does_not_follow_symlinks(base: Path, tmp_path: Path) -> None:
 
 def test_only_running_lab_is_found_without_a_name(base: Path) -> None:
     with pytest.raises(UsageError, match=r"no lab is running.*--keep"):
-        rundir.find(base)
+        rundir.find_running_lab(base)
     one = rundir.create_run_dir(base)
-    assert rundir.find(base) == one.path
-    assert rundir.find(base, one.name) == rundir.find(base, str(one.path)) == one.path
+    assert rundir.find_running_lab(base) == one.path
+    assert rundir.find_running_lab(base, one.name) == rundir.find_running_lab(base, str(one.path)) == one.path
     with pytest.raises(UsageError, match=f"no running lab matches 'nosuch'; running labs: {one.name}"):
-        rundir.find(base, "nosuch")
+        rundir.find_running_lab(base, "nosuch")
     other = rundir.create_run_dir(base)
     _age(one.path, 60)
     with pytest.raises(UsageError, match=f"several labs are running; choose one: {one.name}, {other.name}"):
-        rundir.find(base)
-    assert rundir.running_in(base) == [one.path, other.path]
-    assert [rundir.find(base, number, numbered=True) for number in "12"] == [one.path, other.path]
+        rundir.find_running_lab(base)
+    assert rundir.list_running_in(base) == [one.path, other.path]
+    assert [rundir.find_running_lab(base, number, numbered=True) for number in "12"] == [one.path, other.path]
     for number, numbered in (("3", True), ("0", True), ("1", False)):
         with pytest.raises(UsageError, match="no running lab matches"):
-            rundir.find(base, number, numbered=numbered)
+            rundir.find_running_lab(base, number, numbered=numbered)
     one.close()
-    assert rundir.find(base) == other.path
+    assert rundir.find_running_lab(base) == other.path
     other.close()
 
 
 def test_lab_stopping_during_listing_is_not_an_error(base: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     run = rundir.create_run_dir(base)
     monkeypatch.setattr(rundir, "is_alive", lambda path: shutil.rmtree(path) or True)
-    assert rundir.running_in(base) == [run.path]
+    assert rundir.list_running_in(base) == [run.path]
     run.close()
 
 
 def test_missing_base_directory_has_no_labs(base: Path) -> None:
-    assert rundir.running_in(base / "nothing") == rundir.remove_stale(base / "nothing") == []
+    assert rundir.list_running_in(base / "nothing") == rundir.remove_stale(base / "nothing") == []
 
 
 @pytest.fixture
@@ -182,7 +182,7 @@ def test_lab_started_with_another_runtime_directory_is_found(
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(base))
     now = rundir.base_dir()
     assert now != elsewhere
-    assert rundir.find(now, run.name, rundir.other_bases(now)) == run.path
+    assert rundir.find_running_lab(now, run.name, rundir.other_bases(now)) == run.path
     run.close()
 
 

@@ -14,20 +14,20 @@ ROOT = Path(__file__).resolve().parents[3]
 _TWO_CHILDREN = """
 import signal, sys
 from cluster.net.framing import FrameSplitter
-from cluster.processes.zygote import REPORTS, REQUESTS, Exited, Kill, Spawn, fork_zygote
+from cluster.processes.zygote import REPORT_CODEC, REQUEST_CODEC, Exited, Kill, Spawn, fork_zygote
 
 _, channel = fork_zygote((), sys.argv[1])
 frames, heard = FrameSplitter(), []
 
 def describe_exit(name):
     while not (found := [report.status for report in heard if isinstance(report, Exited) and report.name == name]):
-        heard.extend(map(REPORTS.decode_body, frames.feed(channel.recv(65536))))
+        heard.extend(map(REPORT_CODEC.decode_body, frames.feed(channel.recv(65536))))
     return found[0]
 
-channel.sendall(REQUESTS.encode(Spawn("other", "signal:sigwait", bytes([signal.SIGUSR1]), sys.argv[1])))
-channel.sendall(REQUESTS.encode(Spawn("node", "cluster.node.process:run", b"", sys.argv[1])))
+channel.sendall(REQUEST_CODEC.encode(Spawn("other", "signal:sigwait", bytes([signal.SIGUSR1]), sys.argv[1])))
+channel.sendall(REQUEST_CODEC.encode(Spawn("node", "cluster.node.process:run", b"", sys.argv[1])))
 print(describe_exit("node"))
-channel.sendall(REQUESTS.encode(Kill("other", signal.SIGTERM)))
+channel.sendall(REQUEST_CODEC.encode(Kill("other", signal.SIGTERM)))
 print(describe_exit("other"))
 """
 
@@ -35,16 +35,16 @@ print(describe_exit("other"))
 _STOPPED_AT_BIRTH = """
 import os, select, signal, sys
 from cluster.net.framing import FrameSplitter
-from cluster.processes.zygote import REPORTS, REQUESTS, Kill, Spawn, Started, Stopped, fork_zygote
+from cluster.processes.zygote import REPORT_CODEC, REQUEST_CODEC, Kill, Spawn, Started, Stopped, fork_zygote
 
 os.sched_setaffinity(0, [min(os.sched_getaffinity(0))])  # on one CPU, the parent runs first
 zygote, channel = fork_zygote((), "/dev/null")
 frames, heard = FrameSplitter(), []
 for name in "abcdefgh":
     spawn = Spawn(name, "signal:sigwait", bytes([signal.SIGUSR1]), "/dev/null")
-    channel.sendall(REQUESTS.encode(spawn) + REQUESTS.encode(Kill(name, signal.SIGSTOP)))
+    channel.sendall(REQUEST_CODEC.encode(spawn) + REQUEST_CODEC.encode(Kill(name, signal.SIGSTOP)))
 while sum(isinstance(report, Stopped) for report in heard) < 8:
-    heard.extend(map(REPORTS.decode_body, frames.feed(channel.recv(65536))))
+    heard.extend(map(REPORT_CODEC.decode_body, frames.feed(channel.recv(65536))))
 children = [os.pidfd_open(report.pid) for report in heard if isinstance(report, Started)]
 os.kill(zygote, signal.SIGKILL)
 for child in children:

@@ -167,7 +167,7 @@ def test_turn_reports_and_events_are_read_separately(tmp_path: Path) -> None:
     journal.close()
     assert _events(tmp_path / "a.flt") == BEATS[:3]
     recording = Recording(str(tmp_path / "a.flt"))
-    assert list(recording.turns()) == told
+    assert list(recording.trace_batches()) == told
     assert recording.damage_warning == ""
     recording.close()
 
@@ -188,7 +188,7 @@ def test_turn_reports_in_standalone_frames_are_readable(tmp_path: Path) -> None:
         MAGIC + b"".join(with_checksum(frame) for frame in (*encode_event_frames((BEATS[0],)), CONTROL.encode(told)))
     )
     recording = Recording(str(tmp_path / "a.flt"))
-    assert (list(recording.turns()), recording.damage_warning) == ([told], "")
+    assert (list(recording.trace_batches()), recording.damage_warning) == ([told], "")
     recording.close()
 
 
@@ -201,6 +201,6 @@ def test_damaged_turn_report_is_skipped(tmp_path: Path) -> None:
     data = (tmp_path / "a.flt").read_bytes()
     (tmp_path / "b.flt").write_bytes(data.replace(b"e" * 40, b"e" * 39 + b"f"))
     recording = Recording(str(tmp_path / "b.flt"))
-    assert [turns.body[:1] for turns in recording.turns()] == [b"d", b"f"]
+    assert [turns.body[:1] for turns in recording.trace_batches()] == [b"d", b"f"]
     assert "damaged frames skipped: 1" in recording.damage_warning
     recording.close()

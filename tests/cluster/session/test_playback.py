@@ -215,7 +215,7 @@ def test_trailing_garbage_does_not_affect_earlier_events(
 def test_number_at_counts_the_events_up_to_a_time(tmp_path: Path, at_us: int, number: int) -> None:
     """An event with an out-of-order timestamp never counts before the events that precede it in the file."""
     recording = Recording(_file(tmp_path, *_frames()))
-    assert recording.number_at(at_us) == number
+    assert recording.count_events_until(at_us) == number
     recording.close()
 
 

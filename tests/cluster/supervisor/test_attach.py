@@ -123,7 +123,7 @@ def test_sent_event_is_not_coalesced() -> None:
 
 
 def test_bound_applies_only_to_non_periodic_events() -> None:
-    pending = PendingEvents(bound=3)
+    pending = PendingEvents(capacity=3)
     assert [pending.add(_event(number), coalesce=True) for number in range(5)] == [True, True, True, False, False]
     assert pending.add(state("n1", 9), coalesce=True)
     assert len(pending.take(99)) == 4
@@ -131,7 +131,7 @@ def test_bound_applies_only_to_non_periodic_events() -> None:
 
 @given(st.lists(st.integers(0, 5), max_size=300))
 def test_pending_events_are_bounded_for_any_input(kinds: list[int]) -> None:
-    pending = PendingEvents(bound=10)
+    pending = PendingEvents(capacity=10)
     for at, kind in enumerate(kinds):
         event = (_event(at), state("n1", at), state("n2", at), Heartbeat(at, 0), ops(at), _event(at))[kind]
         pending.add(event, coalesce=True)
@@ -220,7 +220,7 @@ async def test_too_many_pending_commands_disconnect_the_client() -> None:
 
 async def test_few_large_fault_plans_are_queued() -> None:
     """Each takes as much memory as a hundred other events."""
-    pending = PendingEvents(bound=1_000)
+    pending = PendingEvents(capacity=1_000)
     plan = PlanChanged(1, FaultPlan(1, (LinkFault("n1", "n2"),) * 2_450), ())
     kept = sum(pending.add(plan, coalesce=True) for _ in range(1_000))
     assert kept < 20
@@ -284,7 +284,7 @@ async def test_steps_are_sent_before_later_events_and_missed_ones_are_counted() 
 async def test_client_that_overflows_its_queue_is_disconnected() -> None:
     room = Room()
     seat, party = room.attach("ada")
-    seat._pending = PendingEvents(bound=5)
+    seat._pending = PendingEvents(capacity=5)
     party.busy = True
     room.event_hub.emit(*map(_event, range(6)))
     assert party.aborted

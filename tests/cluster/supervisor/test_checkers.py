@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from cluster.supervisor import checkers as judges_module
+from cluster.supervisor import checkers as checkers_module
 from cluster.supervisor.checkers import LiveCheckers, all_sockets_read
 from cluster.telemetry.control import NOT_SWAPPED, AckedCountResult, History, HistoryLine
 from cluster.telemetry.events import AckedCounted, CheckStatusChanged, Event, TelemetryLost, VoteReported
@@ -124,7 +124,7 @@ async def test_socket_is_drained_before_it_is_reported_as_read() -> None:
 
 def test_buffer_overflow_gives_unknown_not_a_violation(monkeypatch: pytest.MonkeyPatch) -> None:
     """The write is dropped and the read that saw it is kept, which is no evidence of a violation."""
-    monkeypatch.setattr(judges_module, "_LINES_MAX", 2)
+    monkeypatch.setattr(checkers_module, "_QUEUED_LINES_MAX", 2)
     bench = Bench()
     bench.tell(*READ_A, *WRITE)
     bench.judges.tick(LATER)
@@ -141,7 +141,7 @@ def test_violation_found_before_an_overflow_is_kept(monkeypatch: pytest.MonkeyPa
     bench = Bench()
     bench.tell(*WRITE, *READ_NOTHING)
     bench.judges.tick(LATER)
-    monkeypatch.setattr(judges_module, "_LINES_MAX", 0)
+    monkeypatch.setattr(checkers_module, "_QUEUED_LINES_MAX", 0)
     bench.tell(*READ_A, now=LATER)
     bench.judges.tick(2 * LATER)
     assert bench.light("linearizable")[0] == "violated"

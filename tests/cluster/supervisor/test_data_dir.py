@@ -21,7 +21,7 @@ def opened(directory: Path, nodes: int, voters: int = 0) -> LabSpec:
     """Simulate a lab that used this directory and has stopped."""
     spec = data_dir.apply_stored_membership(asked(directory, nodes, voters))
     with ExitStack() as stack:
-        data_dir.claim(directory, spec, stack)
+        data_dir.lock_data_dir(directory, spec, stack)
     return spec
 
 
@@ -89,11 +89,11 @@ def test_newer_or_damaged_group_file_is_rejected(tmp_path: Path) -> None:
 def test_claim_is_exclusive_and_gives_increasing_epochs(tmp_path: Path) -> None:
     spec = data_dir.apply_stored_membership(asked(tmp_path, 3))
     with ExitStack() as stack:
-        first = data_dir.claim(tmp_path, spec, stack)
+        first = data_dir.lock_data_dir(tmp_path, spec, stack)
         with pytest.raises(EnvironmentFailed, match="in use by a running lab"):
-            data_dir.claim(tmp_path, spec, stack)
+            data_dir.lock_data_dir(tmp_path, spec, stack)
     with ExitStack() as stack:
-        assert data_dir.claim(tmp_path, spec, stack) > first
+        assert data_dir.lock_data_dir(tmp_path, spec, stack) > first
 
 
 def test_claim_with_a_stale_spec_is_rejected(tmp_path: Path) -> None:
@@ -101,7 +101,7 @@ def test_claim_with_a_stale_spec_is_rejected(tmp_path: Path) -> None:
     stale = data_dir.apply_stored_membership(asked(tmp_path, 3))
     opened(tmp_path, 3, 1)
     with ExitStack() as stack, pytest.raises(EnvironmentFailed, match="modified by another lab"):
-        data_dir.claim(tmp_path, stale, stack)
+        data_dir.lock_data_dir(tmp_path, stale, stack)
     assert data_dir.apply_stored_membership(asked(tmp_path)).initial_voters == ("n1",)
 
 

@@ -250,7 +250,7 @@ async def test_added_node_is_available_to_the_next_command(lab: FakeLab) -> None
 
 async def test_rumour_put_and_get_fail_without_a_recipient(lab: FakeLab, monkeypatch: pytest.MonkeyPatch) -> None:
     assert lab.refused("rumour tea") == "no node is running to receive the rumor"
-    monkeypatch.setattr(executor, "_OPERATION_WITHIN_S", 0.0)
+    monkeypatch.setattr(executor, "_OPERATION_TIMEOUT_S", 0.0)
     for request, text in enumerate(("put a b", "get a"), 900):
         lab.executor.execute("ada", request, text)
         assert await _answered(lab, request) == (False, "no workload client is connected")

@@ -102,7 +102,7 @@ async def test_stopped_zygote_is_killed_with_its_children(labs: Labs) -> None:
 async def test_stopped_supervisor_is_killed_by_the_detaching_client(
     labs: Labs, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("cluster.session.live._END_WITHIN_S", 0.5)
+    monkeypatch.setattr("cluster.session.live._SHUTDOWN_TIMEOUT_S", 0.5)
     lab, family = await _open_faulty_lab(labs)
     os.kill(_pid(lab), signal.SIGSTOP)
     await lab.session.close()
@@ -155,7 +155,7 @@ async def test_kept_lab_outlives_its_ui_process_until_stopped(labs: Labs) -> Non
     front, pids = await _front(labs, "keep")
     front.kill()
     front.communicate()
-    run_dir = rundir.find(labs.base)
+    run_dir = rundir.find_running_lab(labs.base)
     seat = Listener(await LiveSession.attach(run_dir, "second"))
     assert seat.view.nodes["n2"].process == "paused"  # the welcome message carries the full state
     assert len(seat.view.faults) == 2
@@ -214,7 +214,7 @@ async def test_unresponsive_lab_is_reported_with_a_kill_command(labs: Labs, monk
     lab = await labs.open()
     family, supervisor = ProcessWatcher(_lab_pids(lab)), _pid(lab)
     os.kill(supervisor, signal.SIGSTOP)
-    monkeypatch.setattr("cluster.session.live._WELCOME_WITHIN_S", 0.1)
+    monkeypatch.setattr("cluster.session.live._WELCOME_TIMEOUT_S", 0.1)
     with pytest.raises(EnvironmentFailed, match=rf"handshake timed out.* kill -9 {supervisor}$"):
         await LiveSession.attach(lab.session.run_dir)
     os.kill(supervisor, signal.SIGKILL)

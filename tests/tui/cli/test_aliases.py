@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from cluster.sweep.options import parse_fault_kinds
-from tui.cli import SECTIONS, run
+from tui.cli import HELP_SECTIONS, run
 
 
 def parse(command: str, *arguments: str) -> dict[str, Any]:
@@ -64,5 +64,5 @@ def test_help_lists_each_command_under_its_heading(capsys: pytest.CaptureFixture
     assert run(["--help"]) == 0
     paragraphs = [paragraph.splitlines() for paragraph in capsys.readouterr().out.split("\n\n")]
     listed = {heading: [row.split()[0] for row in rows] for heading, *rows in paragraphs}
-    for heading, commands in SECTIONS.items():
+    for heading, commands in HELP_SECTIONS.items():
         assert listed[f"{heading}:"] == list(commands)

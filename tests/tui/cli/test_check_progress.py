@@ -9,7 +9,7 @@ from itertools import count
 import pytest
 
 from cluster.check.formats.entry import HistoryEntry
-from tui.cli.check_progress import Progress
+from tui.cli.check_progress import ProgressPrinter
 
 
 class Terminal(io.StringIO):
@@ -20,7 +20,7 @@ class Terminal(io.StringIO):
 def told(file: io.StringIO, seconds: float) -> str:
     """Return the progress output for reading and checking 100,000 records in the given time."""
     clock = count(0, seconds / 21)
-    progress = Progress("drill", file, lambda: next(clock))
+    progress = ProgressPrinter("drill", file, lambda: next(clock))
     entries: Iterator[HistoryEntry] = iter([HistoryEntry(line=1, kind="ok", process="1", f="read")] * 100_000)
     assert sum(1 for _ in progress.track_reading(entries)) == 100_000
     judging = progress.checker_callback(100_000)
@@ -51,5 +51,5 @@ def test_redirected_progress_is_infrequent() -> None:
 
 def test_search_reports_its_steps() -> None:
     file, clock = io.StringIO(), count(0, 11)
-    Progress("drill", file, lambda: next(clock)).checker_callback(10)(0, 5_000)
+    ProgressPrinter("drill", file, lambda: next(clock)).checker_callback(10)(0, 5_000)
     assert "5,000 steps" in file.getvalue()

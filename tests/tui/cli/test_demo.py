@@ -127,9 +127,11 @@ def test_rehearsal_reports_readiness_and_fallbacks(
 def test_slow_startup_suggests_how_to_fill_the_wait() -> None:
     verdicts = {"broken": "FAIL 10", "canonical": "PASS"}
     assert "\n" not in format_rehearsal(
-        RehearsalResult("x", succeeded=True, verdicts=verdicts, startup_s=7.0, gap_s=9.0), Path()
+        RehearsalResult("x", succeeded=True, verdicts=verdicts, startup_s=7.0, between_runs_s=9.0), Path()
     )
-    said = format_rehearsal(RehearsalResult("x", succeeded=True, verdicts=verdicts, startup_s=12.0, gap_s=15.0), Path())
+    said = format_rehearsal(
+        RehearsalResult("x", succeeded=True, verdicts=verdicts, startup_s=12.0, between_runs_s=15.0), Path()
+    )
     assert "startup takes 12 s" in said
     assert "15 s wait" in said
 

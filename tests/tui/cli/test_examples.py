@@ -9,7 +9,7 @@ import shlex
 import pytest
 
 from tui.cli import own, run
-from tui.cli.examples import EXAMPLES, SOURCE
+from tui.cli.examples import EXAMPLES, EXAMPLES_DIR
 
 NAMES = [example.name for example in EXAMPLES]
 
@@ -26,7 +26,7 @@ def run_examples(capsys, *arguments):
 
 
 def test_list_has_every_shipped_file_and_writes_nothing(capsys):
-    shipped = {path.name for path in SOURCE.iterdir() if path.is_file()}
+    shipped = {path.name for path in EXAMPLES_DIR.iterdir() if path.is_file()}
     assert {entry["name"] for entry in run_examples(capsys)} == shipped
     assert os.listdir() == []
 

@@ -41,7 +41,7 @@ def test_unanswered_membership_change_is_named_in_the_report(
         return Forgetful()
 
     monkeypatch.setattr(headless.LiveSession, "open", opened)
-    monkeypatch.setattr(headless, "ANSWERED_DEADLINE_S", 0.01)
+    monkeypatch.setattr(headless, "SCRIPT_RESULTS_TIMEOUT_S", 0.01)
     steps = parse_script_lines("at 0 add n6\nat 0 rumour tea\nat 0 remove n2")
     assert headless.run_headless(LabSpec(nodes=5), steps, 0, as_json=True) == UNKNOWN
     out, err = capsys.readouterr()

@@ -17,7 +17,7 @@ def looks(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[str]]:
     made: list[str] = []
     limits = gc.get_threshold()
     monkeypatch.setattr(idle_gc.gc, "collect", lambda: made.append("look"))
-    monkeypatch.setattr(idle_gc.gc, "get_count", lambda: (0, 0, idle_gc.DUE_AFTER))
+    monkeypatch.setattr(idle_gc.gc, "get_count", lambda: (0, 0, idle_gc.YOUNG_COLLECTIONS_UNTIL_DUE))
     yield made
     gc.set_threshold(*limits)
     gc.unfreeze()
@@ -30,12 +30,12 @@ def test_collection_waits_for_one_idle_second(looks: list[str]) -> None:
         shown[0] = f"picture {number}"
         time.run_s(0.5)
     assert looks == []
-    time.run_s(2 * idle_gc.IDLE_S)
+    time.run_s(2 * idle_gc.INPUT_IDLE_S)
     assert looks
 
 
 def test_collection_is_skipped_after_few_allocations(looks: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(idle_gc.gc, "get_count", lambda: (0, 0, idle_gc.DUE_AFTER - 1))
+    monkeypatch.setattr(idle_gc.gc, "get_count", lambda: (0, 0, idle_gc.YOUNG_COLLECTIONS_UNTIL_DUE - 1))
     time = VirtualTime()
     idle_gc.collect_when_idle(time, lambda: "a picture")
     time.run_s(60)
@@ -45,4 +45,4 @@ def test_collection_is_skipped_after_few_allocations(looks: list[str], monkeypat
 def test_collection_is_forced_when_input_is_never_idle(looks: list[str]) -> None:
     idle_gc.collect_when_idle(VirtualTime(), lambda: "a picture")
     assert gc.isenabled()
-    assert gc.get_threshold()[2] == idle_gc.OVERDUE_AFTER
+    assert gc.get_threshold()[2] == idle_gc.YOUNG_COLLECTIONS_UNTIL_FORCED

@@ -7,7 +7,7 @@ import shlex
 import pytest
 
 from tui.cli import launcher_name as module
-from tui.cli.launcher_name import STARTED_AS, with_launcher_name
+from tui.cli.launcher_name import LAUNCHER_PATH_VARIABLE, with_launcher_name
 
 MESSAGE = (
     "faultline attach 12 reattaches; `faultline drill` (see faultline --help). Use faultline within faultline.toml"
@@ -19,7 +19,7 @@ MESSAGE = (
 def test_the_start_script_is_named_as_it_was_called(
     called: str, installed: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv(STARTED_AS, called)
+    monkeypatch.setenv(LAUNCHER_PATH_VARIABLE, called)
     monkeypatch.setattr(module.shutil, "which", lambda name: "/usr/bin/faultline" if installed else None)
     name = shlex.quote(called) if called and not installed else "faultline"
     assert with_launcher_name(MESSAGE) == (

@@ -31,7 +31,7 @@ def seated(
 async def given(seat: LineClient, *lines: str) -> None:
     for line in lines:
         seat.handle_line(line)
-    submitting = asyncio.create_task(seat.submit())
+    submitting = asyncio.create_task(seat.submit_queued_commands())
     await asyncio.sleep(0)  # the fake session takes them all in one turn
     submitting.cancel()
 

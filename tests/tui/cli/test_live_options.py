@@ -19,21 +19,21 @@ from tui.cli.exits import GOOD, USAGE
 
 def test_run_length_follows_the_option_or_the_script() -> None:
     script = parse_script_lines("at 1 heal\nat 20 heal")
-    assert live.run_length(None, []) == 10 * SECOND
-    assert live.run_length(None, script) == 23 * SECOND
-    assert live.run_length(20 * SECOND, script) == 20 * SECOND
+    assert live.headless_duration_us(None, []) == 10 * SECOND
+    assert live.headless_duration_us(None, script) == 23 * SECOND
+    assert live.headless_duration_us(20 * SECOND, script) == 20 * SECOND
 
 
 def test_script_line_after_the_end_of_the_run_is_a_usage_error() -> None:
     with pytest.raises(UsageError, match="a line at 20 s, but the run ends at 2 s"):
-        live.run_length(2 * SECOND, parse_script_lines("at 20 heal"))
+        live.headless_duration_us(2 * SECOND, parse_script_lines("at 20 heal"))
 
 
 def test_run_must_cover_each_expectation_window() -> None:
     script = parse_script_lines("at 9 expect leader within 3s")
-    assert live.run_length(None, script) == 15 * SECOND
+    assert live.headless_duration_us(None, script) == 15 * SECOND
     with pytest.raises(UsageError, match="a line at 9 s with a deadline at 12 s, but the run ends at 10 s"):
-        live.run_length(10 * SECOND, script)
+        live.headless_duration_us(10 * SECOND, script)
 
 
 @pytest.mark.parametrize(
@@ -85,8 +85,10 @@ def test_empty_or_oversized_script_is_a_one_line_error(command, text, tmp_path, 
 
 
 def test_default_run_covers_a_bounded_repetition_and_its_last_window() -> None:
-    assert live.run_length(None, parse_script_lines("at 1 every 5s for 20s expect leader for 4s")) == 28 * SECOND
-    assert live.run_length(None, parse_script_lines("every 5s expect writes for 20s")) == 23 * SECOND
+    assert (
+        live.headless_duration_us(None, parse_script_lines("at 1 every 5s for 20s expect leader for 4s")) == 28 * SECOND
+    )
+    assert live.headless_duration_us(None, parse_script_lines("every 5s expect writes for 20s")) == 23 * SECOND
 
 
 def test_existing_recording_is_not_overwritten(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

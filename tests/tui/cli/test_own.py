@@ -92,11 +92,11 @@ def test_invalid_command_line_is_a_one_line_usage_error(started, capsys, line, c
 
 def test_only_the_newest_log_directories_are_kept(tmp_path, monkeypatch):
     monkeypatch.setattr(own_options, "state_home", lambda: tmp_path)
-    for number in range(own_options.RUNS_KEPT):
+    for number in range(own_options.LOG_DIRS_KEPT):
         (tmp_path / "own" / f"20000101-000000-{number:04x}").mkdir(parents=True)
     (tmp_path / "own" / "0-notes").mkdir()
     newest = own_options.create_log_dir()
     names = os.listdir(tmp_path / "own")
-    assert len(names) == own_options.RUNS_KEPT + 1
+    assert len(names) == own_options.LOG_DIRS_KEPT + 1
     assert {os.path.basename(newest), "0-notes"} <= set(names)
     assert "20000101-000000-0000" not in names

@@ -14,7 +14,7 @@ from tui.modes.lab.reducer import (
 )
 from tui.modes.lab.state import LabState
 from tui.shell import reducer as r
-from tui.state import HISTORY_MAX, Prompt, UiState
+from tui.state import COMMAND_HISTORY_MAX, Prompt, UiState
 
 AMONG = ("n3", "n1", "n2")
 
@@ -92,11 +92,11 @@ def test_a_filter_works_while_it_is_typed() -> None:
 
 def test_history_is_deduplicated_and_bounded() -> None:
     ui = UiState()
-    for number in range(HISTORY_MAX + 5):
+    for number in range(COMMAND_HISTORY_MAX + 5):
         ui = r.reduce(ui, r.CommandEntered(f"pause n1 {number + 1}s"))
-    assert len(ui.history) == HISTORY_MAX
+    assert len(ui.history) == COMMAND_HISTORY_MAX
     ui = r.reduce(ui, r.CommandEntered(ui.history[3]))
-    assert len(set(ui.history)) == len(ui.history) == HISTORY_MAX
+    assert len(set(ui.history)) == len(ui.history) == COMMAND_HISTORY_MAX
     assert ui.history[-1] == "pause n1 9s"
 
 

@@ -23,7 +23,7 @@ from tui.state import UiState
 from tui.widgets.drawing.spans import text_of
 
 FINAL_CHECK_WARNING = "This ends the run: all faults are healed, the workload stops, and the final checks run."
-_COPIED_PANES = {"nodes": inspector.rows, "links": links.rows, "checker": checker.rows}
+_ROWS_TO_COPY_BY_PANE = {"nodes": inspector.rows, "links": links.rows, "checker": checker.rows}
 
 
 class OwnController(LabController):
@@ -79,16 +79,16 @@ class OwnController(LabController):
             case _:
                 super().scroll(lines)
 
-    def _scroll_stderr(self, by: int) -> None:
+    def _scroll_stderr(self, offset: int) -> None:
         ui = self._store.ui
         lines = stderr.matching_lines(self._store.view, ui)
-        scroll = max(0, min(ui.of(OwnState).stderr_scroll + by, len(lines) - 1))
+        scroll = max(0, min(ui.of(OwnState).stderr_scroll + offset, len(lines) - 1))
         self._set_state(stderr_scroll=scroll, stderr_until_us=lines[-1].at_us if scroll else 0)
 
-    def _scroll_checker(self, by: int) -> None:
+    def _scroll_checker(self, offset: int) -> None:
         for pane in self._dashboard.row_panes("checker"):
             hidden = len(checker.all_rows(self._store.view, pane.content_width)) - pane.content_height
-            self._set_state(checker_scroll=max(0, min(self._store.ui.of(OwnState).checker_scroll - by, hidden)))
+            self._set_state(checker_scroll=max(0, min(self._store.ui.of(OwnState).checker_scroll - offset, hidden)))
 
     def _set_state(self, **fields: int) -> None:
         self._store.dispatch(r.StateChanged(replace(self._store.ui.of(OwnState), **fields)))
@@ -109,8 +109,8 @@ class OwnController(LabController):
         pane = self._dashboard.focused_pane()
         if pane == "stderr":
             return self.pane_text(1)
-        if pane in _COPIED_PANES:
-            return text_of(_COPIED_PANES[pane](self._store.view, self._store.ui, COPY_WIDTH, COPY_LINES_MAX))
+        if pane in _ROWS_TO_COPY_BY_PANE:
+            return text_of(_ROWS_TO_COPY_BY_PANE[pane](self._store.view, self._store.ui, COPY_WIDTH, COPY_LINES_MAX))
         return super().row_text()
 
     def pane_text(self, lines: int) -> str:

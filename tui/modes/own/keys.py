@@ -13,7 +13,7 @@ from tui.shell.mode import Footer
 from tui.state import UiState
 
 # The names of the built-in lab's actions that also apply to user-supplied nodes.
-_SHARED = (
+_SHARED_ACTION_NAMES = (
     *("cut", "isolate", "pause", "crash", "degrade", "restart", "heal", "heal-all", "undo", "repeat"),
     *("workload", "freeze", "to-leader", "arm", "mark", "filter", "inspect", "live", "faults"),
     *("command", "look-command"),
@@ -27,6 +27,7 @@ _DESCRIPTIONS = {
     "inspect": "Show the counters and stderr of the selected node. In a replay: jump to the selected event.",
     "live": "Nodes, links, checks, stderr and events.",
 }
+# The footer's groups of keys, as in `Footer.groups`: each maps action names to priorities.
 _FOOTER_GROUPS = (
     {"cut": 1, "isolate": 5, "pause": 3, "crash": 2, "degrade": 6, "restart": 4},
     {"undo": 5, "heal": 8, "heal-all": 2, "freeze": 4, "final-check": 2},
@@ -35,14 +36,15 @@ _FOOTER_GROUPS = (
 )
 
 
-def redescribe(actions: Iterable[Action], descriptions: Mapping[str, str]) -> list[Action]:
+def with_descriptions(actions: Iterable[Action], descriptions: Mapping[str, str]) -> list[Action]:
     """Return `actions` with new help texts from `descriptions`, by action name. Unlisted actions keep theirs."""
     return [replace(action, description=descriptions.get(action.name, action.description)) for action in actions]
 
 
 ACTIONS = (
-    *redescribe(
-        (action for action in lab_keys.ACTIONS if action.name in _SHARED or action.role == "replay"), _DESCRIPTIONS
+    *with_descriptions(
+        (action for action in lab_keys.ACTIONS if action.name in _SHARED_ACTION_NAMES or action.role == "replay"),
+        _DESCRIPTIONS,
     ),
     Action(
         name="final-check",

@@ -21,6 +21,10 @@ class OwnState(ModeState, frozen=True):
 
 
 class InterceptionState(ModeState, frozen=True):
-    """`is_waiting_selected`: whether the timeline's selected message is held or in flight, so that keys apply to it."""
+    """The timeline's state.
+
+    `is_waiting_selected` is true if the selected message is held or in flight. The keys that deliver, drop or edit a
+    message apply only then.
+    """
 
     is_waiting_selected: bool = False

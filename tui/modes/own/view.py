@@ -29,7 +29,7 @@ def node_state(view: ClusterView, node: NodeId) -> str:
     return "stale" if node in view.traffic.counts.stale_leaders else "follower"
 
 
-def term_led(view: ClusterView, node: NodeId) -> int:
+def last_term_as_leader(view: ClusterView, node: NodeId) -> int:
     """Return the last term in which a node was seen to lead, or 0 if there is none or its messages have no terms."""
     terms = (term.term for term in reversed(view.leader_terms) if term.node == node)
     return view.traffic.counts.stale_leaders.get(node) or next(terms, 0)

@@ -6,7 +6,7 @@ from typing import Any
 
 from textual.app import App
 
-from tui.terminal.screen_capture import capture_screen, on_display
+from tui.terminal.screen_capture import capture_screen, set_frame_callback
 from tui.web.channel import Channel
 from tui.web.frames import Frame
 from tui.web.viewer import Handler, Viewer
@@ -22,7 +22,7 @@ class Mirror:
     def attach(self, app: App[Any]) -> None:
         """Start mirroring `app`, which need not be running yet."""
         self._mirrored_app = app
-        on_display(app, self._channel.invalidate)
+        set_frame_callback(app, self._channel.invalidate)
 
     def connect(self, viewer: Viewer) -> Handler:
         """Show the mirror to a new viewer. This is the `Connect` function of a read-only link."""

@@ -9,7 +9,7 @@ import click
 import pytest
 
 from tui.cli import run
-from tui.cli.bench import benchmark_names
+from tui.cli.bench import list_benchmarks
 from tui.tools.bench.debugger_pilot import KEY_HELD_LABEL
 from tui.tools.bench.pilot import StartupTimes, node_glyphs, selected_node
 from tui.tools.bench.report import Report
@@ -17,7 +17,7 @@ from tui.tools.bench.screen import Screen
 from tui.tools.bench.suites import dashboard
 
 
-@pytest.mark.parametrize("kind", benchmark_names())
+@pytest.mark.parametrize("kind", list_benchmarks())
 def test_suite_has_help_parameters_and_measure(kind: str, capsys: pytest.CaptureFixture[str]) -> None:
     module = importlib.import_module(f"tui.tools.bench.suites.{kind}")
     assert all(isinstance(parameter, click.Option) for parameter in module.PARAMETERS)

@@ -63,7 +63,7 @@ def test_conflicting_options_are_rejected(arguments: str, named: str) -> None:
 
 async def test_host_is_not_shown_the_answer(drill: SteppedDrill) -> None:
     prompt, printed = open_prompt(drill)
-    prompt.introduce()
+    prompt.print_introduction()
     prompt.execute("START")
     await drill.complete_batches(3)
     for line in ("who", "links", "help", "start", "resume", "revoke nobody", "add", "who else", "stat", ""):
@@ -112,7 +112,7 @@ async def test_quitting_a_running_drill_needs_two_requests_in_a_row(drill: Stepp
 async def test_unattended_host_stops_after_the_drill_and_the_last_tab(
     drill: SteppedDrill, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(drill_share, "LINGER_S", 0.0)
+    monkeypatch.setattr(drill_share, "UNATTENDED_STOP_DELAY_S", 0.0)
     prompt, _ = open_prompt(drill)
     prompt.continue_unattended()
     await drill.run_to_page()

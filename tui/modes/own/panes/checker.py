@@ -15,7 +15,7 @@ from tui.modes.own.view import describe_verdict
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, format_number, wrap_to_rows
 
-_LINES_MAX = 12  # the most rows to which one check, witness line or note is wrapped
+_WRAPPED_ROWS_MAX = 12  # the most rows to which one check, witness line or note is wrapped
 _GLYPHS = {"violated": ("✗", "bad"), "ok": ("✓", "good")}
 
 
@@ -42,7 +42,7 @@ def _check_rows(view: ClusterView, width: int) -> Iterator[Row]:
     for check in sorted(view.checks.values(), key=lambda check: check.state != "violated"):
         glyph, style = _GLYPHS.get(check.state, ("?", "dim"))
         text = display_check(check.check_name) + (f": {check.evidence}" if check.evidence else "")
-        yield from wrap_to_rows(text, width, style, f" {glyph} ", style, _LINES_MAX)
+        yield from wrap_to_rows(text, width, style, f" {glyph} ", style, _WRAPPED_ROWS_MAX)
 
 
 def _result_rows(view: ClusterView, width: int) -> Iterator[Row]:
@@ -50,13 +50,13 @@ def _result_rows(view: ClusterView, width: int) -> Iterator[Row]:
     if result is None:
         return
     if result.vacuous:
-        yield from wrap_to_rows(f"vacuous: {result.vacuous}", width, "warn", " ? ", "warn", _LINES_MAX)
+        yield from wrap_to_rows(f"vacuous: {result.vacuous}", width, "warn", " ? ", "warn", _WRAPPED_ROWS_MAX)
     if result.witness:
         yield ((" witness", "axis"),)
     for line in result.witness:
-        yield from wrap_to_rows(line, width, "text", " · ", lines_max=_LINES_MAX)
+        yield from wrap_to_rows(line, width, "text", " · ", lines_max=_WRAPPED_ROWS_MAX)
     for note in result.notes:
-        yield from wrap_to_rows(note, width, "dim", " note: ", lines_max=_LINES_MAX)
+        yield from wrap_to_rows(note, width, "dim", " note: ", lines_max=_WRAPPED_ROWS_MAX)
 
 
 def _operation_rows(view: ClusterView, width: int) -> Iterator[Row]:

@@ -15,10 +15,10 @@ from tui.modes.lab.connectivity import faulty_links
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, format_number
 
-_NAME_CELLS = 9
-_CELL_MIN = 6
-_CELL_MAX = 9
-_TYPE_CELLS = 24
+_NAME_WIDTH = 9
+_COLUMN_WIDTH_MIN = 6
+_COLUMN_WIDTH_MAX = 9
+_TYPE_WIDTH = 24
 _TYPE_TABLE_LINES_MIN = 4
 
 
@@ -28,8 +28,8 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         return fit([((" no messages yet", "dim"),)], width, height)
     others = {end for link in counts.links for end in (link.source, link.target)} - view.nodes.keys()
     ends = [*sorted_by_number(view.nodes), *sorted(others)]
-    cells = min(_CELL_MAX, (width - _NAME_CELLS) // len(ends))
-    if cells >= _CELL_MIN and len(ends) < height:
+    cells = min(_COLUMN_WIDTH_MAX, (width - _NAME_WIDTH) // len(ends))
+    if cells >= _COLUMN_WIDTH_MIN and len(ends) < height:
         lines = _matrix_rows(view, ends, cells)
     else:
         lines = _list_rows(view, max(2, height - 1))
@@ -43,7 +43,7 @@ def format_rate(per_s: float) -> str:
     return "<1" if 0 < per_s < 1 else f"{per_s:.0f}"
 
 
-def _link_cell(link: LinkTraffic | None, fault: LinkFault | None) -> Span:
+def _describe_link(link: LinkTraffic | None, fault: LinkFault | None) -> Span:
     """Return a link's rate, after the glyph of its fault. For a link with held messages, return their number."""
     if link is not None and link.held:
         return f"‖{link.held}", "accent"
@@ -57,13 +57,17 @@ def _link_cell(link: LinkTraffic | None, fault: LinkFault | None) -> Span:
     return (rate, "text") if rate else ("·", "dim")
 
 
-def _matrix_rows(view: ClusterView, ends: Sequence[str], cells: int) -> list[Row]:
+def _matrix_rows(view: ClusterView, endpoints: Sequence[str], column_width: int) -> list[Row]:
     links = {(link.source, link.target): link for link in view.traffic.counts.links}
     faults = faulty_links(view)
-    lines: list[Row] = [((" " * _NAME_CELLS + "".join(end[: cells - 1].rjust(cells) for end in ends), "axis"),)]
-    for source in ends:
-        row = [_link_cell(links.get((source, target)), faults.get((source, target))) for target in ends]
-        lines.append(((f" {source}".ljust(_NAME_CELLS), "axis"), *((text.rjust(cells), style) for text, style in row)))
+    lines: list[Row] = [
+        ((" " * _NAME_WIDTH + "".join(end[: column_width - 1].rjust(column_width) for end in endpoints), "axis"),)
+    ]
+    for source in endpoints:
+        row = [_describe_link(links.get((source, target)), faults.get((source, target))) for target in endpoints]
+        lines.append(
+            ((f" {source}".ljust(_NAME_WIDTH), "axis"), *((text.rjust(column_width), style) for text, style in row))
+        )
     return lines
 
 
@@ -74,7 +78,7 @@ def _list_rows(view: ClusterView, height: int) -> list[Row]:
     title = f" {len(shown)} of {len(links)} links"
     lines: list[Row] = [((f"{title:<19}{'rate':>7}{'sent':>11}{'dropped':>10}", "axis"),)]
     for link in shown:
-        rate, style = _link_cell(link, faults.get((link.source, link.target)))
+        rate, style = _describe_link(link, faults.get((link.source, link.target)))
         lines.append(
             (
                 (f" {link.source} → {link.target}".ljust(19), "text"),
@@ -91,12 +95,12 @@ def _type_rows(types: Sequence[TypeTraffic], height: int) -> list[Row]:
     if height < _TYPE_TABLE_LINES_MIN:
         rates = [f"{each.type or '(no type)'} {format_rate(each.sent_per_s)}" for each in types if each.sent_per_s]
         return [((" " + " · ".join(rates), "dim"),)]
-    lines: list[Row] = [(), ((f" {'type':<{_TYPE_CELLS}}{'rate':>6}{'sent':>11}{'dropped':>10}{'bytes':>13}", "axis"),)]
+    lines: list[Row] = [(), ((f" {'type':<{_TYPE_WIDTH}}{'rate':>6}{'sent':>11}{'dropped':>10}{'bytes':>13}", "axis"),)]
     for each in types:
-        name = (each.type or "(no type)")[:_TYPE_CELLS]
+        name = (each.type or "(no type)")[:_TYPE_WIDTH]
         lines.append(
             (
-                (f" {name:<{_TYPE_CELLS}}{format_rate(each.sent_per_s):>6}{format_number(each.sent):>11}", "text"),
+                (f" {name:<{_TYPE_WIDTH}}{format_rate(each.sent_per_s):>6}{format_number(each.sent):>11}", "text"),
                 (f"{format_number(each.dropped):>10}", "warn" if each.dropped else "dim"),
                 (f"{format_number(each.sent_bytes):>13}", "dim"),
             )

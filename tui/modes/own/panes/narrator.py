@@ -1,4 +1,4 @@
-"""The narrator for user-supplied nodes: the most important fact about the run, and the next step."""
+"""The narrator: the two rows below the panes that state the most important fact about the run, and the next step."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, duration, fit, format_number, join_names
 from tui.widgets.narration import wrap_narration
 
-_TIMELINE_STEP = "Press 4 to trace the messages."
+_TIMELINE_HINT = "Press 4 to trace the messages."
 
 
 class Narration(NamedTuple):
@@ -43,23 +43,23 @@ def narrate(view: ClusterView) -> Narration:
     return next(filter(None, (rule(view) for rule in _RULES)))
 
 
-def _run_failed(view: ClusterView) -> Narration | None:
+def _narrate_failure(view: ClusterView) -> Narration | None:
     return Narration(f"The run failed: {view.traffic.failure}", "bad") if view.traffic.failure else None
 
 
-def _has_verdict(view: ClusterView) -> Narration | None:
+def _narrate_verdict(view: ClusterView) -> Narration | None:
     verdict, reason, style = describe_verdict(view)
     if not verdict:
         return None
     text = f"{verdict}: {reason}"
     if view.traffic.phase != traffic.RUNNING:
-        return Narration(text, style, f"{_TIMELINE_STEP} Press q to quit.", is_command=False)
+        return Narration(text, style, f"{_TIMELINE_HINT} Press q to quit.", is_command=False)
     if down := _nodes_in_state(view, "down"):
         return Narration(text, style, f"Select {down[0]} to read its stderr, and press r to restart it.")
-    return Narration(text, style, f"{_TIMELINE_STEP} Press C to end the run and see the evidence.")
+    return Narration(text, style, f"{_TIMELINE_HINT} Press C to end the run and see the evidence.")
 
 
-def _not_running(view: ClusterView) -> Narration | None:
+def _narrate_start_or_end(view: ClusterView) -> Narration | None:
     if view.closed:
         return Narration(f"The lab has stopped: {view.closed}.", "dim")
     if view.traffic.phase == traffic.STARTING:
@@ -70,7 +70,7 @@ def _not_running(view: ClusterView) -> Narration | None:
     return None
 
 
-def _frozen(view: ClusterView) -> Narration | None:
+def _narrate_freeze(view: ClusterView) -> Narration | None:
     if not view.frozen:
         return None
     stopped_at = view.traffic.interception.stopped_at
@@ -80,21 +80,21 @@ def _frozen(view: ClusterView) -> Narration | None:
     return Narration(text, "warn", f"Press f to resume. To step, press 4, then s.{remove}")
 
 
-def _holding(view: ClusterView) -> Narration | None:
+def _narrate_held_messages(view: ClusterView) -> Narration | None:
     if not view.traffic.held:
         return None
     text = f"{count(len(view.traffic.held), 'message')} held."
     return Narration(text, "accent", "Press 4 to deliver, drop or edit them, or type :hold off to deliver all.")
 
 
-def _nodes_down(view: ClusterView) -> Narration | None:
+def _narrate_nodes_down(view: ClusterView) -> Narration | None:
     down = _nodes_in_state(view, "down")
     if not down:
         return None
     return Narration(f"Down: {join_names(down)}.", "warn", f"Select {down[0]} and press r to restart it.")
 
 
-def _not_reading(view: ClusterView) -> Narration | None:
+def _narrate_unread_input(view: ClusterView) -> Narration | None:
     for node in view.traffic.counts.nodes:
         if node.unread_age_us >= UNREAD_WARNING_US and node.node in _nodes_in_state(view, "up"):
             waiting = f"{count(node.unread, 'line')} unread for {duration(node.unread_age_us)}"
@@ -103,7 +103,7 @@ def _not_reading(view: ClusterView) -> Narration | None:
     return None
 
 
-def _fault_active(view: ClusterView) -> Narration | None:
+def _narrate_active_fault(view: ClusterView) -> Narration | None:
     if not view.faults:
         return None
     fault = view.faults[max(view.faults)].fault
@@ -115,11 +115,11 @@ def _fault_active(view: ClusterView) -> Narration | None:
     return Narration(text, "warn", "Press H to heal, or 4 to trace the messages.")
 
 
-def _running(view: ClusterView) -> Narration:
+def _narrate_normal_operation(view: ClusterView) -> Narration:
     if view.ops is not None and not view.ops.rate:
         return Narration("The workload is off.", "dim", "Press w to start it.")
     if view.ops is not None and view.ops.failed + view.ops.unknown and not view.ops.ok:
-        return Narration("No operation has succeeded yet.", "warn", _TIMELINE_STEP, is_command=False)
+        return Narration("No operation has succeeded yet.", "warn", _TIMELINE_HINT, is_command=False)
     leader = find_leader(view)
     text = "No active faults." + (f" {leader} is the leader." if leader is not None else "")
     if view.faults_total:
@@ -131,14 +131,15 @@ def _nodes_in_state(view: ClusterView, state: str) -> list[str]:
     return [name for name, node in view.nodes.items() if node.process == state]
 
 
+# Most important first. A rule returns None if it does not apply.
 _RULES: tuple[Callable[[ClusterView], Narration | None], ...] = (
-    _run_failed,
-    _frozen,
-    _has_verdict,
-    _not_running,
-    _holding,
-    _nodes_down,
-    _not_reading,
-    _fault_active,
-    _running,
+    _narrate_failure,
+    _narrate_freeze,
+    _narrate_verdict,
+    _narrate_start_or_end,
+    _narrate_held_messages,
+    _narrate_nodes_down,
+    _narrate_unread_input,
+    _narrate_active_fault,
+    _narrate_normal_operation,
 )

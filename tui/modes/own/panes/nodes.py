@@ -11,15 +11,15 @@ from cluster.telemetry.view import ClusterView, NodeView
 from tui.modes.lab.connectivity import is_partitioned, side_letter
 from tui.modes.lab.panes.live.nodes import nodes_in_display_order
 from tui.modes.lab.state import LabState
-from tui.modes.own.view import node_state, term_led, traffic_of
+from tui.modes.own.view import last_term_as_leader, node_state, traffic_of
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import node_glyph
 from tui.widgets.drawing.spans import duration, fit, window_around
 
 # Input that has been unread for this long means that the node is not reading.
 UNREAD_WARNING_US: Micros = SECOND // 2
-_LEFT_CELLS = 23  # the cursor, name, side and state
-_STATE_CELLS = 12
+_FIXED_WIDTH = 23  # the cursor, name, side and state
+_STATE_WIDTH = 12
 _STATE_NAMES = {"follower": "up", "dead": "down"}
 
 
@@ -41,55 +41,55 @@ def format_latency(latency_us: Micros) -> str:
     return f"{latency_us / MS:.1f} ms" if latency_us < 100 * MS else duration(latency_us)
 
 
-def _counter(number: int, *, is_warning: bool = False) -> Span:
+def _format_counter(number: int, *, is_warning: bool = False) -> Span:
     return str(number), "warn" if is_warning else "text" if number else "dim"
 
 
-def _if_running(node: NodeView, value: object) -> Span:
+def _format_if_running(node: NodeView, value: object) -> Span:
     return (str(value), "text") if value and node.process != "down" else ("–", "dim")
 
 
 COLUMNS = (
-    Column("pid", 8, 5, lambda node, traffic: _if_running(node, node.pid)),
-    Column("cpu", 5, 2, lambda node, traffic: _if_running(node, f"{traffic.cpu_percent:.0f}%")),
-    Column("mem", 6, 3, lambda node, traffic: _if_running(node, format_memory(traffic.memory_bytes))),
-    Column("restarts", 9, 4, lambda node, traffic: _counter(max(0, node.epoch - 1))),
+    Column("pid", 8, 5, lambda node, traffic: _format_if_running(node, node.pid)),
+    Column("cpu", 5, 2, lambda node, traffic: _format_if_running(node, f"{traffic.cpu_percent:.0f}%")),
+    Column("mem", 6, 3, lambda node, traffic: _format_if_running(node, format_memory(traffic.memory_bytes))),
+    Column("restarts", 9, 4, lambda node, traffic: _format_counter(max(0, node.epoch - 1))),
     Column(
         "unread",
         7,
         0,
-        lambda node, traffic: _counter(traffic.unread, is_warning=traffic.unread_age_us >= UNREAD_WARNING_US),
+        lambda node, traffic: _format_counter(traffic.unread, is_warning=traffic.unread_age_us >= UNREAD_WARNING_US),
     ),
-    Column("pending", 8, 1, lambda node, traffic: _counter(traffic.pending)),
+    Column("pending", 8, 1, lambda node, traffic: _format_counter(traffic.pending)),
     Column(
         "rtt",
         9,
         6,
-        lambda node, traffic: _if_running(node, traffic.round_trip_us and format_latency(traffic.round_trip_us)),
+        lambda node, traffic: _format_if_running(node, traffic.round_trip_us and format_latency(traffic.round_trip_us)),
     ),
-    Column("sent", 9, 7, lambda node, traffic: _counter(traffic.sent)),
-    Column("received", 10, 8, lambda node, traffic: _counter(traffic.received)),
+    Column("sent", 9, 7, lambda node, traffic: _format_counter(traffic.sent)),
+    Column("received", 10, 8, lambda node, traffic: _format_counter(traffic.received)),
 )
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the heading and the nodes around the selected one, grouped by partition side."""
-    columns = columns_that_fit(COLUMNS, width - _LEFT_CELLS)
+    columns = columns_that_fit(COLUMNS, width - _FIXED_WIDTH)
     nodes = nodes_in_display_order(view, ui)
     cursor = ui.of(LabState).cursor
     shown = window_around(len(nodes), nodes.index(cursor) if cursor in nodes else 0, height - 1)
     left = f"  {len(shown)} of {len(nodes)} nodes" if len(shown) < len(nodes) else "  node     state"
-    heading = left.ljust(_LEFT_CELLS) + "".join(column.heading.rjust(column.width) for column in columns)
+    heading = left.ljust(_FIXED_WIDTH) + "".join(column.heading.rjust(column.width) for column in columns)
     table = [_node_row(view, ui, nodes[index], columns) for index in shown]
     return fit([((heading, "axis"),), *table], width, height, ascii=ui.ascii)
 
 
-def columns_that_fit(columns: Sequence[Column], free_cells: int) -> list[Column]:
+def columns_that_fit(columns: Sequence[Column], free_width: int) -> list[Column]:
     """Return the most important columns that fit, in their original order."""
     kept = []
     for column in sorted(columns, key=lambda column: column.priority):
-        free_cells -= column.width
-        if free_cells >= 0:
+        free_width -= column.width
+        if free_width >= 0:
             kept.append(column)
     return [column for column in columns if column in kept]
 
@@ -97,7 +97,7 @@ def columns_that_fit(columns: Sequence[Column], free_cells: int) -> list[Column]
 def describe_state(view: ClusterView, node: NodeId) -> str:
     """Name a node's state, with the term for a leader or stale leader: `leader t3`."""
     state = node_state(view, node)
-    if state in ("leader", "stale") and (term := term_led(view, node)):
+    if state in ("leader", "stale") and (term := last_term_as_leader(view, node)):
         return f"{state} t{term}"
     if state == "follower" and traffic_of(view, node).is_throttled:
         return "throttled"
@@ -115,7 +115,7 @@ def _node_row(view: ClusterView, ui: UiState, name: NodeId, columns: list[Column
         (("+" if ui.ascii else "•") if name in selection.marked else " ", "marked"),
         (name.ljust(4), "title"),
         (f" {side_letter(node.side)} " if is_partitioned(view) else "   ", f"side.{'abcd'[node.side % 4]}"),
-        (f"{node_glyph(state, ui.ascii)} {describe_state(view, name)[:_STATE_CELLS]:<{_STATE_CELLS}}", state),
+        (f"{node_glyph(state, ui.ascii)} {describe_state(view, name)[:_STATE_WIDTH]:<{_STATE_WIDTH}}", state),
     ]
     for column in columns:
         text, style = column.format_value(node, traffic)

@@ -10,7 +10,7 @@ from tui.modes.own.state import OwnState
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, format_clock
 
-_TIME_CELLS = 9
+_TIME_WIDTH = 9
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -44,15 +44,15 @@ def visible_lines(view: ClusterView, ui: UiState) -> list[StderrLine]:
     return lines[: max(1, len(lines) - ui.of(OwnState).stderr_scroll)]
 
 
-def line_rows(line: StderrLine, zero_us: Micros, width: int) -> list[Row]:
-    """Render a stderr line as its timestamp, relative to `zero_us`, followed by its text wrapped to `width`.
+def line_rows(line: StderrLine, lab_start_us: Micros, width: int) -> list[Row]:
+    """Render a stderr line as its timestamp, relative to `lab_start_us`, followed by its text wrapped to `width`.
 
     Spaces are kept, because stack traces depend on their indentation.
     """
     text = line.text.expandtabs(4)
-    cells = max(1, width - _TIME_CELLS)
-    time = f" {format_clock(line.at_us, zero_us)} "
+    cells = max(1, width - _TIME_WIDTH)
+    time = f" {format_clock(line.at_us, lab_start_us)} "
     return [
-        ((" " * _TIME_CELLS if start else time, "axis"), (text[start : start + cells], "text"))
+        ((" " * _TIME_WIDTH if start else time, "axis"), (text[start : start + cells], "text"))
         for start in range(0, max(1, len(text)), cells)
     ]

@@ -29,7 +29,7 @@ from tui.widgets.drawing.spans import text_of
 
 _PARTITION_VERBS = {"cut": "partition", "reject": "reject"}  # by action name
 _VOTERS_FOR_MINORITY = 3  # a primary and one replica have no minority
-_COPIED_PANES = {"links": links.rows, "checker": checker.rows}
+_ROWS_TO_COPY_BY_PANE = {"links": links.rows, "checker": checker.rows}
 
 
 class ServersController(OwnController):
@@ -107,8 +107,8 @@ class ServersController(OwnController):
         if pane == "nodes":
             selected = target_nodes(view, ui)
             return ",".join(filter(None, (each.client_address for each in view.servers if each.node in selected)))
-        if pane in _COPIED_PANES:
-            return text_of(_COPIED_PANES[pane](view, ui, COPY_WIDTH, COPY_LINES_MAX))
+        if pane in _ROWS_TO_COPY_BY_PANE:
+            return text_of(_ROWS_TO_COPY_BY_PANE[pane](view, ui, COPY_WIDTH, COPY_LINES_MAX))
         return super().row_text() if pane == "stderr" else format_selected_row(pane, view, ui)
 
     def pane_text(self, lines: int) -> str:

@@ -24,6 +24,7 @@ _DESCRIPTIONS = {
     "inspect": "Show the ports, command line and log of the selected server. In a replay: jump to the selected event.",
     "live": "Servers, client addresses, links, checks, logs and events.",
 }
+# The footer's groups of keys, as in `Footer.groups`: each maps action names to priorities.
 _FOOTER_GROUPS = (
     {"cut": 1, "reject": 5, "isolate": 6, "pause": 3, "crash": 2, "degrade": 7, "restart": 4},
     {"undo": 5, "heal": 8, "heal-all": 2, "freeze": 6, "final-check": 2},
@@ -32,7 +33,7 @@ _FOOTER_GROUPS = (
 )
 
 ACTIONS = (
-    *own_keys.redescribe(own_keys.ACTIONS, _DESCRIPTIONS),
+    *own_keys.with_descriptions(own_keys.ACTIONS, _DESCRIPTIONS),
     Action(
         name="reject",
         scope="cluster",

@@ -7,7 +7,7 @@ from tui.modes.own.servers.view import UNRESPONSIVE_GLYPH
 from tui.state import UiState
 from tui.widgets.legend import Legend, Symbol, node_symbol
 
-_LIVE: Legend = {
+_LIVE_LEGEND: Legend = {
     "Servers": [
         node_symbol("leader", "leader, according to its role probe"),
         node_symbol("stale", "stale leader: still reports itself as the leader"),
@@ -26,7 +26,7 @@ _LIVE: Legend = {
         Symbol("~", "warn", "delayed or throttled"),
     ],
 }
-_FAULTS = [
+_FAULT_SYMBOLS = [
     Symbol("!", "warn", "reject: a partition that resets connections"),
     *own_legend.fault_legend(("loss", "dup", "reorder"))["Faults"],
 ]
@@ -35,8 +35,8 @@ _FAULTS = [
 def legend(ui: UiState) -> Legend:
     """Return the legend of the Live or Faults screen."""
     if ui.screen == "faults":
-        return {**own_legend.legend(ui), "Faults": _FAULTS}
+        return {**own_legend.legend(ui), "Faults": _FAULT_SYMBOLS}
     return {
-        **_LIVE,
+        **_LIVE_LEGEND,
         **{title: each for title, each in own_legend.legend(ui).items() if title not in ("Nodes", "Links")},
     }

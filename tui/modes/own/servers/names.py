@@ -13,7 +13,7 @@ from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.server_names import substitute_names
 from cluster.telemetry.view import ClusterView, LogLine
 
-Names = tuple[tuple[NodeId, str], ...]
+ServerNames = tuple[tuple[NodeId, str], ...]  # pairs of a node ID and its server's name
 
 
 @memoize_last
@@ -51,8 +51,8 @@ def with_named_chapters(view: ClusterView, position: Position) -> Position:
 
 
 @lru_cache(maxsize=1)  # the replay bar caches by the outline's identity
-def _rename_outline(pairs: Names, outline: Outline) -> Outline:
-    names = dict(pairs)
+def _rename_outline(server_names: ServerNames, outline: Outline) -> Outline:
+    names = dict(server_names)
     chapters = tuple(
         replace(chapter, descriptions=tuple(substitute_names(names, text) for text in chapter.descriptions))
         for chapter in outline.chapters
@@ -61,6 +61,6 @@ def _rename_outline(pairs: Names, outline: Outline) -> Outline:
 
 
 @lru_cache(maxsize=4_096)  # every frame has almost the same log
-def _rename_line(pairs: Names, line: LogLine) -> LogLine:
-    names = dict(pairs)
+def _rename_line(server_names: ServerNames, line: LogLine) -> LogLine:
+    names = dict(server_names)
     return replace(line, node=names.get(line.node, line.node), text=substitute_names(names, line.text))

@@ -19,7 +19,7 @@ from tui.state import Row, UiState
 from tui.widgets.drawing.spans import clip
 
 
-class _NamedScreen(LabScreen):
+class _ServerNamesScreen(LabScreen):
     """Replaces node IDs by names. List it as the last base class, because Textual takes CSS from the first."""
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
@@ -36,7 +36,7 @@ class _NamedScreen(LabScreen):
         return [clip(tuple((name_servers(view, text), style) for text, style in row), width) for row in rows]
 
 
-class ServersLiveScreen(OwnLiveScreen, _NamedScreen):
+class ServersLiveScreen(OwnLiveScreen, _ServerNamesScreen):
     PANES = (
         Pane("nodes", "SERVERS"),
         Pane("links", "LINKS"),
@@ -45,15 +45,15 @@ class ServersLiveScreen(OwnLiveScreen, _NamedScreen):
         Pane("events", "EVENTS"),
     )
 
-    def title_suffix(self, pane: str, view: View, room: int) -> Row:
+    def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
         if pane == "links":
             return (("  bytes per second, from row to column", "dim"),)
         if pane == "nodes" and (self._ui.pane - 1) % len(self.PANES) == 0:
             return (("  y ", "key"), ("copy address", "dim"))
-        return super().title_suffix(pane, view, room)
+        return super().title_suffix(pane, view, max_width)
 
 
-class ServersFaultsScreen(FaultsScreen, _NamedScreen):
+class ServersFaultsScreen(FaultsScreen, _ServerNamesScreen):
     pass
 
 

@@ -9,7 +9,7 @@ from tui.modes.own.view import node_state, traffic_of
 
 UNRESPONSIVE_GLYPH = "?"
 # By program name, for a server without a `client` URL.
-_PROTOCOLS = {"etcd": "etcd", "redis-server": "redis", "valkey-server": "redis"}
+_PROTOCOL_BY_PROGRAM = {"etcd": "etcd", "redis-server": "redis", "valkey-server": "redis"}
 
 
 def find_server(view: ClusterView, node: NodeId) -> ServerInfo | None:
@@ -42,7 +42,7 @@ def describe_server_state(view: ClusterView, node: NodeId) -> str:
 def format_connect_command(server: ServerInfo) -> str:
     """Return a shell command that connects to a server, or "" if its protocol is unknown."""
     program = server.command.partition(" ")[0].rpartition("/")[2]
-    protocol = server.client.partition("://")[0] if "://" in server.client else _PROTOCOLS.get(program)
+    protocol = server.client.partition("://")[0] if "://" in server.client else _PROTOCOL_BY_PROGRAM.get(program)
     if protocol is None or not server.client_address:
         return ""
     if protocol == "etcd":

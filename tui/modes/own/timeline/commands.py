@@ -30,16 +30,16 @@ def is_query(line: str) -> bool:
     return name in QUERY_USAGES or _POSITION.match(name) is not None
 
 
-def with_message_id(line: str, number: int) -> str:
-    """Insert the ID `number` into a command for a single message that does not name one."""
+def with_message_id(line: str, message_id: int) -> str:
+    """Insert `message_id` into a command for a single message that does not name one."""
     verb, *arguments = line.split()
     first = arguments[0].lower() if arguments else ""
     verb = verb.lower()
-    if not number or verb not in _MESSAGE_VERBS or _MESSAGE_ID.match(first):
+    if not message_id or verb not in _MESSAGE_VERBS or _MESSAGE_ID.match(first):
         return line
     # With other arguments, `delay` and `dup` are link faults, and `deliver all` needs no ID.
     if verb == "edit" or not first or (verb in ("delay", "late") and first[0].isdigit()):
-        return f"{verb} m{number}{line.lstrip()[len(verb) :]}"
+        return f"{verb} m{message_id}{line.lstrip()[len(verb) :]}"
     return line
 
 

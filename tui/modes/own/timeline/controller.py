@@ -27,9 +27,9 @@ from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.state import PreviewLine, UiState, hints
 from tui.widgets.drawing.spans import text_of
 
-NOT_WAITING = "this message is not held: press h to hold similar messages, or b to freeze before the next one"
-NO_MESSAGE = "no message in this row: select one with ↑ ↓, or expand a collapsed row with enter"
-READ_ONLY = f"a recording is read-only (commands: {', '.join(commands.QUERY_USAGES)})"
+NOT_WAITING_NOTICE = "this message is not held: press h to hold similar messages, or b to freeze before the next one"
+NO_MESSAGE_NOTICE = "no message in this row: select one with ↑ ↓, or expand a collapsed row with enter"
+READ_ONLY_NOTICE = f"a recording is read-only (commands: {', '.join(commands.QUERY_USAGES)})"
 
 
 class OwnTimelineController(DebuggerController):
@@ -88,38 +88,38 @@ class OwnTimelineController(DebuggerController):
     # ---- interception -------------------------------------------------------------------------------------------
 
     @property
-    def _selected(self) -> ObservedMessage | None:
+    def _selected_message(self) -> ObservedMessage | None:
         return message.selected_message(self._view, self._store.ui)
 
-    def _require_waiting(self) -> ObservedMessage | None:
+    def _require_waiting_message(self) -> ObservedMessage | None:
         """Return the selected message if it is held or in flight. Otherwise explain why the key does not apply."""
         if self._store.ui.of(InterceptionState).is_waiting_selected:
-            return self._selected
-        self.show_notice(NO_MESSAGE if self._selected is None else NOT_WAITING)
+            return self._selected_message
+        self.show_notice(NO_MESSAGE_NOTICE if self._selected_message is None else NOT_WAITING_NOTICE)
         return None
 
     def _apply_to_waiting(self, verb: str) -> None:
-        if (selected := self._require_waiting()) is not None:
+        if (selected := self._require_waiting_message()) is not None:
             self.run_command(f"{verb} m{selected.record.id}")
 
     def _propose_delay(self) -> None:
-        if (selected := self._require_waiting()) is not None:
+        if (selected := self._require_waiting_message()) is not None:
             self._line.open(f"delay m{selected.record.id} 500ms")
 
     def _propose_edit(self) -> None:
-        if (selected := self._require_waiting()) is not None:
+        if (selected := self._require_waiting_message()) is not None:
             self._line.open(f"edit m{selected.record.id} ")
 
     def _duplicate(self) -> None:
-        if (selected := self._selected) is None:
-            self.show_notice(NO_MESSAGE)
+        if (selected := self._selected_message) is None:
+            self.show_notice(NO_MESSAGE_NOTICE)
         else:
             self.run_command(f"dup m{selected.record.id}")
 
     def _propose_rule(self, verb: str) -> None:
         """Open the command line with `verb` ("hold" or "break on") and the selected message's type and link, if any."""
         words = [verb, ""]
-        if (selected := self._selected) is not None:
+        if (selected := self._selected_message) is not None:
             record = selected.record
             words = [verb, record.type or "*"]
             words += ["from", record.sender] if is_node(record.sender) else []
@@ -139,7 +139,7 @@ class OwnTimelineController(DebuggerController):
             number = selection.selected_message(self._view, self._store.ui)
             self._lab_controller.validate_and_send(commands.with_message_id(line, number))
         else:
-            self.show_notice(READ_ONLY)
+            self.show_notice(READ_ONLY_NOTICE)
 
     def _complete_command(self, text: str) -> Sequence[str]:
         branch = self._view.branch
@@ -157,7 +157,7 @@ class OwnTimelineController(DebuggerController):
     def _complete_edit(self, text: str) -> list[str]:
         """Complete `edit ID FIELD` with the selected message's fields and their current values."""
         stem, _, last = text.rpartition(" ")
-        selected = self._selected
+        selected = self._selected_message
         if selected is None or stem.split() not in (["edit"], ["edit", f"m{selected.record.id}"]):
             return []
         return [f"{stem} {field}" for field in selected.field_labels() if field.startswith(last)]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tui.modes.debugger import keys as debugger_keys
 from tui.modes.debugger.state import DebuggerState
-from tui.modes.own.keys import redescribe
+from tui.modes.own.keys import with_descriptions
 from tui.modes.own.state import InterceptionState
 from tui.shell.action import Action
 from tui.shell.keys import GENERAL_KEYS
@@ -19,12 +19,14 @@ _DESCRIPTIONS = {
     "'gossip from n1 to n2', 'leader', 'crash'.",
     "debug-command": "Type a query (to, find, why, show, export) or a lab command, such as hold, break or partition.",
 }
+# Groups of keys, as in `Footer.groups`: each maps action names to priorities.
 _NAVIGATION_FOOTER = (
     {"cut": 6, "heal-all": 6, "freeze": 2, "final-check": 7},
     {"search-run": 1, "next-hit": 3, "why-this": 1, "to-cause": 2, "to-effect": 3, "open-row": 4, "time-back": 7},
     {"hold-type": 4, "break-on-type": 5, "step-message": 5, "debug-command": 3},
     GENERAL_KEYS,
 )
+# The same, while the selected message is held or in flight.
 _WAITING_FOOTER = (
     {
         "deliver-message": 0,
@@ -40,7 +42,9 @@ _WAITING_FOOTER = (
 )
 
 
-def _interception(name: str, keys: tuple[str, ...], label: str, description: str, key_label: str = "") -> Action:
+def _build_interception_action(
+    name: str, keys: tuple[str, ...], label: str, description: str, key_label: str = ""
+) -> Action:
     return Action(
         name=name,
         scope="interception",
@@ -55,7 +59,7 @@ def _interception(name: str, keys: tuple[str, ...], label: str, description: str
 
 
 ACTIONS = (
-    *redescribe(
+    *with_descriptions(
         (
             action
             for action in debugger_keys.ACTIONS
@@ -63,22 +67,32 @@ ACTIONS = (
         ),
         _DESCRIPTIONS,
     ),
-    _interception("hold-type", ("h",), "Hold", "Hold new messages that match the selected one. The lab keeps running."),
-    _interception(
+    _build_interception_action(
+        "hold-type", ("h",), "Hold", "Hold new messages that match the selected one. The lab keeps running."
+    ),
+    _build_interception_action(
         "break-on-type", ("b",), "Break", "Freeze the lab before the next message that matches the selected one."
     ),
-    _interception(
+    _build_interception_action(
         "step-message",
         ("s",),
         "Step",
         "While the lab is frozen, deliver the next message and let the receiver process it.",
     ),
-    _interception("deliver-message", ("r",), "Deliver", "Release the selected held message to its receiver."),
-    _interception("deliver-all", ("R", "shift+r"), "Deliver all", "Release all held messages. Hold rules stay active."),
-    _interception("drop-held", ("d",), "Drop", "Drop the selected held message."),
-    _interception("delay-message", ("l",), "Delay", "Deliver the selected held message after a delay."),
-    _interception("duplicate-message", ("plus",), "Duplicate", "Deliver a copy of a held or recent message.", "+"),
-    _interception("edit-message", ("E", "shift+e"), "Edit", "Edit a field in the body of the selected held message."),
+    _build_interception_action(
+        "deliver-message", ("r",), "Deliver", "Release the selected held message to its receiver."
+    ),
+    _build_interception_action(
+        "deliver-all", ("R", "shift+r"), "Deliver all", "Release all held messages. Hold rules stay active."
+    ),
+    _build_interception_action("drop-held", ("d",), "Drop", "Drop the selected held message."),
+    _build_interception_action("delay-message", ("l",), "Delay", "Deliver the selected held message after a delay."),
+    _build_interception_action(
+        "duplicate-message", ("plus",), "Duplicate", "Deliver a copy of a held or recent message.", "+"
+    ),
+    _build_interception_action(
+        "edit-message", ("E", "shift+e"), "Edit", "Edit a field in the body of the selected held message."
+    ),
 )
 
 

@@ -30,7 +30,7 @@ def _reject_export(name: str, data: bytes) -> None:
     raise UsageError(f"cannot write {name}: this dashboard does not save files")
 
 
-def _create_reader(run: ObservedRun, write: WriteFile | None) -> ReadOnlyDebugger[ObservedRun]:
+def _create_debugger(run: ObservedRun, write: WriteFile | None) -> ReadOnlyDebugger[ObservedRun]:
     reader = ReadOnlyDebugger(run, write or _reject_export)
     reader.formats["svg"] = export_svg
     return reader
@@ -40,22 +40,24 @@ def load_timeline(path: str, write: WriteFile | None) -> DebugRun:
     """Read the messages of a recording. The file is opened again, so that this can run in a thread during playback."""
     with closing(Recording(path)) as recording:
         run = load_observed_run(recording)
-    return DebugRun(_create_reader(run, write), "replay", run.gap_warning)
+    return DebugRun(_create_debugger(run, write), "replay", run.gap_warning)
 
 
 class OwnTimeline(LiveTimeline):
     """Traces a running lab. Pass it every event with `add_events`.
 
     Args:
-        lab: Returns the current cluster view.
+        get_cluster_view: Returns the current cluster view.
         is_shown: Returns whether the timeline is on screen.
         write: Saves an export.
     """
 
-    def __init__(self, lab: Callable[[], ClusterView], is_shown: Callable[[], bool], write: WriteFile | None) -> None:
-        self._lab = lab
+    def __init__(
+        self, get_cluster_view: Callable[[], ClusterView], is_shown: Callable[[], bool], write: WriteFile | None
+    ) -> None:
+        self._lab = get_cluster_view
         self._is_shown = is_shown
-        self._reader = _create_reader(_run_from(lab()), write)
+        self._reader = _create_debugger(_create_run_from_view(get_cluster_view()), write)
         self._diagram = Diagram(self._reader.run.trace)
         self._waiting: tuple[tuple[int, ...], ...] = ()
         self._restarted: ObservedRun | None = None
@@ -68,7 +70,7 @@ class OwnTimeline(LiveTimeline):
 
     def restart(self) -> None:
         """Start a new trace from the current view. Call this after events were missed."""
-        self._restarted = _run_from(self._lab())
+        self._restarted = _create_run_from_view(self._lab())
         self._events = []
 
     async def refresh(self) -> None:
@@ -124,7 +126,7 @@ class OwnTimeline(LiveTimeline):
         return {"branches": (replace(branch, rows=(*branch.rows, *held)),)}
 
 
-def _run_from(view: ClusterView) -> ObservedRun:
+def _create_run_from_view(view: ClusterView) -> ObservedRun:
     """Create a run with the processes, leader, faults, violations, messages and stderr that the view already has."""
     assert view.lab is not None, "a session begins with `LabOpened`"
     run = ObservedRun(view.lab, over=False)

@@ -13,7 +13,7 @@ from tui.shell.privacy import redact_paths
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, wrap_to_rows
 
-_FACT_LINES_MAX = 12
+_LINES_PER_FIELD_MAX = 12
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -38,7 +38,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         row
         for label, text in facts
         if text
-        for row in wrap_to_rows(text, width, "text", f" {label:<11}", lines_max=_FACT_LINES_MAX)
+        for row in wrap_to_rows(text, width, "text", f" {label:<11}", lines_max=_LINES_PER_FIELD_MAX)
     ]
     for line in view.traffic.stderr.get(server.node, ())[-LOG_LINES_SHOWN:]:
         lines += line_rows(line, view.lab.at_us, width)

@@ -57,13 +57,13 @@ def _shorten(name: str, width: int) -> str:
     return name if len(name) <= width else f"{name[: width - 2]}…{name[-1]}"
 
 
-def _matrix_rows(view: ClusterView, ends: Sequence[str], name_width: int, column_width: int) -> list[Row]:
+def _matrix_rows(view: ClusterView, endpoints: Sequence[str], name_width: int, column_width: int) -> list[Row]:
     links = {(link.source, link.target): link for link in view.traffic.counts.links}
     faults = faulty_links(view)
-    headings = "".join(_shorten(view.name_of(end), column_width - 1).rjust(column_width) for end in ends)
+    headings = "".join(_shorten(view.name_of(end), column_width - 1).rjust(column_width) for end in endpoints)
     lines: list[Row] = [((" " * (name_width + 1) + headings, "axis"),)]
-    for source in ends:
-        row = [_describe_link(links.get((source, target)), faults.get((source, target))) for target in ends]
+    for source in endpoints:
+        row = [_describe_link(links.get((source, target)), faults.get((source, target))) for target in endpoints]
         label = f" {view.name_of(source):<{name_width}}"
         lines.append(((label, "axis"), *((text.rjust(column_width), style) for text, style in row)))
     return lines

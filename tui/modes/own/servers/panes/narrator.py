@@ -1,4 +1,4 @@
-"""The narrator for servers: the most important fact about the run, and the next step."""
+"""The narrator for servers: the two rows that state the most important fact about the run, and the next step."""
 
 from __future__ import annotations
 
@@ -26,18 +26,18 @@ def narrate(view: ClusterView) -> Narration:
     return narration._replace(text=name_servers(view, narration.text))
 
 
-def _run_failed(view: ClusterView) -> Narration | None:
+def _narrate_failure(view: ClusterView) -> Narration | None:
     return Narration(f"The run failed: {view.traffic.failure}", "bad") if view.traffic.failure else None
 
 
-def _frozen(view: ClusterView) -> Narration | None:
+def _narrate_freeze(view: ClusterView) -> Narration | None:
     if not view.frozen:
         return None
     text = "The lab is frozen. On resume, overdue server timers fire immediately."
     return Narration(text, "warn", "Press f to resume.")
 
 
-def _has_verdict(view: ClusterView) -> Narration | None:
+def _narrate_verdict(view: ClusterView) -> Narration | None:
     verdict, reason, style = describe_verdict(view)
     if not verdict:
         return None
@@ -49,7 +49,7 @@ def _has_verdict(view: ClusterView) -> Narration | None:
     return Narration(text, style, "Press C to end the run and see the evidence.")
 
 
-def _not_running(view: ClusterView) -> Narration | None:
+def _narrate_start_or_end(view: ClusterView) -> Narration | None:
     if view.closed:
         return Narration(f"The lab has stopped: {view.closed}.", "dim")
     if view.traffic.phase == traffic.STARTING:
@@ -60,7 +60,7 @@ def _not_running(view: ClusterView) -> Narration | None:
     return None
 
 
-def _servers_down(view: ClusterView) -> Narration | None:
+def _narrate_servers_down(view: ClusterView) -> Narration | None:
     down = servers_in_state(view, "dead")
     if not down:
         return None
@@ -81,14 +81,14 @@ def _describe_roles(view: ClusterView) -> str:
     return f"{text} Unresponsive: {join_names(unresponsive)}." if unresponsive else text
 
 
-def _fault_active(view: ClusterView) -> Narration | None:
+def _narrate_active_fault(view: ClusterView) -> Narration | None:
     if not view.faults:
         return None
     fault = view.faults[max(view.faults)].fault
     return Narration(f"Active fault: {display_command(fault.text)}.{_describe_roles(view)}", "warn", "Press H to heal.")
 
 
-def _running(view: ClusterView) -> Narration:
+def _narrate_normal_operation(view: ClusterView) -> Narration:
     text = f"No active faults.{_describe_roles(view)}"
     has_workload = view.lab is not None and bool(view.lab.workload)
     if has_workload and view.ops is not None and not view.ops.rate:
@@ -110,12 +110,13 @@ def _running(view: ClusterView) -> Narration:
     return Narration(text, style, "Press p and enter to partition the network, or x to crash the selected server.")
 
 
+# Most important first. A rule returns None if it does not apply.
 _RULES: tuple[Callable[[ClusterView], Narration | None], ...] = (
-    _run_failed,
-    _frozen,
-    _has_verdict,
-    _not_running,
-    _servers_down,
-    _fault_active,
-    _running,
+    _narrate_failure,
+    _narrate_freeze,
+    _narrate_verdict,
+    _narrate_start_or_end,
+    _narrate_servers_down,
+    _narrate_active_fault,
+    _narrate_normal_operation,
 )

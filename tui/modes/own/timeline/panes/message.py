@@ -20,12 +20,12 @@ from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import ELLIPSIS, fit, wrap_to_rows
 
-# Stderr counts as concurrent within this time of a message's sending or delivery.
-CONCURRENT_US: Micros = 100 * MS
-_LEAD = 10  # width of the label column, in cells
-_OTHER_LINES = 6  # the pane's lines that a long message body may not use
+# The pane shows the stderr lines written within this time of a message's sending or delivery.
+NEARBY_STDERR_US: Micros = 100 * MS
+_LABEL_WIDTH = 10
+_LINES_RESERVED_FROM_BODY = 6  # the pane's lines that a long message body may not use
 # The description of a message's cause, by `MessageRecord.cause_kind`.
-_CAUSES = {
+_CAUSE_TEMPLATES = {
     "request": "m{cause}, its request",
     "input": "m{cause}, the sender's last input{age} (inferred)",
     "timer": "a timer (inferred: the sender had no recent input)",
@@ -73,18 +73,18 @@ def _message_rows(trace: RunTrace, traced: TracedMessage, width: int, height: in
         (f"  src {record.src}" if record.src != record.sender else "", "dim"),
         ("  (manual)" if record.is_manual else "", "warn"),
     )
-    yield from _body_rows(record, width, max(2, height - _OTHER_LINES))
-    yield from _labelled("sent", f"{format_seconds(sent.at_us)}  {record.size_bytes:,} bytes", width)
+    yield from _body_rows(record, width, max(2, height - _LINES_RESERVED_FROM_BODY))
+    yield from _labelled_rows("sent", f"{format_seconds(sent.at_us)}  {record.size_bytes:,} bytes", width)
     moments = {sent.sender: sent.at_us}
     if (received := traced.received) is not None:
         latency_ms = (received.at_us - sent.at_us) / MS
-        yield from _labelled("delivered", f"{format_seconds(received.at_us)}  {latency_ms:.2f} ms later", width)
+        yield from _labelled_rows("delivered", f"{format_seconds(received.at_us)}  {latency_ms:.2f} ms later", width)
         moments[sent.receiver] = received.at_us
     elif traced.lost is not None:
-        yield from _labelled("lost", describe_loss_in_full(trace, traced.lost), width, "bad")
+        yield from _labelled_rows("lost", describe_loss_in_full(trace, traced.lost), width, "bad")
     else:
-        yield from _labelled("waiting", f"not delivered to {record.dest} yet", width, "warn")
-    yield from _labelled("cause", _describe_cause(trace, record, sent.at_us), width)
+        yield from _labelled_rows("waiting", f"not delivered to {record.dest} yet", width, "warn")
+    yield from _labelled_rows("cause", _describe_cause(trace, record, sent.at_us), width)
     yield from _stderr_rows(trace, moments, width)
 
 
@@ -96,7 +96,7 @@ def _describe_cause(trace: RunTrace, record: MessageRecord, sent_us: Micros) -> 
     """
     received = trace.handling_turn(record.cause)
     age = "" if received is None else f", {(sent_us - received.at_us) / MS:.1f} ms earlier"
-    return _CAUSES.get(record.cause_kind, "not traced").format(cause=record.cause, age=age)
+    return _CAUSE_TEMPLATES.get(record.cause_kind, "not traced").format(cause=record.cause, age=age)
 
 
 def describe_loss_in_full(trace: RunTrace, lost: LostMessage) -> str:
@@ -106,8 +106,8 @@ def describe_loss_in_full(trace: RunTrace, lost: LostMessage) -> str:
     return f"{describe_loss(lost)}: {command}" if command else describe_loss(lost)
 
 
-def _labelled(label: str, text: str, width: int, style: str = "text") -> list[Row]:
-    return wrap_to_rows(text, width, style, label.ljust(_LEAD), lines_max=2)
+def _labelled_rows(label: str, text: str, width: int, style: str = "text") -> list[Row]:
+    return wrap_to_rows(text, width, style, label.ljust(_LABEL_WIDTH), lines_max=2)
 
 
 def _body_rows(record: MessageRecord, width: int, lines_max: int) -> list[Row]:
@@ -118,17 +118,18 @@ def _body_rows(record: MessageRecord, width: int, lines_max: int) -> list[Row]:
     return [((text[start : start + width], "text"),) for start in range(0, len(text), width)]
 
 
-def _stderr_rows(trace: RunTrace, moments: dict[str, Micros], width: int) -> list[Row]:
-    """Return the stderr lines written within `CONCURRENT_US` of the sending or delivery, in time order.
+def _stderr_rows(trace: RunTrace, time_us_by_node: dict[str, Micros], width: int) -> list[Row]:
+    """Return the stderr lines written within `NEARBY_STDERR_US` of the sending or delivery, in time order.
 
-    `moments` maps the sender to the time of sending and, after a delivery, the receiver to the time of delivery.
+    `time_us_by_node` maps the sender to the time of sending and, after a delivery, the receiver to the time of
+    delivery.
     """
     assert isinstance(trace.protocols, ObservedProtocols), "this pane shows only observed traces"
     stderr = trace.protocols.explainer.stderr
     lines = [
         line
-        for node, at_us in moments.items()
-        for line in stderr.between(node, at_us - CONCURRENT_US, at_us + CONCURRENT_US)
+        for node, at_us in time_us_by_node.items()
+        for line in stderr.between(node, at_us - NEARBY_STDERR_US, at_us + NEARBY_STDERR_US)
     ]
     return [
         row

@@ -28,7 +28,8 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit([*lines, ((f" {next_step}", "dim"),)], width, height, ascii=ui.ascii)
 
 
-def _explain_row(trace: RunTrace, row: DiagramRow, number: int) -> tuple[str, str]:
+def _explain_row(trace: RunTrace, row: DiagramRow, message_id: int) -> tuple[str, str]:
+    """Return a description of the selected row, and a hint on the keys that apply to it."""
     if is_violation_row(row):
         return labels.describe_external_events(row.events), "Press w to see the evidence, or / to search for a value."
     if row.kind == FAULT:
@@ -42,10 +43,10 @@ def _explain_row(trace: RunTrace, row: DiagramRow, number: int) -> tuple[str, st
         return f"Routine traffic: {summary}.", "Press enter to expand, or / to search for a value or type."
     if row.kind == NOTE:
         return f"{describe_turn(trace, row.turns[0])}.", "Press c to go to the message that caused this event."
-    traced = trace.find_message(number)
+    traced = trace.find_message(message_id)
     assert traced is not None, "a row lists only traced messages"
     record = latest_form(traced).record
-    route = f"{traced.sent.kind} m{number} from {record.sender} to {record.dest}"
+    route = f"{traced.sent.kind} m{message_id} from {record.sender} to {record.dest}"
     if row.kind == HELD:
         queue = f" {count(len(row.messages), 'message')} are queued on this link." if len(row.messages) > 1 else ""
         return f"{route} is waiting.{queue}", "Press r to deliver it, d to drop it, E to edit it or l to delay it."
