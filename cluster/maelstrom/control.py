@@ -155,6 +155,7 @@ class Severity(StrEnum):
     ADAPTER_FATAL = "adapter-fatal"  # the same, because of a server's adapter
     MISCONFIGURED = "misconfigured"  # ends the run with a usage error
     CRASH = "crash"  # fails the `no crashes` check of servers
+    BYPASS = "bypass"  # partitioned servers are connected without a proxy, so the run is vacuous
 
 
 class Problem(msgspec.Struct, frozen=True, array_like=True, tag=True):

@@ -144,6 +144,31 @@ async def test_pause_and_freeze_stop_the_whole_process_group(labs):
         await watcher.all_gone(DEADLINE_S)
 
 
+@pytest.mark.parametrize(
+    ("port", "fault", "is_bypassed"),
+    [
+        ("db.client", "partition db > app", True),
+        pytest.param("db.client", "reject app | other", False, marks=exhaustive),
+        pytest.param("db.client.proxy", "partition db | app", False, marks=exhaustive),
+    ],
+)
+async def test_direct_connection_across_a_partition_is_reported(labs, port, fault, is_bypassed):
+    app = describe_server("app", "peer") + f'depends_on = ["db"]\nenv.PEER = "{{{port}}}"\n'
+    lab = await start_text(labs, describe_server("db") + app + describe_server("other"))
+    await lab.order(fault)
+    view = await finish(lab)
+    warnings = [warning for warning in lab.all_of(NodeWarning) if str(view.servers[0].ports[0].port) in warning.message]
+    assert [(each.node, each.message) for each in warnings] == [("n2", view.traffic.result.vacuous)] * is_bypassed
+
+
+@exhaustive
+async def test_missing_leader_warning_quotes_the_role_response(labs):
+    role = ROLE.replace('"leader"', '"primary"')
+    lab = await start_text(labs, describe_server() + role, ready_timeout_us=5 * SECOND)
+    (warning,) = lab.all_of(NodeWarning)
+    assert warning.message.endswith("""'primary': "leader\"""")
+
+
 def read_logged_pids(log):
     return [int(word) for word in log.read_text().split() if word.isdigit()]
 

@@ -207,7 +207,7 @@ def _run_command(arguments: list[str]) -> int:
         _reject_typographic_dashes(arguments)
         result = _invoke(arguments)
     except click.ClickException as error:
-        return print_error(f"{error.format_message()} (try faultline --help)", USAGE)
+        return print_error(f"{error.format_message()} (try {_help_command(error)})", USAGE)
     except (click.Abort, KeyboardInterrupt):
         return INTERRUPTED
     except UsageError as error:
@@ -230,6 +230,16 @@ def _run_command(arguments: list[str]) -> int:
     except UnicodeEncodeError as error:  # an undecodable file name cannot be written to a JSON document
         return print_error(f"{error.object!a} is not valid UTF-8", USAGE)
     return result if isinstance(result, int) else 0
+
+
+def _help_command(error: click.ClickException) -> str:
+    """Return the command line that shows the help for the command in which a usage error occurred."""
+    context = error.ctx if isinstance(error, click.UsageError) else None
+    names: list[str] = []
+    while context is not None and context.parent is not None:
+        names.insert(0, context.info_name or "")
+        context = context.parent
+    return " ".join(["faultline", *names, "--help"])
 
 
 def _silence_cleanup_warnings() -> None:

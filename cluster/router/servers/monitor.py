@@ -19,6 +19,7 @@ from cluster.telemetry.events import NodeReady
 
 ROLE_INTERVAL_S: Final = 0.25
 _READY_INTERVAL_S = 0.05
+_RESPONSE_CHARS_MAX = 300  # in a warning
 
 
 class ServerMonitor:
@@ -31,6 +32,7 @@ class ServerMonitor:
         self._outbox = outbox
         self._roles = roles
         self._has_been_ready = False
+        self._last_role: probes.RoleResult | str = "no response yet"  # or the reason why the probe failed
 
     async def run(self, epoch: int, pid: int, on_ready: Callable[[], None]) -> None:
         """Monitor one process. Cancel the call when the process exits."""
@@ -52,6 +54,17 @@ class ServerMonitor:
             text = f"{self._server.name} listens on {address}; bind to {LOOPBACK} or pass --allow-external"
             self._outbox.report_problem(self._server.node, "listener", text, Severity.MISCONFIGURED)
         return not address
+
+    def describe_last_role_probe(self) -> str:
+        """Explain why the latest role probe did not identify a leader."""
+        result = self._last_role
+        if isinstance(result, str):
+            return result
+        assert self._server.role is not None
+        text = " ".join(result.text.split())
+        ellipsis = "..." if len(text) > _RESPONSE_CHARS_MAX else ""
+        response = f"the HTTP {result.status} response" if result.status else "the response"
+        return f"{response} does not match '{self._server.role.leader}': {text[:_RESPONSE_CHARS_MAX]}{ellipsis}"
 
     async def _wait_until_ready(self) -> None:
         timeout_us = self._options.init_timeout_us
@@ -84,9 +97,11 @@ class ServerMonitor:
         freezes = self._clock.freezes
         try:
             result = await probes.read_role(probe)
-        except probes.ProbeFailed:
+        except probes.ProbeFailed as error:
+            self._last_role = str(error)
             if freezes == self._clock.freezes:
                 self._roles.mark_unresponsive(self._server.node)
             return
         self._clock.update()
+        self._last_role = result
         self._roles.observe(self._server.node, is_leader=result.is_leader, term=result.term)

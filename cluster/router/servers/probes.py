@@ -27,6 +27,8 @@ class ProbeFailed(Exception):
 class RoleResult(NamedTuple):
     is_leader: bool
     term: int  # 0 if unknown
+    status: int  # of an HTTP response, or 0
+    text: str
 
 
 async def check_ready(probe: Probe) -> None:
@@ -40,10 +42,11 @@ async def check_ready(probe: Probe) -> None:
 
 async def read_role(probe: Probe) -> RoleResult:
     """Return the server's role. Raise `ProbeFailed` if it does not respond."""
-    _, text = await _request(probe, (probe.leader, probe.term))
+    status, text = await _request(probe, (probe.leader, probe.term))
     found = re.search(probe.term, text) if probe.term else None
     digits = (found[1] if found else None) or ""
-    return RoleResult(re.search(probe.leader, text) is not None, int(digits) if _TERM.fullmatch(digits) else 0)
+    term = int(digits) if _TERM.fullmatch(digits) else 0
+    return RoleResult(re.search(probe.leader, text) is not None, term, status, text)
 
 
 async def _request(probe: Probe, patterns: tuple[str, ...]) -> tuple[int, str]:

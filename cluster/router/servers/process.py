@@ -40,6 +40,7 @@ from cluster.proxy.server_proxy import CONNECTIONS_MAX, Refusal, ServerProxy
 from cluster.router.launcher import HANDOVER_BYTES_MAX, HANDOVER_PIPES, Handover
 from cluster.router.pipes import NodePipes
 from cluster.router.process_groups import USAGE_INTERVAL_US, UsageMeter
+from cluster.router.servers.bypasses import BypassDetector
 from cluster.router.servers.link_sampler import LinkSampler
 from cluster.router.servers.live_clock import LiveClock
 from cluster.router.servers.monitor import ServerMonitor
@@ -114,7 +115,8 @@ class ServerRouter:
         }
         self._adapter_nodes = {control.adapter_process_name(node): node for node in spec.nodes}
         log_dir = Path(spec.log_dir)
-        self._server_output = OutputReader(log_dir, {server.node: server.name for server in spec.servers})
+        self._names = {server.node: server.name for server in spec.servers}
+        self._server_output = OutputReader(log_dir, self._names)
         self._adapter_output = OutputReader(
             log_dir,
             {
@@ -123,6 +125,7 @@ class ServerRouter:
             },
         )
         self._pids: dict[NodeId, int] = {}
+        self._bypasses = BypassDetector(self._names, self._pids, outbox)
         self._monitoring: dict[NodeId, asyncio.Task[None]] = {}
         self._finish_request: int | None = None
         self._tick_due_us: Micros = 0
@@ -141,6 +144,7 @@ class ServerRouter:
         loop.add_reader(self._supervisor, self._read_supervisor)
         self._tasks.create_task(self._accept_processes())
         self._tasks.create_task(self._measure_usage())
+        self._tasks.create_task(self._bypasses.run())
         while not self._is_stopping:
             self._advance()
             timer = loop.call_later(self._timeout_s(), self._wakeup.set)
@@ -204,6 +208,7 @@ class ServerRouter:
         match message:
             case control.SetServerPlan(plan=plan, partitions=partitions):
                 self._proxy.set_plan(plan, partitions)
+                self._bypasses.set_plan(plan)
                 for node in self._spec.nodes:
                     self._outbox.emit(FaultPlanApplied(node, self._clock.machine_us, plan.version))
             case SetRate(rate=rate):
@@ -238,7 +243,11 @@ class ServerRouter:
             if self._workload.are_clients_ready and not awaits_leader:
                 break
         if has_roles and not self._roles.leaders:
-            text = "no server reports that it is the leader; check the role probe in the server file"
+            probed = next(server.node for server in self._spec.servers if server.role)
+            text = (
+                "no server reports that it is the leader; check the role probe in the server file. "
+                f"{self._names[probed]}: {self._monitors[probed].describe_last_role_probe()}"
+            )
             self._outbox.report_problem("", "no leader", text, control.Severity.WARNING)
         for node, pid in list(self._pids.items()):  # a server may open more ports after it has become ready
             await self._monitors[node].check_listeners(pid)
@@ -302,7 +311,7 @@ class ServerRouter:
             if self._proxy.refusals.pop(refusal, 0):
                 self._outbox.report_problem("", refusal, text, control.Severity.WARNING)
         self._outbox.flush_problems()
-        if self._finish_request is not None and self._workload.is_finished:
+        if self._finish_request is not None and self._workload.is_finished and not self._bypasses.is_busy:
             self._report_traffic()
             self._outbox.flush_problems(force=True)
             self._outbox.send(control.Response(self._finish_request))

@@ -35,6 +35,7 @@ class ServerCheckers(OwnCheckers):
         self._has_adapters = any(server.client and server.client.command for server in servers)
         self._durability = DurabilityCheck(self._names)
         self._overlaps = LeaderOverlaps()
+        self._first_bypass = ""
 
     def _feed_check(self, line: HistoryLine) -> None:
         if line.key.startswith(SLOT_PREFIX):
@@ -48,6 +49,11 @@ class ServerCheckers(OwnCheckers):
             for overlap in self._overlaps.feed(event, self._clock.past_lab_time(event.at_us) - self._opened_us):
                 severity = Severity.TWO_LEADERS if overlap.term else Severity.WARNING
                 self.report_problem(Problem(overlap.nodes[-1], severity, self._describe_leaders(overlap)))
+
+    def report_problem(self, problem: Problem) -> None:
+        super().report_problem(problem)
+        if problem.severity is Severity.BYPASS:
+            self._first_bypass = self._first_bypass or problem.text
 
     def _describe_leaders(self, overlap: Overlap) -> str:
         count = "two" if len(overlap.nodes) == 2 else len(overlap.nodes)
@@ -73,6 +79,8 @@ class ServerCheckers(OwnCheckers):
         )
 
     def _find_ineffective_partition(self) -> str:
+        if self._first_bypass:
+            return self._first_bypass
         if self._partitions and not self._traffic.node_messages:
             return (
                 "no connection between servers passed through a proxy; configure the servers to advertise their "

@@ -81,6 +81,10 @@ def serve(port, defect):
         start_detached(is_orphan=True)
     if defect == "workers":
         os.write(1, b"%d %d\n" % (start_detached(is_orphan=False), start_detached(is_orphan=True)))
+    if defect == "peer":
+        _peer = socket.create_connection(("127.0.0.1", int(os.environ["PEER"])))  # stays open while the server runs
+        _peer.sendall(b"ROLE\n")
+        _peer.recv(100)
     if defect == "deaf":
         signal.pause()
     Server(("127.0.0.1", port), Handler).serve_forever()

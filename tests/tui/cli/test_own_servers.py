@@ -120,3 +120,8 @@ def test_client_addresses_are_listed_by_server():
         ("etcd1", "127.0.0.1:15001"),
         ("etcd2", "127.0.0.1:15002"),
     ]
+
+
+def test_usage_error_points_to_the_help_of_its_command(capsys):
+    assert run(["replay", "run.flt", "--headless"]) == 2
+    assert "faultline replay --help" in capsys.readouterr().err

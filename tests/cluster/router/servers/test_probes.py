@@ -65,7 +65,7 @@ async def test_refused_connection_fails_the_probe(refused_port):
 async def test_role_is_read_from_a_connection_that_stays_open(response, expected):
     async with responding(response, closes=False) as (port, _):
         probe = Probe(url=f"tcp://127.0.0.1:{port}", payload="?", leader=r"id=(\d) leader=\1", term=r"term=(\d+)")
-        assert await probes.read_role(probe) == expected
+        assert (await probes.read_role(probe))[:2] == expected
 
 
 def test_listeners_of_a_process_group_are_listed():
