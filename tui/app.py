@@ -31,7 +31,7 @@ from tui.shell.command_palette import ActionProvider
 from tui.shell.config import OSC52, SENT_COMMAND_KEY, Config, save_choice
 from tui.shell.controller import Context
 from tui.shell.copying import CopyHandler
-from tui.shell.frame_clock import FPS, FPS_REDUCED, FrameClock
+from tui.shell.frame_clock import FPS, FPS_REDUCED_MOTION, FrameClock
 from tui.shell.keyboard import Keyboard
 from tui.shell.mode import Mode
 from tui.shell.mode_set import Selector
@@ -113,7 +113,7 @@ class FaultlineApp(App[None]):
         self.context = Context(self.store, self, session, self.modes)
         self.keyboard = Keyboard(self.context)
         self._suspender = Suspender(self, session, self._resync)
-        self._quit_handler = QuitHandler(self, at_once=config.of("quit") == "at-once")
+        self._quit_handler = QuitHandler(self, skip_confirmation=config.of("quit") == "at-once")
         self.takes_mouse = config.of("mouse") == "on"
         command = config.of("clipboard")
         self._system_clipboard = Clipboard(self, options.state_dir, None if command == OSC52 else command)
@@ -137,7 +137,9 @@ class FaultlineApp(App[None]):
 
     async def on_mount(self) -> None:
         loop = asyncio.get_running_loop()
-        self._clock = FrameClock(self.paint, loop, FPS_REDUCED if isinstance(self._motion, ReducedMotion) else FPS)
+        self._clock = FrameClock(
+            self.paint, loop, FPS_REDUCED_MOTION if isinstance(self._motion, ReducedMotion) else FPS
+        )
         if isinstance(self._motion, ReducedMotion):
             self.animation_level = "none"
         self.store.listen(self.request_frame)
@@ -391,7 +393,7 @@ class FaultlineApp(App[None]):
 
     def request_quit(self) -> None:
         """Quit, after confirmation if that would stop a lab or a run."""
-        self._quit_handler.begin()
+        self._quit_handler.request_quit()
 
     def action_help_quit(self) -> None:
         """Handle ctrl+c on any screen: copy the selected text if there is any, otherwise quit."""

@@ -129,7 +129,7 @@ async def _capture_drill(runs_dir: Path, out_dir: Path) -> None:
     """Run a real drill until its first alert, and capture the on-call console."""
     from scenarios.drill.factory import load_drill_spec
     from tui.modes.drill.handle import open_sole_handle
-    from tui.modes.drill.run import REPORT_PERIOD_S, DrillOptions, DrillRun
+    from tui.modes.drill.run import VIEW_UPDATE_INTERVAL_S, DrillOptions, DrillRun
     from tui.tools.screenshots.capture import capture_dashboard
     from tui.tools.screenshots.svg import write_svg_and_png
 
@@ -153,7 +153,7 @@ async def _capture_drill(runs_dir: Path, out_dir: Path) -> None:
         running = tasks.create_task(drill.run())
         # "unscored" means that the host was too busy for the batch.
         while not running.done() and not any(batch.state in ("impacted", "unscored") for batch in drill.view.batches):
-            await asyncio.wait([running], timeout=REPORT_PERIOD_S)
+            await asyncio.wait([running], timeout=VIEW_UPDATE_INTERVAL_S)
         if drill.view.pages and not running.done():
             screenshot = await capture_dashboard(
                 EMPTY, shot.size, (), UiState(screen="console", has_lab=False), drill=open_sole_handle(drill)

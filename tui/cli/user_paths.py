@@ -29,10 +29,10 @@ def config_file() -> Path | None:
     """Return the path of the configuration file, which faultline never creates, or None without a home directory."""
     import platformdirs
 
-    from tui.shell.config import FILE_NAME
+    from tui.shell.config import CONFIG_FILE_NAME
 
     folder = user_dir(platformdirs.user_config_path)
-    return folder / FILE_NAME if folder is not None else None
+    return folder / CONFIG_FILE_NAME if folder is not None else None
 
 
 def pack_directories() -> list[Path]:

@@ -15,7 +15,7 @@ from tui.state import UiState
 
 # A *danger level* (`Verb.danger`) says how much harm a command can do: "none", "reversible", "residue" (in-memory state
 # is lost) or "data". Actions of this level remain available while the keyboard is disarmed.
-SAFE = "none"
+NO_DANGER = "none"
 # The group of the actions that open a screen. Such an action has the name of its screen.
 TAB_GROUP = "screens"
 
@@ -76,7 +76,7 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
         """The danger level of the most dangerous command that the action can send."""
         if self.danger_override:
             return self.danger_override
-        return BY_NAME[self.verb].danger if self.verb in BY_NAME else SAFE
+        return BY_NAME[self.verb].danger if self.verb in BY_NAME else NO_DANGER
 
     def is_allowed(self, ui: UiState) -> bool:
         """Return whether the user's role and the armed state permit the action."""
@@ -85,9 +85,9 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
         if self.role == "observer":
             return ui.observer
         if self.role == "runner":
-            return ui.armed or self.danger == SAFE
+            return ui.armed or self.danger == NO_DANGER
         if self.role == "operator":
-            return not ui.observer and (ui.armed or self.danger == SAFE)
+            return not ui.observer and (ui.armed or self.danger == NO_DANGER)
         return True
 
     def is_offered(self, ui: UiState, scopes: Container[str]) -> bool:
@@ -98,4 +98,4 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
 
 
 # The duration of a pause if the user presses enter at the prompt.
-PAUSE_S_DEFAULT = 3
+DEFAULT_PAUSE_S = 3

@@ -27,8 +27,8 @@ from cluster.text.input_limits import SETTINGS_BYTES_MAX, STATE_BYTES_MAX
 from cluster.text.plaintext import look_alike_hint
 from tui.state import COMMAND_HISTORY_MAX
 
-FILE_NAME = "config.toml"
-CHOICES_NAME = "choices.json"
+CONFIG_FILE_NAME = "config.toml"
+CHOICES_FILE_NAME = "choices.json"
 WARNINGS_MAX = 20
 OSC52 = "osc52"
 AUTO = "auto"
@@ -50,7 +50,7 @@ class Setting(NamedTuple):
     parse: Callable[[str], str]
 
 
-def _one_of(*values: str) -> Setting:
+def _choice_setting(*values: str) -> Setting:
     return Setting(
         values[0], " or ".join(f'"{value}"' for value in values), lambda text: text if text in values else ""
     )
@@ -58,11 +58,11 @@ def _one_of(*values: str) -> Setting:
 
 SETTINGS = {
     "theme": Setting(AUTO, f'"{AUTO}" or a theme name (press T to list them)', lambda text: _parse_theme(text)),
-    "glyphs": _one_of("unicode", "ascii"),
-    "motion": _one_of("full", "reduced"),
-    "quit": _one_of("ask", "at-once"),
-    "mouse": _one_of("on", "off"),
-    "title": _one_of("on", "off"),
+    "glyphs": _choice_setting("unicode", "ascii"),
+    "motion": _choice_setting("full", "reduced"),
+    "quit": _choice_setting("ask", "at-once"),
+    "mouse": _choice_setting("on", "off"),
+    "title": _choice_setting("on", "off"),
     "clipboard": Setting(
         clipboard_command() or OSC52, f'"{OSC52}" or a command that reads standard input, such as "wl-copy"', str.strip
     ),
@@ -126,31 +126,31 @@ def load_config(
     options: Mapping[str, str],
     environment: Mapping[str, str],
     file: Path | None,
-    home: Path | None,
+    state_dir: Path | None,
     names: Collection[str] = tuple(SETTINGS),
 ) -> Config:
     """Load the settings in `names` from all sources.
 
-    `options` holds command-line values, or "" for those not given; the caller validates them. `home` is the directory
-    of the choices file.
+    `options` holds command-line values, or "" for those not given; the caller validates them. `state_dir` is the
+    directory of the choices file.
     """
     names = [_resolve_alias(name) for name in names]
     options = {_resolve_alias(name): text for name, text in options.items()}
-    from_file, complaints = _settings_from_file(file, names) if file is not None else ({}, [])
-    saved = _saved_choices(home)
+    from_file, complaints = _read_settings_file(file, names) if file is not None else ({}, [])
+    saved = _read_saved_choices(state_dir)
     values = {}
     for name in names:
         setting = SETTINGS[name]
         values[name] = SettingValue(setting.default, "default", replaceable=True)
         for key in _spellings(name) if name != "packs" else ():  # only the user's own configuration may name code
-            if chosen := _accepted_value(setting, saved.get(key)):
+            if chosen := _parse_or_empty(setting, saved.get(key)):
                 values[name] = SettingValue(chosen, "last choice", replaceable=True)
         for key in _spellings(name):
             values[name] = from_file.get(key, values[name])
         for key in _spellings(name):
             variable = f"FAULTLINE_{key.upper()}"
             given = environment.get(variable, "")
-            if given and (accepted := _accepted_value(setting, given)):
+            if given and (accepted := _parse_or_empty(setting, given)):
                 values[name] = SettingValue(accepted, variable, replaceable=False)
             elif given:
                 complaints.append(f"{variable}={given}: expected {setting.expected}")
@@ -166,7 +166,7 @@ def load_config(
     )
 
 
-def _accepted_value(setting: Setting, value: object) -> str:
+def _parse_or_empty(setting: Setting, value: object) -> str:
     try:
         return setting.parse(value) if isinstance(value, str) else ""
     except UsageError:
@@ -176,7 +176,7 @@ def _accepted_value(setting: Setting, value: object) -> str:
 # ---- config.toml --------------------------------------------------------------------------------------------------
 
 
-def _settings_from_file(path: Path, names: Collection[str]) -> tuple[dict[str, SettingValue], list[str]]:
+def _read_settings_file(path: Path, names: Collection[str]) -> tuple[dict[str, SettingValue], list[str]]:
     """Return the valid values of `names`, keyed as they are spelled in the file, and the warnings."""
     try:
         if not path.is_file():  # reading a FIFO could block forever
@@ -192,7 +192,7 @@ def _settings_from_file(path: Path, names: Collection[str]) -> tuple[dict[str, S
         name = _resolve_alias(key)
         if name not in SETTINGS and len(complaints) >= WARNINGS_MAX:
             continue
-        location = f"{path}:{_line_of(key, lines)}"
+        location = f"{path}:{_find_line_number(key, lines)}"
         if name not in SETTINGS:
             complaints.append(
                 f"{location}: unknown setting {key!r}{did_you_mean(key, SETTINGS)} (choose from {', '.join(SETTINGS)})"
@@ -201,7 +201,7 @@ def _settings_from_file(path: Path, names: Collection[str]) -> tuple[dict[str, S
             continue
         elif name == "packs" and (joined := _join_directories(value, path.parent)) is not None:
             values[key] = SettingValue(joined, location, replaceable=False)
-        elif text := _accepted_value(SETTINGS[name], value):
+        elif text := _parse_or_empty(SETTINGS[name], value):
             values[key] = SettingValue(text, location, replaceable=False)
         else:
             complaints.append(
@@ -238,7 +238,7 @@ def _parse_without_bad_lines(lines: list[str], path: Path) -> tuple[dict[str, ob
             lines[number - 1] = ""
 
 
-def _line_of(name: str, lines: list[str]) -> int:
+def _find_line_number(name: str, lines: list[str]) -> int:
     pattern = re.compile(rf"""\s*\[*\s*["']?{re.escape(name)}\b""")
     return next((number for number, line in enumerate(lines, 1) if pattern.match(line)), 1)
 
@@ -246,39 +246,43 @@ def _line_of(name: str, lines: list[str]) -> int:
 # ---- saved choices ------------------------------------------------------------------------------------------------
 
 
-def _saved_choices(home: Path | None) -> dict[str, object]:
+def _read_saved_choices(state_dir: Path | None) -> dict[str, object]:
     """Read the choices file. Users do not edit it, so an unreadable file is silently treated as empty."""
     try:
-        return read_json(home / CHOICES_NAME, dict[str, object], STATE_BYTES_MAX) if home is not None else {}
+        return (
+            read_json(state_dir / CHOICES_FILE_NAME, dict[str, object], STATE_BYTES_MAX)
+            if state_dir is not None
+            else {}
+        )
     except (OSError, UsageError):
         return {}
 
 
-def save_choice(config: Config, home: Path | None, name: str, value: str) -> str:
+def save_choice(config: Config, state_dir: Path | None, name: str, value: str) -> str:
     """Save a choice for later sessions, unless another source overrides it. Return the message for the user."""
     changed = f"{name} set to {value}"
     current = config.values.get(name)
     if current is not None and not current.replaceable:
         source = "the command line" if current.source == "option" else current.source
         return f"{changed} for this session; not saved, because {source} sets it to {current.text}"
-    if home is None:
+    if state_dir is None:
         return f"{changed} for this session"
     try:
-        _save_choice(home, name, value)
+        _write_choice(state_dir, name, value)
     except OSError as error:
-        return f"{changed} for this session; cannot save it in {home / CHOICES_NAME}: {error.strerror}"
+        return f"{changed} for this session; cannot save it in {state_dir / CHOICES_FILE_NAME}: {error.strerror}"
     return f"{changed} and saved"
 
 
-def save_history(home: Path | None, saved_history: Sequence[str], lines: Sequence[str]) -> None:
+def save_history(state_dir: Path | None, saved_history: Sequence[str], lines: Sequence[str]) -> None:
     """Save the command history if it differs from `saved_history`. Write errors are ignored."""
-    if home is not None and tuple(lines) != tuple(saved_history):
+    if state_dir is not None and tuple(lines) != tuple(saved_history):
         with suppress(OSError):
-            _save_choice(home, HISTORY_KEY, list(lines))
+            _write_choice(state_dir, HISTORY_KEY, list(lines))
 
 
-def _save_choice(home: Path, name: str, value: str | list[str]) -> None:
-    path = home / CHOICES_NAME
+def _write_choice(state_dir: Path, name: str, value: str | list[str]) -> None:
+    path = state_dir / CHOICES_FILE_NAME
     unfinished = path.with_suffix(".part")
-    unfinished.write_text(json.dumps({**_saved_choices(home), name: value}), encoding="utf-8")
+    unfinished.write_text(json.dumps({**_read_saved_choices(state_dir), name: value}), encoding="utf-8")
     unfinished.replace(path)

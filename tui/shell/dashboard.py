@@ -7,7 +7,7 @@ from typing import Any, Protocol
 
 
 class PaneSize(Protocol):
-    """The width (`cells`) and height (`content_height`) of a pane's content area."""
+    """The size of a pane's content area, in terminal cells."""
 
     @property
     def content_width(self) -> int: ...

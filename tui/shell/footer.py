@@ -18,7 +18,7 @@ from tui.shell.mode_set import ModeSet
 from tui.state import PreviewLine, Prompt, Row, Span, UiState
 from tui.widgets.drawing.spans import clip, width_of
 
-LAST_LABEL = "   last "
+LAST_COMMAND_LABEL = "   last "
 
 # Labels are shortened until all keys up to this priority fit.
 MUST_FIT_PRIORITY = 2
@@ -27,7 +27,7 @@ MUST_FIT_PRIORITY = 2
 GROUP_SEPARATOR = "│ "  # between groups, where there is room for it
 
 
-class _Key(NamedTuple):
+class _KeyCandidate(NamedTuple):
     """A candidate for the key row.
 
     Attributes:
@@ -53,15 +53,15 @@ class _Key(NamedTuple):
 
 def key_rows(modes: ModeSet, ui: UiState, width: int) -> list[Row]:
     """Return the key row: ` p Partition  i Isolate … │ u Undo … │ ? Help`."""
-    return [_lay_out(modes, ui, width)[0]]
+    return [_lay_out_keys(modes, ui, width)[0]]
 
 
 def action_at(modes: ModeSet, ui: UiState, width: int, column: int) -> str:
     """Return the name of the action at a column of the key row, or ""."""
-    return next((name for name, columns in _lay_out(modes, ui, width)[1].items() if column in columns), "")
+    return next((name for name, columns in _lay_out_keys(modes, ui, width)[1].items() if column in columns), "")
 
 
-def _lay_out(modes: ModeSet, ui: UiState, width: int) -> tuple[Row, dict[str, range]]:
+def _lay_out_keys(modes: ModeSet, ui: UiState, width: int) -> tuple[Row, dict[str, range]]:
     """Lay out the current mode's keys. Return the row, and the columns of each action."""
     mode = modes.current(ui)
     footer = mode.footer(ui)
@@ -74,12 +74,14 @@ def _lay_out(modes: ModeSet, ui: UiState, width: int) -> tuple[Row, dict[str, ra
             action = modes.by_name.get(name)
             if action is not None and name not in footer.hidden and action.is_offered(ui, scopes):
                 labels = footer.labels.get(name) or (action.label,)
-                keys.append(_Key(priority, name, position, action.key_label, labels, action.is_allowed(ui)))
+                keys.append(_KeyCandidate(priority, name, position, action.key_label, labels, action.is_allowed(ui)))
     return _fit_keys(tuple(keys), width, footer.always_separated)
 
 
 @lru_cache(maxsize=16)
-def _fit_keys(candidates: tuple[_Key, ...], width: int, always_separated: bool) -> tuple[Row, dict[str, range]]:
+def _fit_keys(
+    candidates: tuple[_KeyCandidate, ...], width: int, always_separated: bool
+) -> tuple[Row, dict[str, range]]:
     """Keep the most important keys that fit. Return their row, and the columns of each action."""
     keys = list(candidates)
     while (
@@ -89,7 +91,7 @@ def _fit_keys(candidates: tuple[_Key, ...], width: int, always_separated: bool) 
         keys = [key._replace(labels=key.labels[1:] or key.labels) for key in keys]
     has_room = _row_width([key for key in keys if key.priority < LOWEST_PRIORITY], GROUP_SEPARATOR) <= width
     separator = GROUP_SEPARATOR if always_separated or has_room else ""
-    kept: list[_Key] = []
+    kept: list[_KeyCandidate] = []
     for key in sorted(keys):
         if _row_width([*kept, key], separator) <= width:
             kept.append(key)
@@ -108,7 +110,7 @@ def _fit_keys(candidates: tuple[_Key, ...], width: int, always_separated: bool) 
     return tuple(spans), columns
 
 
-def _row_width(keys: Sequence[_Key], separator: str) -> int:
+def _row_width(keys: Sequence[_KeyCandidate], separator: str) -> int:
     """Return the width of a row with these keys, without its trailing spaces."""
     if not keys:
         return 0
@@ -116,7 +118,7 @@ def _row_width(keys: Sequence[_Key], separator: str) -> int:
     return sum(len(key.text) + 2 for key in keys) + len(separator) * (groups - 1) - 1
 
 
-def pressed_rows(ui: UiState, width: int) -> list[Row]:
+def recent_key_rows(ui: UiState, width: int) -> list[Row]:
     """Return the row that shows an audience the most recent keys and their labels, oldest first."""
     spans: list[Span] = [(" keys", "dim")] if ui.pressed else []
     for pressed in ui.pressed:
@@ -132,7 +134,7 @@ def prompt_rows(prompt: Prompt, width: int, height: int) -> list[Row]:
     label = f" {prompt.label}" + (" " if len(prompt.label) > 1 else "")  # no space after ":" and "/"
     line: list[Span] = [(label, "prompt")]
     if prompt.is_line:
-        before, under, after = _around_caret(prompt, width - len(label) - 1)
+        before, under, after = _split_at_caret(prompt, width - len(label) - 1)
         line += [(before, "prompt"), (under or " ", "prompt+caret"), (after, "prompt")]
     used = sum(len(text) for text, _ in line)
     line.append((" " * max(0, width - used), "prompt"))
@@ -140,7 +142,7 @@ def prompt_rows(prompt: Prompt, width: int, height: int) -> list[Row]:
     return [*rows, *_preview_rows(prompt.preview, width, height - 1)]
 
 
-def _around_caret(prompt: Prompt, max_width: int) -> tuple[str, str, str]:
+def _split_at_caret(prompt: Prompt, max_width: int) -> tuple[str, str, str]:
     """Return the text before, under and after the caret, scrolled so that the caret is within `max_width` cells."""
     first = max(0, prompt.caret - max(1, max_width) + 1)
     before = prompt.value[first : prompt.caret]

@@ -14,11 +14,11 @@ from typing import Protocol
 
 FPS = 12.0
 # The rate when only counters change. In a large cluster they always do, and faster than anyone can read.
-FPS_COUNTERS = 6.0
+FPS_COUNTERS_ONLY = 6.0
 FPS_UNFOCUSED = 5.0
-FPS_REDUCED = 4.0  # with motion = "reduced"
+FPS_REDUCED_MOTION = 4.0  # with motion = "reduced"
 # After a key press. Key presses are rare, and users notice their latency.
-FPS_INPUT = 60.0
+FPS_AFTER_INPUT = 60.0
 # Key presses at most this far apart are auto-repeat, which is painted at the normal rate.
 AUTO_REPEAT_GAP_S = 0.06
 # Process and fault events within this time of a key press count as its result.
@@ -68,9 +68,9 @@ class FrameClock:
         if from_input:
             before_s = self._last_key_s
             self._last_key_s = self._timers.time()
-            self._schedule_frame(1.0 / (FPS if self._last_key_s - before_s <= AUTO_REPEAT_GAP_S else FPS_INPUT))
+            self._schedule_frame(1.0 / (FPS if self._last_key_s - before_s <= AUTO_REPEAT_GAP_S else FPS_AFTER_INPUT))
         elif self._due is None or (self._is_due_for_counters and not counters_only):
-            self._schedule_frame(max(self._period_s, 1.0 / FPS_COUNTERS) if counters_only else self._period_s)
+            self._schedule_frame(max(self._period_s, 1.0 / FPS_COUNTERS_ONLY) if counters_only else self._period_s)
             self._is_due_for_counters = counters_only
 
     def request_for_response(self, *, urgent: bool = False) -> None:
@@ -79,7 +79,7 @@ class FrameClock:
         The frame is painted as quickly as after a key press if a key was pressed recently, or if `urgent` is set.
         """
         if urgent or self._timers.time() - self._last_key_s <= KEY_RESULT_WINDOW_S:
-            self._schedule_frame(1.0 / FPS_INPUT)
+            self._schedule_frame(1.0 / FPS_AFTER_INPUT)
         else:
             self.request()
 

@@ -6,13 +6,13 @@ from typing import NamedTuple
 
 from cluster.commands.verb import Verb
 from cluster.commands.verbs import BY_NAME
-from tui.shell.action import SAFE, Action
+from tui.shell.action import NO_DANGER, Action
 from tui.shell.mode_set import ModeSet
 from tui.state import UiState
 
-COMMANDS = "Commands"
+COMMANDS_TOPIC = "Commands"
 # Appended to an action's help text, by its danger level.
-_WARNINGS = {"residue": " In-memory state is lost.", "data": " This can lose data."}
+_WARNING_BY_DANGER = {"residue": " In-memory state is lost.", "data": " This can lose data."}
 
 
 class HelpEntry(NamedTuple):
@@ -48,36 +48,38 @@ def help_entries(modes: ModeSet, ui: UiState, query: str = "") -> list[HelpEntry
     if additions.lists_commands:
         with_key = {action.verb for action in actions}
         entries += [_entry_for_verb(verb, ui) for verb in additions.commands if verb.verb not in with_key]
-    ranked = [(rank, entry) for entry in entries if (rank := _rank(entry, query.strip(), words)) is not None]
+    ranked = [(rank, entry) for entry in entries if (rank := _rank_match(entry, query.strip(), words)) is not None]
     matches = [entry for _, entry in sorted(ranked, key=lambda pair: pair[0])]
     topics = list(dict.fromkeys(entry.topic for entry in matches))
     return sorted(matches, key=lambda entry: topics.index(entry.topic))
 
 
 def _entry_for_action(action: Action, topic: str, ui: UiState) -> HelpEntry:
-    text = action.help + _WARNINGS.get(action.danger, "")
+    text = action.help + _WARNING_BY_DANGER.get(action.danger, "")
     keywords = " ".join((action.keywords, action.name, *(BY_NAME[action.verb].spellings if action.verb else ())))
     return HelpEntry(action.name, topic, action.key_label, action.label, text, action.is_allowed(ui), keywords)
 
 
 def _entry_for_verb(verb: Verb, ui: UiState) -> HelpEntry:
     keywords = " ".join((verb.usage, *verb.spellings))
-    return HelpEntry(f":{verb.name}", COMMANDS, ":", verb.name, verb.help, ui.armed or verb.danger == SAFE, keywords)
+    return HelpEntry(
+        f":{verb.name}", COMMANDS_TOPIC, ":", verb.name, verb.help, ui.armed or verb.danger == NO_DANGER, keywords
+    )
 
 
-def _rank(entry: HelpEntry, query: str, words: list[str]) -> int | None:
+def _rank_match(entry: HelpEntry, query: str, words: list[str]) -> int | None:
     """Return the rank of a match (lower is better), or None. A matching key is best, then a label, then other text."""
     if query in entry.keys.split():
         return 0
     searched = ""
     fields = (
-        f"{entry.label} {entry.keywords}" if entry.topic != COMMANDS else "",
+        f"{entry.label} {entry.keywords}" if entry.topic != COMMANDS_TOPIC else "",
         entry.label,
         entry.text,
         entry.keywords,
         entry.topic,
     )
-    if entry.topic != COMMANDS and entry.label.lower() == query.lower():
+    if entry.topic != COMMANDS_TOPIC and entry.label.lower() == query.lower():
         return 1
     for rank, field in enumerate(fields, 2):
         searched += f" {field.lower()}"

@@ -14,14 +14,14 @@ from tui.state import Row, UiState
 from tui.widgets.drawing.spans import clip, fit, width_of, wrap_to_rows
 from tui.widgets.legend import Legend
 
-KEY_CELLS = 7
-LABEL_CELLS = 18
-SYMBOL_CELLS = 6
+KEY_WIDTH = 7
+LABEL_WIDTH = 18
+SYMBOL_WIDTH = 6
 # From this width, the legend is shown beside the keys.
 TWO_COLUMNS_MIN_WIDTH = 105
-LEGEND_CELLS = 42
+LEGEND_WIDTH = 42
 DIVIDER = " │ "
-_LINES_MAX = 20  # of one entry; none comes close
+_LINES_PER_ENTRY_MAX = 20  # no entry comes close
 
 
 class Entry(Protocol):
@@ -48,12 +48,14 @@ class Entry(Protocol):
 
 def legend_rows(legend: Legend, ui: UiState, query: str, width: int) -> list[Row]:
     """Lay out the symbols that match `query`."""
-    return _fit(
-        list(_legend_rows(legend, ui, query, width)) or [((f"No symbol matches “{query.strip()}”.", "dim"),)], ui, width
+    return _fit_to_width(
+        list(_matching_symbol_rows(legend, ui, query, width)) or [((f"No symbol matches “{query.strip()}”.", "dim"),)],
+        ui,
+        width,
     )
 
 
-def _legend_rows(legend: Legend, ui: UiState, query: str, width: int) -> Iterator[Row]:
+def _matching_symbol_rows(legend: Legend, ui: UiState, query: str, width: int) -> Iterator[Row]:
     for section, symbols in legend.items():
         shown = [
             (symbol.ascii_glyph if ui.ascii and symbol.ascii_glyph else symbol.glyph, symbol) for symbol in symbols
@@ -67,7 +69,7 @@ def _legend_rows(legend: Legend, ui: UiState, query: str, width: int) -> Iterato
             yield ((f"LEGEND: {section.upper()}", "heading"),)
         for glyph, symbol in found:
             yield from wrap_to_rows(
-                symbol.meaning, width, "", f"{glyph} ".ljust(SYMBOL_CELLS), symbol.style, _LINES_MAX
+                symbol.meaning, width, "", f"{glyph} ".ljust(SYMBOL_WIDTH), symbol.style, _LINES_PER_ENTRY_MAX
             )
 
 
@@ -78,7 +80,7 @@ def key_rows(
 
     Without room for a second column, the symbols that match a search follow the keys.
     """
-    column = _key_column(width)
+    column = _key_list_width(width)
     rows: list[Row] = []
     lines = range(0)
     for index, entry in enumerate(entries):
@@ -88,45 +90,45 @@ def key_rows(
         rows += _entry_rows(entry, column, is_selected=index == selected)
         if index == selected:
             lines = range(first, len(rows))
-    symbols = list(_legend_rows(legend, ui, query, width)) if query else []
+    symbols = list(_matching_symbol_rows(legend, ui, query, width)) if query else []
     if symbols and column == width:
         rows += [*([()] if rows else []), *symbols]
     elif symbols and not entries:
         rows.append((("Matching symbols are listed on the right.", "dim"),))
     elif not entries:
         rows.append(((f"No key matches “{query.strip()}”.", "warn"),))
-    return _fit(rows, ui, column), lines
+    return _fit_to_width(rows, ui, column), lines
 
 
 def with_legend(rows: list[Row], legend: Legend, ui: UiState, query: str, width: int, visible: range) -> list[Row]:
     """Add the legend beside the `visible` lines of the keys, if there is room for two columns."""
-    column = _key_column(width)
+    column = _key_list_width(width)
     if column == width:
         return rows
-    symbols = legend_rows(legend, ui, query, LEGEND_CELLS)
+    symbols = legend_rows(legend, ui, query, LEGEND_WIDTH)
     if len(symbols) > len(visible):
         symbols[max(0, len(visible) - 1) :] = [(("tab", "key"), (" shows the full legend", "dim"))]
     pairs = zip_longest(rows[visible.start : visible.stop], symbols, fillvalue=())
     beside = [(*keys, (" " * (column - width_of(keys)), ""), (DIVIDER, "line"), *symbol) for keys, symbol in pairs]
-    return _fit([*rows[: visible.start], *beside, *rows[visible.stop :]], ui, width)
+    return _fit_to_width([*rows[: visible.start], *beside, *rows[visible.stop :]], ui, width)
 
 
-def _key_column(width: int) -> int:
+def _key_list_width(width: int) -> int:
     """Return the width of the key list: all of `width`, or what remains beside the legend in a wide terminal."""
-    return width - LEGEND_CELLS - len(DIVIDER) if width >= TWO_COLUMNS_MIN_WIDTH else width
+    return width - LEGEND_WIDTH - len(DIVIDER) if width >= TWO_COLUMNS_MIN_WIDTH else width
 
 
 def _entry_rows(entry: Entry, width: int, *, is_selected: bool) -> list[Row]:
     key, label, text = ("key", "title", "") if entry.allowed else ("disabled",) * 3
     lead = (
         ("▸", "cursor") if is_selected else (" ", ""),
-        (entry.keys.ljust(KEY_CELLS), key),
+        (entry.keys.ljust(KEY_WIDTH), key),
         (entry.label, f"{label}+cursor" if is_selected else label),
-        (" " * (LABEL_CELLS - len(entry.label)), ""),
+        (" " * (LABEL_WIDTH - len(entry.label)), ""),
     )
-    first, *others = wrap_to_rows(entry.text, width, text, " " * width_of(lead), lines_max=_LINES_MAX)
+    first, *others = wrap_to_rows(entry.text, width, text, " " * width_of(lead), lines_max=_LINES_PER_ENTRY_MAX)
     return [clip((*lead, first[1]), width), *others]
 
 
-def _fit(rows: list[Row], ui: UiState, width: int) -> list[Row]:
+def _fit_to_width(rows: list[Row], ui: UiState, width: int) -> list[Row]:
     return fit(rows, width, len(rows), ascii=ui.ascii)

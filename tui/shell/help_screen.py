@@ -16,7 +16,7 @@ from tui.state import Row, UiState
 from tui.widgets.rows import RowPane
 from tui.widgets.themes import ThemeStyles
 
-QUERY_MAX = 60
+QUERY_CHARS_MAX = 60
 
 
 class HelpScreen(Overlay):
@@ -98,7 +98,7 @@ class HelpScreen(Overlay):
 
     def _search(self, query: str) -> None:
         """Set the query. A / typed first out of habit is dropped as soon as a word follows it."""
-        self._query = (query.removeprefix("/") if len(query) > 1 else query).lstrip()[:QUERY_MAX]
+        self._query = (query.removeprefix("/") if len(query) > 1 else query).lstrip()[:QUERY_CHARS_MAX]
         self._selected = self._top = 0
         self._follows_selection = True
 

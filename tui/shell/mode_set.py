@@ -40,7 +40,7 @@ class ModeSet:
         self.modes = tuple({mode.name: mode for mode in modes}.values())
         declared = [*keys.ACTIONS, *(action for mode in self.modes for action in mode.actions)]
         declared = [action for action in declared if allowed is None or action.name in allowed]
-        self.by_name = _index("action", ((action.name, action) for action in declared))
+        self.by_name = _index_by_unique_name("action", ((action.name, action) for action in declared))
         self.topics = {group: title for mode in reversed(self.modes) for group, title in mode.topics.items()}
         self.topics |= keys.TOPICS
         groups = list(self.topics)
@@ -48,9 +48,13 @@ class ModeSet:
         self.animated_panes = frozenset(pane for mode in self.modes for pane in mode.animated_panes)
         self.matrix_panes = frozenset(pane for mode in self.modes for pane in mode.matrix_panes)
         self._action_owners = {action.name: mode for mode in self.modes for action in mode.actions}
-        self._screen_owners = _index("screen", ((name, mode) for mode in self.modes for name in mode.screens))
-        self._overlays = _index("overlay", (item for mode in self.modes for item in mode.overlays.items()))
-        self._panes = _index("pane", (item for mode in self.modes for item in mode.panes.items()))
+        self._screen_owners = _index_by_unique_name(
+            "screen", ((name, mode) for mode in self.modes for name in mode.screens)
+        )
+        self._overlays = _index_by_unique_name(
+            "overlay", (item for mode in self.modes for item in mode.overlays.items())
+        )
+        self._panes = _index_by_unique_name("pane", (item for mode in self.modes for item in mode.panes.items()))
         self._by_key: dict[str, list[Action]] = {}
         for action in reversed(declared):
             for key in action.keys:
@@ -101,7 +105,8 @@ class ModeSet:
         return cast("Selector", import_module(self._panes[pane]).rows)
 
 
-def _index(kind: str, items: Iterable[tuple[str, _T]]) -> dict[str, _T]:
+def _index_by_unique_name(kind: str, items: Iterable[tuple[str, _T]]) -> dict[str, _T]:
+    """Build a dict from pairs of a name and a value. Raise `ValueError`, naming the `kind` of item, on a duplicate."""
     index: dict[str, _T] = {}
     for name, value in items:
         if name in index:

@@ -25,7 +25,7 @@ CHARTS_PERIOD_S = 1.0
 TIMER_TOLERANCE_S = 0.01  # tolerance for timer jitter, so that an early timer does not skip a period
 # Nodes of a large cluster report twice a second, so a matrix has nothing new in between.
 MATRICES_PERIOD_S = 0.5
-MANY_NODES = 20
+LARGE_CLUSTER_NODES = 20
 
 
 class Motion:
@@ -54,13 +54,19 @@ class Motion:
 
     def period_s(self, pane: str, view: View) -> float:
         """Return the minimum time between updates of a pane, or 0 if it is not throttled."""
-        many = pane in self._modes.matrix_panes and isinstance(view, ClusterView) and len(view.nodes) >= MANY_NODES
+        many = (
+            pane in self._modes.matrix_panes
+            and isinstance(view, ClusterView)
+            and len(view.nodes) >= LARGE_CLUSTER_NODES
+        )
         return MATRICES_PERIOD_S if many else 0.0
 
-    def has_urgent_change(self, last: View, view: View) -> bool:
+    def has_urgent_change(self, previous: View, view: View) -> bool:
         """Return whether the views differ in a way that must be shown immediately, such as a new log line."""
-        log_changed = isinstance(last, ClusterView) and isinstance(view, ClusterView) and last.log is not view.log
-        return log_changed or _urgent_parts(last) != _urgent_parts(view)
+        log_changed = (
+            isinstance(previous, ClusterView) and isinstance(view, ClusterView) and previous.log is not view.log
+        )
+        return log_changed or _urgent_parts(previous) != _urgent_parts(view)
 
 
 class ReducedMotion(Motion):
@@ -69,8 +75,8 @@ class ReducedMotion(Motion):
     def period_s(self, pane: str, view: View) -> float:
         return CHARTS_PERIOD_S if pane in self._modes.animated_panes else METRICS_PERIOD_S
 
-    def has_urgent_change(self, last: View, view: View) -> bool:
-        return _urgent_parts(last) != _urgent_parts(view)
+    def has_urgent_change(self, previous: View, view: View) -> bool:
+        return _urgent_parts(previous) != _urgent_parts(view)
 
 
 def _urgent_parts(view: View) -> tuple[object, ...]:

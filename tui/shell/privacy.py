@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from cluster.telemetry.view import ClusterView, LogLine
 
-_FOLDERS = re.compile(r"(?<![^\s('\"=])~?/(?:[^\s/:]+/)*")
+_DIRECTORY_PREFIX = re.compile(r"(?<![^\s('\"=])~?/(?:[^\s/:]+/)*")
 
 
 def redact_view(view: ClusterView) -> ClusterView:
@@ -28,4 +28,4 @@ def _redact_line(line: LogLine) -> LogLine:
 
 def redact_paths(text: str) -> str:
     """Strip the directories from paths: `saved to /home/user/copied.txt` becomes `saved to copied.txt`."""
-    return _FOLDERS.sub("", text)
+    return _DIRECTORY_PREFIX.sub("", text)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from msgspec.structs import replace
 
 from tui.shell import reducer as r
-from tui.shell.action import PAUSE_S_DEFAULT
+from tui.shell.action import DEFAULT_PAUSE_S
 from tui.shell.dashboard import Dashboard
 from tui.shell.store import Store
 from tui.state import PreviewLine, Prompt, hints
@@ -29,7 +29,7 @@ class CommandLine:
 
     The mode supplies the arguments:
 
-    - `verb` is the prompt's `Prompt.kind`, and `label()` returns its label.
+    - `prompt_kind` is the prompt's `Prompt.kind`, and `label()` returns its label.
     - `complete(text)` returns the complete lines that start with `text`.
     - `preview(text)` returns the lines to show below the prompt.
     - `run_command(line)` runs the command.
@@ -39,7 +39,7 @@ class CommandLine:
         self,
         store: Store,
         dashboard: Dashboard,
-        verb: str,
+        prompt_kind: str,
         *,
         label: Callable[[], str],
         complete: Callable[[str], Sequence[str]],
@@ -48,7 +48,7 @@ class CommandLine:
     ) -> None:
         self._store = store
         self._dashboard = dashboard
-        self._verb = verb
+        self._verb = prompt_kind
         self._label = label
         self._complete = complete
         self._preview = preview
@@ -88,22 +88,22 @@ class CommandLine:
 
 
 class PausePrompt:
-    """Asks how long to pause nodes, and passes the `pause` command to `submit`. `verb` is its `Prompt.kind`."""
+    """Asks how long to pause nodes, and passes the `pause` command to `submit`. `prompt_kind` is its `Prompt.kind`."""
 
-    def __init__(self, store: Store, verb: str, submit: Callable[[str], None]) -> None:
+    def __init__(self, store: Store, prompt_kind: str, submit: Callable[[str], None]) -> None:
         self._store = store
-        self._verb = verb
+        self._verb = prompt_kind
         self._submit = submit
 
     def open(self, targets: str) -> None:
-        label = f"pause {targets.replace(',', ' ')} for how long?  1–9 s · enter for {PAUSE_S_DEFAULT} s · esc cancel"
+        label = f"pause {targets.replace(',', ' ')} for how long?  1–9 s · enter for {DEFAULT_PAUSE_S} s · esc cancel"
         self._store.dispatch(r.PromptOpened(Prompt(self._verb, label, targets)))
 
     def handle_key(self, prompt: Prompt, key: str, character: str) -> None:
         """Accept a digit as seconds, or enter for the default. Ignore other keys."""
         seconds = int(character) if character in set("123456789") else 0
         if key == "enter":
-            seconds = PAUSE_S_DEFAULT
+            seconds = DEFAULT_PAUSE_S
         if seconds:
             self._store.dispatch(r.PromptClosed())
             self._submit(f"pause {prompt.value} {seconds}s")

@@ -26,7 +26,7 @@ class _ButtonSpec(NamedTuple):
     hint: str
 
 
-LINES_NEEDED = 18  # terminal height below which the dialog is compact
+FULL_DIALOG_HEIGHT_MIN = 18  # terminal height below which the dialog is compact
 
 
 class QuitScreen(ModalScreen[str]):
@@ -50,7 +50,7 @@ class QuitScreen(ModalScreen[str]):
         self._by_key |= {option.key: option.name for option in options}
 
     def compose(self) -> ComposeResult:
-        small = self.app.size.height < LINES_NEEDED  # drop the explanations so that the buttons stay visible
+        small = self.app.size.height < FULL_DIALOG_HEIGHT_MIN  # drop the explanations so that the buttons stay visible
         self.set_class(small, "-small")
         with Vertical(id="dialog"):
             yield Static("Quit?", id="what", markup=False)

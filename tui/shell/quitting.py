@@ -27,16 +27,16 @@ class Dashboard(Protocol):
 
 
 class QuitHandler:
-    """Handles a request to quit. With `at_once`, it never asks for confirmation."""
+    """Handles a request to quit. With `skip_confirmation`, it never asks for confirmation."""
 
-    def __init__(self, dashboard: Dashboard, *, at_once: bool = False) -> None:
+    def __init__(self, dashboard: Dashboard, *, skip_confirmation: bool = False) -> None:
         self._dashboard = dashboard
         self._may_exit: Callable[[], bool] | None = None
         self._options: list[QuitOption] = []
         self._is_dialog_open = False
-        self._at_once = at_once
+        self._at_once = skip_confirmation
 
-    def begin(self) -> None:
+    def request_quit(self) -> None:
         """Quit or open the dialog. A second call while the dialog is open or opening counts as confirmation."""
         self._may_exit = None
         at_once = self._at_once or self._is_dialog_open or self._dashboard.lost

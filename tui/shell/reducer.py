@@ -1,7 +1,7 @@
 """Defines how user input changes the dashboard's UI state (`UiState`).
 
 Each class describes one *change*, such as scrolling or opening a prompt. `Store.dispatch` passes a change to `reduce`,
-which returns the new state. Parameters named `action` hold a change, not a key binding (`tui.shell.action.Action`).
+which returns the new state.
 
 Invariant: `reduce` is pure and never accesses the cluster. A change carries whatever context it needs, such as the
 number of panes.
@@ -131,59 +131,59 @@ Change = (
 )
 
 
-def reduce(ui: UiState, action: Change) -> UiState:
-    """Return the UI state that results from applying the change `action` to `ui`."""
-    if isinstance(action, ModeChange):
-        return action.apply(ui)
-    return _RULES[type(action)](ui, action)
+def reduce(ui: UiState, change: Change) -> UiState:
+    """Return the UI state that results from applying `change` to `ui`."""
+    if isinstance(change, ModeChange):
+        return change.apply(ui)
+    return _REDUCERS[type(change)](ui, change)
 
 
-def _screen_chosen(ui: UiState, action: ScreenChosen) -> UiState:
-    if action.screen == ui.screen:
-        return _pane_chosen(ui, PaneChosen(action.pane_count, by=1))
-    return replace(ui, screen=action.screen, pane=1, zoom=False, scroll=0, follow=True)
+def _switch_screen(ui: UiState, change: ScreenChosen) -> UiState:
+    if change.screen == ui.screen:
+        return _focus_pane(ui, PaneChosen(change.pane_count, by=1))
+    return replace(ui, screen=change.screen, pane=1, zoom=False, scroll=0, follow=True)
 
 
-def _pane_chosen(ui: UiState, action: PaneChosen) -> UiState:
-    pane = action.to or (ui.pane - 1 + action.by) % max(1, action.pane_count) + 1
+def _focus_pane(ui: UiState, change: PaneChosen) -> UiState:
+    pane = change.to or (ui.pane - 1 + change.by) % max(1, change.pane_count) + 1
     return replace(ui, pane=pane, scroll=0, follow=True) if pane != ui.pane else ui
 
 
-def _toggle(ui: UiState, action: FlagToggled) -> UiState:
-    match action.flag:
+def _toggle_flag(ui: UiState, change: FlagToggled) -> UiState:
+    match change.flag:
         case "zoom":
             return replace(ui, zoom=not ui.zoom)
         case "presenting":
             return replace(ui, presenting=not ui.presenting, pressed=())
         case "armed":
             return replace(ui, armed=not ui.armed)
-    raise AssertionError(f"unknown UI flag: {action.flag}")
+    raise AssertionError(f"unknown UI flag: {change.flag}")
 
 
-def _scrolled(ui: UiState, action: Scrolled) -> UiState:
-    if action.end:
+def _scroll(ui: UiState, change: Scrolled) -> UiState:
+    if change.end:
         return replace(ui, scroll=0, follow=True)
-    return replace(ui, scroll=min(max(0, ui.scroll + action.lines), SCROLL_MAX))
+    return replace(ui, scroll=min(max(0, ui.scroll + change.lines), SCROLL_MAX))
 
 
-def _edit_prompt(ui: UiState, action: PromptKeyTyped) -> UiState:
+def _edit_prompt(ui: UiState, change: PromptKeyTyped) -> UiState:
     if ui.prompt is None:
         return ui
     prompt = prompt_after_key(
-        ui.prompt, action.key, action.character, completions=action.completions, history=action.history
+        ui.prompt, change.key, change.character, completions=change.completions, history=change.history
     )
     if prompt.kind == "/":  # the filter applies as the user types
         return replace(ui, prompt=prompt, filter=prompt.value, scroll=0)
     return replace(ui, prompt=prompt)
 
 
-def _remember_command(ui: UiState, action: CommandEntered) -> UiState:
+def _remember_command(ui: UiState, change: CommandEntered) -> UiState:
     """Append the line to the history, removing an earlier duplicate."""
-    older = tuple(line for line in ui.history if line != action.line)
-    return replace(ui, history=(*older, action.line)[-COMMAND_HISTORY_MAX:])
+    older = tuple(line for line in ui.history if line != change.line)
+    return replace(ui, history=(*older, change.line)[-COMMAND_HISTORY_MAX:])
 
 
-def _close_topmost(ui: UiState, action: EscapePressed) -> UiState:
+def _close_topmost(ui: UiState, change: EscapePressed) -> UiState:
     if ui.prompt is not None:
         return replace(ui, prompt=None)
     if ui.zoom:
@@ -193,14 +193,14 @@ def _close_topmost(ui: UiState, action: EscapePressed) -> UiState:
     return replace(ui, scroll=0, follow=True)
 
 
-_RULES: dict[type, Callable[[UiState, Any], UiState]] = {
-    ScreenChosen: _screen_chosen,
-    PaneChosen: _pane_chosen,
-    FlagToggled: _toggle,
+_REDUCERS: dict[type, Callable[[UiState, Any], UiState]] = {
+    ScreenChosen: _switch_screen,
+    PaneChosen: _focus_pane,
+    FlagToggled: _toggle_flag,
     KeyPressed: lambda ui, action: (
         replace(ui, pressed=(*ui.pressed, action.key)[-RECENT_KEYS_MAX:]) if ui.presenting else ui
     ),
-    Scrolled: _scrolled,
+    Scrolled: _scroll,
     PromptOpened: lambda ui, action: replace(ui, prompt=action.prompt),
     PromptKeyTyped: _edit_prompt,
     CommandEntered: _remember_command,

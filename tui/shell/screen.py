@@ -20,7 +20,7 @@ from textual.message import Message
 
 from cluster.telemetry.chapters import Position
 from cluster.telemetry.view import ClusterView
-from tui.shell.footer import key_rows, pressed_rows, preview_height, prompt_rows
+from tui.shell.footer import key_rows, preview_height, prompt_rows, recent_key_rows
 from tui.shell.mode import View
 from tui.shell.painter import Painter, Pane
 from tui.state import ModeView, Row, UiState
@@ -35,7 +35,7 @@ MULTI_PANE_SIZE = (100, 30)  # below this size, one pane is shown at a time
 WIDE_SIZE = (160, 45)  # from this size, the `WIDE_ONLY` panes are shown too
 
 PREVIEW_LINES_DEFAULT = 2  # the height of #narrator in the stylesheet
-HEAD_EDGES = 6  # the cells of a frame's top border that the heading cannot use
+HEADING_MARGIN_WIDTH = 6  # the cells of a frame's top border that the heading cannot use
 
 # The keys that Textual handles itself: unconditional quit, and the command palette.
 TEXTUAL_KEYS = frozenset({"ctrl+q", "ctrl+p"})
@@ -164,9 +164,9 @@ class ModeScreen(CompleteFrames):
             head: Row = ((pane.title, "title" if lit else "heading"),)
             if self.single and len(panes) > 1:
                 head += ((f" {index + 1}/{len(panes)}", "dim"),)
-            head += self.title_suffix(pane.name, view, widget.content_width - HEAD_EDGES - width_of(head))
+            head += self.title_suffix(pane.name, view, widget.content_width - HEADING_MARGIN_WIDTH - width_of(head))
             rows = self._painter.rows(pane.name, view, ui, widget.content_width, widget.content_height)
-            changed += widget.show(rows, head, self._frame_footer(ui, len(panes)), lit)
+            changed += widget.show(rows, head, self._bottom_border_hint(ui, len(panes)), lit)
         return changed
 
     def _fit_preview(self, ui: UiState) -> None:
@@ -195,12 +195,13 @@ class ModeScreen(CompleteFrames):
         """Return the status row, which is above the key row."""
         return []
 
-    def _frame_footer(self, ui: UiState, panes: int) -> Row:
+    def _bottom_border_hint(self, ui: UiState, pane_count: int) -> Row:
+        """Return the key hint for the bottom border of a pane that is shown alone."""
         if not self.single:
             return ()
         if ui.zoom:
             return (("z ", "key"), ("all panes", "dim"))
-        return (("tab ", "key"), ("next pane", "dim")) if panes > 1 else ()
+        return (("tab ", "key"), ("next pane", "dim")) if pane_count > 1 else ()
 
     def _paint_bars(self, view: View, ui: UiState, position: Position | None) -> int:
         """Paint the bars around the panes, and return the number of changed lines."""
@@ -218,7 +219,7 @@ class ModeScreen(CompleteFrames):
             changed += narrator.show(
                 self._painter.rows(self.NARRATOR, view, ui, narrator.content_width, narrator.content_height)
             )
-            changed += status.show(self._status(view, ui, position, status.content_width))
+            changed += status.show(self._status_bar_rows(view, ui, position, status.content_width))
         keys = self._find_widget("keys")
         changed += keys.show(key_rows(self._painter.modes, ui, keys.content_width))
         if position is not None:
@@ -226,10 +227,11 @@ class ModeScreen(CompleteFrames):
             changed += timeline.show(render_timeline(position, ui, timeline.content_width))
         return changed
 
-    def _status(self, view: View, ui: UiState, position: Position | None, width: int) -> list[Row]:
+    def _status_bar_rows(self, view: View, ui: UiState, position: Position | None, width: int) -> list[Row]:
+        """Return the replay's chapter if there is one, the recent keys in presentation mode, or else `status`."""
         if position is not None:
             return render_chapter_summary(position, ui, width)
-        return pressed_rows(ui, width) if ui.presenting else self.status(view, ui, width)
+        return recent_key_rows(ui, width) if ui.presenting else self.status(view, ui, width)
 
     def _find_widget(self, name: str) -> RowPane:
         return self.query_one(f"#{name}", RowPane)

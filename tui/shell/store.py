@@ -26,7 +26,7 @@ from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import ClusterView
 from tui.shell.reducer import Change, reduce
-from tui.shell.urgent_events import COUNTERS
+from tui.shell.urgent_events import COUNTER_EVENTS
 from tui.shell.verbs import find_verb
 from tui.state import ModeView, StatusText, UiState
 
@@ -103,9 +103,9 @@ class Store:
         """Pass every batch of events to `listener`."""
         self._event_listeners.append(listener)
 
-    def dispatch(self, action: Change) -> None:
+    def dispatch(self, change: Change) -> None:
         """Apply a change from user input to the UI state."""
-        ui = self._reconcile(reduce(self.ui, action))
+        ui = self._reconcile(reduce(self.ui, change))
         if ui is not self.ui:
             self.ui = ui
             self._notify_listeners()
@@ -123,7 +123,7 @@ class Store:
         for answer in responses:
             self.ui = replace(self.ui, status=StatusText(answer.line, failed=not answer.ok))
         self.ui = self._reconcile(self.ui)
-        self._notify_listeners(counting=all(isinstance(event, COUNTERS) for event in batch))
+        self._notify_listeners(only_counters_changed=all(isinstance(event, COUNTER_EVENTS) for event in batch))
         return responses
 
     def jump(self, view: ClusterView) -> None:
@@ -172,7 +172,7 @@ class Store:
             ui = reconciler(self.ui, ui)
         return ui
 
-    def _notify_listeners(self, *, counting: bool = False) -> None:
-        self.only_counters_changed = counting
+    def _notify_listeners(self, *, only_counters_changed: bool = False) -> None:
+        self.only_counters_changed = only_counters_changed
         for listener in self._listeners:
             listener()

@@ -36,17 +36,17 @@ class Dashboard(Protocol):
 class ThemeManager:
     """Registers and applies themes.
 
-    `wanted` is a theme name, "auto", or "" for the default theme. An unknown name raises `UsageError`.
+    `requested_theme` is a theme name, "auto", or "" for the default theme. An unknown name raises `UsageError`.
     """
 
-    def __init__(self, dashboard: Dashboard, wanted: str, config: Config, state_dir: Path | None) -> None:
+    def __init__(self, dashboard: Dashboard, requested_theme: str, config: Config, state_dir: Path | None) -> None:
         self._dashboard = dashboard
         self._config = config
         self._state_dir = state_dir
         self._theme_for_background = FAULTLINE.name
         for own in THEMES:
             dashboard.register_theme(own)
-        self._selected = find_theme(wanted or FAULTLINE.name, {*dashboard.available_themes, AUTO})
+        self._selected = find_theme(requested_theme or FAULTLINE.name, {*dashboard.available_themes, AUTO})
         self._apply_theme(self._selected)
         dashboard.stylesheet = CachedStylesheet(dashboard.get_css_variables())
 

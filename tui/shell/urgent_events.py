@@ -27,7 +27,7 @@ from cluster.telemetry.events import (
 # The events that a lab emits as the direct result of a key press.
 KEY_RESULT_EVENTS = (CommandDone, FaultBegan, FaultEnded, FreezeChanged, PlanChanged, ProcessChanged)
 # Events that a healthy cluster emits constantly. Role changes, suspicions and violations have their own events.
-COUNTERS = (NodeState, DigestReported, LeaderCommit, OpsCounted, AckedCounted, Heartbeat)
+COUNTER_EVENTS = (NodeState, DigestReported, LeaderCommit, OpsCounted, AckedCounted, Heartbeat)
 
 
 def is_key_result(event: Event) -> bool:

@@ -5,7 +5,14 @@ from itertools import pairwise
 import pytest
 
 from tests.tui.virtual_time import VirtualTime
-from tui.shell.frame_clock import FPS, FPS_COUNTERS, FPS_INPUT, FPS_UNFOCUSED, KEY_RESULT_WINDOW_S, FrameClock
+from tui.shell.frame_clock import (
+    FPS,
+    FPS_AFTER_INPUT,
+    FPS_COUNTERS_ONLY,
+    FPS_UNFOCUSED,
+    KEY_RESULT_WINDOW_S,
+    FrameClock,
+)
 
 
 @pytest.fixture
@@ -41,7 +48,7 @@ def test_counter_updates_are_throttled_without_delaying_events(time: VirtualTime
     for _ in range(1000):
         frames.request(counters_only=True)
         time.run_s(0.001)
-    assert FPS_COUNTERS - 1 <= len(painted) <= FPS_COUNTERS + 1
+    assert FPS_COUNTERS_ONLY - 1 <= len(painted) <= FPS_COUNTERS_ONLY + 1
     time.run_s(1)
     frames.request()
     frames.request(counters_only=True)
@@ -88,9 +95,9 @@ def test_key_press_is_painted_before_the_next_telemetry_frame(time: VirtualTime)
     time.run_s(0.001)
     frames.request()
     frames.request(from_input=True)
-    time.run_s(1 / FPS_INPUT + 0.001)
+    time.run_s(1 / FPS_AFTER_INPUT + 0.001)
     assert len(painted) == 2
-    assert painted[1] - painted[0] <= 1 / FPS_INPUT + 0.002
+    assert painted[1] - painted[0] <= 1 / FPS_AFTER_INPUT + 0.002
     time.run_s(1)
     assert len(painted) == 2, "the slot that was waited for is not painted a second time"
 
@@ -102,9 +109,9 @@ def test_result_of_a_key_press_is_painted_early(time: VirtualTime) -> None:
     time.run_s(0.001)
     frames.request()
     frames.request_for_response()
-    time.run_s(1 / FPS_INPUT + 0.001)
+    time.run_s(1 / FPS_AFTER_INPUT + 0.001)
     assert len(painted) == 2
-    assert painted[1] - painted[0] <= 1 / FPS_INPUT + 0.002
+    assert painted[1] - painted[0] <= 1 / FPS_AFTER_INPUT + 0.002
 
 
 def test_event_without_a_key_press_uses_the_normal_rate(time: VirtualTime) -> None:
@@ -127,7 +134,7 @@ def test_urgent_event_is_painted_at_the_input_rate(time: VirtualTime) -> None:
     frames.request_for_response(urgent=True)
     time.run_s(1)
     assert len(painted) == 2
-    assert painted[1] - painted[0] <= 1 / FPS_INPUT + 0.002
+    assert painted[1] - painted[0] <= 1 / FPS_AFTER_INPUT + 0.002
 
 
 def test_a_stopped_clock_paints_no_more(time: VirtualTime) -> None:

@@ -10,7 +10,7 @@ from tests.tui.builders import MODES, ui_state
 from tests.tui.modes.lab.test_controller import Bench
 from tui.modes.debugger.state import DebuggerState
 from tui.shell.help_entries import help_entries
-from tui.shell.help_layout import KEY_CELLS, LABEL_CELLS
+from tui.shell.help_layout import KEY_WIDTH, LABEL_WIDTH
 from tui.state import UiState
 
 REPLAY = UiState(mode="REPLAY", observer=True)
@@ -97,8 +97,8 @@ def test_every_action_has_a_topic_a_description_and_a_label_that_fits() -> None:
     for action in MODES.actions:
         assert action.group in MODES.topics, action.name
         assert action.help, action.name
-        assert 0 < len(action.label) < LABEL_CELLS, action.name
-        assert len(action.key_label) < KEY_CELLS, action.name
+        assert 0 < len(action.label) < LABEL_WIDTH, action.name
+        assert len(action.key_label) < KEY_WIDTH, action.name
 
 
 def test_selected_entry_runs_its_action_or_opens_the_command_line() -> None:

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from textual.app import App, ComposeResult
 from textual.widgets import Input
 
-from tui.shell.line_editor import ERASES, LINE_MAX, MOVES, prompt_after_key
+from tui.shell.line_editor import CARET_MOVES, DELETION_KEYS, LINE_CHARS_MAX, prompt_after_key
 from tui.state import Prompt
 
 
@@ -54,7 +54,7 @@ def test_unprintable_characters_are_ignored() -> None:
 
 
 def test_line_length_is_limited() -> None:
-    full = "x" * LINE_MAX
+    full = "x" * LINE_CHARS_MAX
     assert typed(line(full), "y").value == full
 
 
@@ -105,7 +105,7 @@ async def test_editing_keys_match_textual_input() -> None:
         theirs = pilot.app.query_one(Input)
         for _ in range(200):
             theirs.value = ""
-            keys = [*"ab", "space", *"cd", *rng.choices([*MOVES, *ERASES, *"abcde", *["space"] * 4], k=12)]
+            keys = [*"ab", "space", *"cd", *rng.choices([*CARET_MOVES, *DELETION_KEYS, *"abcde", *["space"] * 4], k=12)]
             for key in keys:
                 if key in actions:
                     getattr(theirs, f"action_{actions[key]}")()

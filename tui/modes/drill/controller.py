@@ -101,8 +101,8 @@ class DrillController(Controller):
             "status-update": self._dialogs.prompt_for_update,
             "write-detail": self._dialogs.prompt_for_detail,
             "unpin": self._dialogs.unpin_selected,
-            "search": self._log.search,
-            "pin-line": self._log.pin,
+            "search": self._log.open_search_prompt,
+            "pin-line": self._log.toggle_pin,
             "restart-process": self._restart,
             "follow": self._filter_log_by_selection,
             "first-line": lambda: self.move(-ALL_LINES),
@@ -176,7 +176,7 @@ class DrillController(Controller):
             self._scroll(by)
         elif self._dashboard.focused_pane() == "log":
             self._log.move(by)
-        elif names := self._row_names():
+        elif names := self._selectable_row_names():
             selected = (
                 changes.selected_index(self._console.view, store.ui)
                 if self._dashboard.focused_pane() == "changes"
@@ -200,7 +200,7 @@ class DrillController(Controller):
         if self._dashboard.focused_pane() == "log" and newest and self._console.state.batch == newest[0].number:
             self._console.update_state(batch=0, selected_line="")
 
-    def _row_names(self) -> list[str]:
+    def _selectable_row_names(self) -> list[str]:
         """Return the names of the selectable rows in the focused pane."""
         view = self._console.view
         ui = self._store.ui
@@ -208,9 +208,9 @@ class DrillController(Controller):
             case "batch_metrics":
                 return [metric.name for metric in metrics.sorted_event_trends(view)]
             case "processes":
-                return [process.name for process in processes.processes(view, ui)]
+                return [process.name for process in processes.displayed_processes(view, ui)]
             case "changes":
-                return changes.names(view)
+                return changes.change_ids(view)
         return []
 
     def back(self) -> bool:
@@ -229,15 +229,15 @@ class DrillController(Controller):
     def _filter_log_by_selection(self) -> None:
         """Filter the log by the selected metric or process, or by an ID in the selected log line."""
         ui = self._store.ui
-        names = self._row_names()
+        names = self._selectable_row_names()
         match self._dashboard.focused_pane():
             case "batch_metrics" if names:
-                self._log.follow_event(names[selected_name_index(ui, names)])
+                self._log.filter_by_event(names[selected_name_index(ui, names)])
             case "processes" if names:
                 self._log.keep_current_batch()
                 self._log.show_log(process=names[selected_name_index(ui, names)])
             case "log":
-                self._log.follow_id()
+                self._log.filter_by_selected_id()
             case _:
                 self._log.keep_current_batch()
                 self._log.show_log()
@@ -247,7 +247,7 @@ class DrillController(Controller):
         if self._store.ui.pane != PROCESSES_PANE:
             self._console.focus(PROCESSES_PANE)
             self._dashboard.show_toast("select a process with ↑ ↓, then press r to restart it")
-        elif names := self._row_names():
+        elif names := self._selectable_row_names():
             self._console.execute(f"restart {names[selected_name_index(self._store.ui, names)]}")
 
     def dismiss_dialog(self) -> bool:

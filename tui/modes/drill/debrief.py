@@ -56,11 +56,11 @@ ACTION_LETTERS: dict[str, str] = {
 }
 
 
-def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | None) -> Debrief:
+def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured_effects: Effects | None) -> Debrief:
     """Build the debrief of a finished drill.
 
-    `measured` holds the results of separate runs that each changed one setting of the broken variant. It is None if
-    there are no such measurements.
+    `measured_effects` holds the results of separate runs that each changed one setting of the broken variant. It is
+    None if there are no such measurements.
     """
     log = drill.log
     score = drill.score
@@ -74,7 +74,7 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | Non
         unscored_reason=score.unscored_reason,
         recovered=score.recovered,
         parts=tuple(ScorePart(*part) for part in explain_parts(drill, spec)),
-        batches=_batches(log, meter),
+        batches=_summarize_batches(log, meter),
         events=tuple(build_timeline(log, spec.drill)),
         root_cause=log.plan.root_cause,
         diagnosis=score.diagnosis,
@@ -82,19 +82,19 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | Non
         ruled_out_by=explain_wrong_diagnosis(spec, score.diagnosis_id),
         evidence=describe_evidence(log),
         key_signal=" ".join(spec.drill.key_evidence.split()),
-        mitigations=_mitigations(drill, spec, meter),
+        mitigations=_list_mitigations(drill, spec, meter),
         lesson=" ".join(spec.drill.lesson.split()),
-        action_items=_action_items(IncidentFacts(drill, spec)),
-        setting_effects=_effects_of_single_settings(log, measured),
-        unmitigated_violations=measured.unmitigated.violations if measured is not None else 0,
-        minimal_fix=measured.minimal_fix if measured is not None else (),
-        measured_locally=measured is not None and measured.measured_locally,
+        action_items=_list_action_items(IncidentFacts(drill, spec)),
+        setting_effects=_effects_of_single_settings(log, measured_effects),
+        unmitigated_violations=measured_effects.unmitigated.violations if measured_effects is not None else 0,
+        minimal_fix=measured_effects.minimal_fix if measured_effects is not None else (),
+        measured_locally=measured_effects is not None and measured_effects.measured_locally,
         measurable=spec.slug != LAB,
         summary=last_note(log),
         penalties=tuple(LostPoints(*penalty) for penalty in explain_penalties(drill)),
         incomparable_reason=describe_comparability(drill),
         pins=score.pins,
-        detail=_detail(drill),
+        detail=_build_detail(drill),
         command_argument=command_argument(spec.slug),
         impact_unit=meter.plural,
         severity=int(severity.action.argument) if severity is not None else None,
@@ -130,7 +130,7 @@ def _explain_served(measured: Effects, effect: Measurement) -> str:
     return shares
 
 
-def _mitigations(drill: SavedDrill, spec: IncidentSpec, meter: ImpactMeter) -> tuple[Mitigation, ...]:
+def _list_mitigations(drill: SavedDrill, spec: IncidentSpec, meter: ImpactMeter) -> tuple[Mitigation, ...]:
     """List the trainee's changes with their observed effect. Changes that applied to the same batch form one entry."""
     descriptions = {setting.name: " ".join(setting.help.split()) for setting in spec.settings}
     mitigations = []
@@ -143,13 +143,13 @@ def _mitigations(drill: SavedDrill, spec: IncidentSpec, meter: ImpactMeter) -> t
     return tuple(mitigations)
 
 
-def _action_items(facts: IncidentFacts) -> tuple[str, ...]:
+def _list_action_items(facts: IncidentFacts) -> tuple[str, ...]:
     """List the post-mortem's action items, each with its status."""
     tracked = (f"{'Done' if item.done else 'Open'}: {item.text}" for item in list_follow_ups(facts))
     return (*tracked, *list_untracked_remedies(facts))
 
 
-def _detail(drill: SavedDrill) -> DebriefedDetail | None:
+def _build_detail(drill: SavedDrill) -> DebriefedDetail | None:
     score = drill.score
     if score.is_detail_correct is None:
         return None
@@ -158,7 +158,7 @@ def _detail(drill: SavedDrill) -> DebriefedDetail | None:
     )
 
 
-def _batches(log: DrillLog, meter: ImpactMeter) -> tuple[DebriefedBatch, ...]:
+def _summarize_batches(log: DrillLog, meter: ImpactMeter) -> tuple[DebriefedBatch, ...]:
     """Summarize each batch, with the letters of the actions taken between its start and the start of the next."""
     batches = []
     for index, result in enumerate(log.batches):

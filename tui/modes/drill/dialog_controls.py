@@ -74,12 +74,13 @@ class DialogControls:
         else:
             self._dashboard.show_toast(f"there is no root cause {letter}; press A to {offered[-1:]}", bad=True)
 
-    def cycle_value(self, by: int) -> None:
+    def cycle_value(self, offset: int) -> None:
+        """In the mitigate dialog, select the setting's next value (1) or its previous one (-1)."""
         settings = self._console.view.settings
         if self._console.state.dialog == "mitigate" and settings:
             values = settings[self._console.state.dialog_index].values
             index = values.index(self._console.state.dialog_value) if self._console.state.dialog_value in values else 0
-            self._console.update_state(dialog_value=values[(index + by) % len(values)])
+            self._console.update_state(dialog_value=values[(index + offset) % len(values)])
 
     def submit_dialog(self, *, keep_open: bool = False) -> None:
         """Submit the dialog's selection, and close the dialog unless `keep_open` is set."""

@@ -7,19 +7,19 @@ from tui.modes.drill.state import CONSOLE_SCREEN
 from tui.modes.drill.view import BatchState
 from tui.widgets.legend import Legend, Symbol
 
-_BATCHES = {
+_BATCH_STATE_MEANINGS = {
     BatchState.RUNNING: "batch running",
     BatchState.CLEAN: "batch of requests with no violations",
     BatchState.IMPACTED: "batch of requests with customer impact (count shown)",
     BatchState.UNSCORED: "not scored: the host was overloaded",
 }
-_DRILL_BATCHES = [
-    *(Symbol(*BATCH_GLYPHS[state], meaning) for state, meaning in _BATCHES.items()),
+_BATCH_SYMBOLS = [
+    *(Symbol(*BATCH_GLYPHS[state], meaning) for state, meaning in _BATCH_STATE_MEANINGS.items()),
     Symbol("↓40%", "bad", "no violations, but only 40% of requests were served"),
 ]
 LEGENDS: dict[str, Legend] = {
     CONSOLE_SCREEN: {
-        "Batches": _DRILL_BATCHES,
+        "Batches": _BATCH_SYMBOLS,
         "Console": [
             Symbol("▲ ✓", "bad", "alert firing, alert cleared"),
             Symbol("↑ ↓", "warn", "metric is above or below its baseline"),
@@ -31,7 +31,7 @@ LEGENDS: dict[str, Legend] = {
         ],
     },
     "debrief": {
-        "Batches": _DRILL_BATCHES,
+        "Batches": _BATCH_SYMBOLS,
         "Debrief": [
             Symbol("▒▒", "warn", "fault active"),
             Symbol("●", "accent", "mitigation that you applied"),

@@ -47,28 +47,29 @@ class LogControls:
 
     def move(self, by: int) -> None:
         """Move the selection, and stop following new lines and batches."""
-        entries = log.entries(self._console.view, self._store.ui)
+        entries = log.matching_entries(self._console.view, self._store.ui)
         index = min(max(0, log.selected_index(entries, self._store.ui) + by), len(entries) - 1)
         if not is_searching_all_batches(self._store.ui):
             self.keep_current_batch()
         if entries:
             self._console.update_state(selected_line=entries[index].reference)
 
-    def show_other_batch(self, by: int) -> None:
+    def show_other_batch(self, offset: int) -> None:
         """Show the previous or next batch, and load its log. A search is narrowed to that batch."""
         numbers = [*dict.fromkeys(batch.number for batch in self._console.view.batches)]
         shown = self._console.view.shown_batch(self._console.state.batch)
         if shown is None:
             return
-        index = min(max(0, numbers.index(shown.number) + by), len(numbers) - 1)
+        index = min(max(0, numbers.index(shown.number) + offset), len(numbers) - 1)
         newest = index == len(numbers) - 1
         self._console.update_state(
-            batch=0 if newest and by > 0 else numbers[index], selected_line="", searches_all_batches=False
+            batch=0 if newest and offset > 0 else numbers[index], selected_line="", searches_all_batches=False
         )
         if not newest:
             self._dashboard.run_in_background(self._drill.load_batch(numbers[index]), "read")
 
     def show_log(self, text: str = "", process: str = "", *, all_batches: bool = False) -> None:
+        """Focus the log, and filter it by `text` and `process`."""
         self._console.focus(LOG_PANE)
         self._console.update_state(process_filter=process, selected_line="", searches_all_batches=all_batches)
         self._store.dispatch(r.FilterChanged(text))
@@ -85,7 +86,7 @@ class LogControls:
         if batch is not None and not batch.observation.lines:
             self._dashboard.run_in_background(self._drill.load_batch(number), "read")
 
-    def follow_event(self, name: str) -> None:
+    def filter_by_event(self, name: str) -> None:
         """Show an event's log lines. If the displayed batch has none, switch to the newest batch that has."""
         view = self._console.view
         self.show_log(name)
@@ -94,22 +95,22 @@ class LogControls:
         if (batch := next(with_event, None)) is not None:
             self._show_batch(batch.number)
 
-    def follow_id(self) -> None:
+    def filter_by_selected_id(self) -> None:
         """Filter the selected line's batch by an ID in that line, and keep the line selected."""
         entry = log.selected_entry(self._console.view, self._store.ui)
         if entry is None:
             self._dashboard.show_toast("no log line selected", bad=True)
-        elif name := log.followable_id(self._console.view, self._store.ui):
+        elif name := log.find_correlation_id(self._console.view, self._store.ui):
             self.show_line(LineId(entry.batch, entry.line.file, entry.line.number), name)
         else:
             self._dashboard.show_toast("no other process logged an ID from this line")
 
-    def search(self) -> None:
+    def open_search_prompt(self) -> None:
         text = self._store.ui.filter if self._console.state.searches_all_batches else ""
         self.show_log(text, all_batches=True)
         self._store.dispatch(r.PromptOpened(Prompt("/", "/", text, hints(SEARCH_HINT))))
 
-    def pin(self) -> None:
+    def toggle_pin(self) -> None:
         """Pin or unpin the selected log line. If the log is not focused, only focus it."""
         view = self._console.view
         entry = log.selected_entry(view, self._store.ui)

@@ -69,11 +69,11 @@ def anchor_selection(ui: UiState, drill: DrillView) -> UiState:
         return ui
     entry = None
     if state.selected_line:
-        found = log.matches(drill, ui).entries
+        found = log.find_matches(drill, ui).entries
         index = log.find_line(found, state.selected_line)
         entry = None if index is None else found[index]
     elif is_searching_all_batches(ui) and is_focused(ui, "log") and ui.prompt is None:
-        entry = next(reversed(log.matches(drill, ui).entries), None)
+        entry = next(reversed(log.find_matches(drill, ui).entries), None)
     if entry is not None:
         return ui.changed(DrillState, selected_line=entry.reference, selected_entry=entry)
     return ui if state.selected_entry is None else ui.changed(DrillState, selected_entry=None)

@@ -46,7 +46,7 @@ from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.debrief import build_debrief
 from tui.modes.drill.view import NO_DRILL, Batch, BatchState, Debrief, DrillView, Hint, Page, ServiceSetting
 
-REPORT_PERIOD_S = 0.5  # interval between view updates
+VIEW_UPDATE_INTERVAL_S = 0.5
 
 
 class DrillOptions(msgspec.Struct, frozen=True):
@@ -224,7 +224,7 @@ class DrillRun:
     async def _report_progress(self) -> None:
         while True:
             self.update_view()
-            await asyncio.sleep(REPORT_PERIOD_S)
+            await asyncio.sleep(VIEW_UPDATE_INTERVAL_S)
 
     async def close(self, *, keep_checkpoint: bool = False) -> None:
         """Cancel the drill and wait for it to stop. With `keep_checkpoint`, the drill can be resumed later."""
@@ -263,7 +263,7 @@ class DrillRun:
         result = next((result for result in reversed(self._session.batches) if result.number == number), None)
         if result is None:
             return None
-        return replace(_batch_view(result), observation=await asyncio.to_thread(self._archive.read, result))
+        return replace(_build_batch_view(result), observation=await asyncio.to_thread(self._archive.read, result))
 
     async def search(self, result: SearchResult, batches: Sequence[BatchResult]) -> SearchResult:
         """Extend a search result by completed batches, in a thread."""
@@ -298,7 +298,7 @@ class DrillRun:
         last_arguments = {record.action.verb: record.action.argument for record in session.actions}
         log = session.log()
         meter = ImpactMeter.for_drill(log, spec.drill)
-        batches = self._batches(meter)
+        batches = self._build_batch_views(meter)
         changes = session.changes
         page_s = session.alerts[0].at_s if session.alerts else session.now_s
         updated_s = session.updates[-1].at_s if session.updates else page_s
@@ -315,11 +315,12 @@ class DrillRun:
             impact_unit=meter.plural,
             service=describe_service(spec.drill.service, (batch.observation for batch in batches)),
             pages=tuple(
-                Page(alert.at_s, alert.name, alert.message, self._batch_at(alert.at_s)) for alert in session.alerts
+                Page(alert.at_s, alert.name, alert.message, self._batch_number_at(alert.at_s))
+                for alert in session.alerts
             ),
             alerts=list_alerts(session.alerts, session.alert_states, session.batches),
             has_hints=hints_used < len(spec.drill.hints),
-            hints=self._hints(),
+            hints=self._list_hints(),
             hint_cost=HINT_COST,
             is_held=session.is_held,
             acknowledged_s=next(
@@ -359,7 +360,7 @@ class DrillRun:
         root_cause_id = last.action.root_cause_id if last is not None else None
         return next((index for index, choice in enumerate(self._plan.choices) if choice.id == root_cause_id), None)
 
-    def _hints(self) -> tuple[Hint, ...]:
+    def _list_hints(self) -> tuple[Hint, ...]:
         """Return the instructor's hints and the requested ones, oldest first."""
         hints = [
             (remark.at_s, Hint(remark.text, remark.actor or "instructor"))
@@ -373,10 +374,10 @@ class DrillRun:
         ]
         return tuple(hint for _, hint in sorted(hints, key=lambda entry: entry[0]))
 
-    def _batches(self, meter: ImpactMeter) -> tuple[Batch, ...]:
+    def _build_batch_views(self, meter: ImpactMeter) -> tuple[Batch, ...]:
         session = self._session
         batches = [
-            replace(_batch_view(result), observation=observation, impact=meter.count([result]))
+            replace(_build_batch_view(result), observation=observation, impact=meter.count([result]))
             for result, observation in zip(session.batches, session.observations, strict=True)
         ]
         if (observation := session.live_observation) is not None and session.current_batch is not None:
@@ -390,13 +391,13 @@ class DrillRun:
             )
         return tuple(batches)
 
-    def _batch_at(self, at_s: float) -> int:
+    def _batch_number_at(self, at_s: float) -> int:
         """Return the number of the batch that was running at `at_s`."""
         completed = next((batch.number for batch in self._session.batches if batch.began_s <= at_s <= batch.ended_s), 0)
         return completed or (self._session.current_batch.number if self._session.current_batch is not None else 0)
 
 
-def _batch_view(result: BatchResult) -> Batch:
+def _build_batch_view(result: BatchResult) -> Batch:
     return Batch(result.number, batch_state(result), result.violations, result.began_s, served=result.served)
 
 

@@ -23,7 +23,7 @@ from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import width_of
 
-TITLES = {
+PANE_TITLES = {
     "alerts": "ALERTS",
     "batch_metrics": "METRICS",
     "log": "LOG",
@@ -35,19 +35,19 @@ SIDE_PANES = {"pins": "p", "service": "o"}
 ALERTS_HEIGHT = 6
 ALERTS_HEIGHT_WIDE = 9
 ALERTS_HEIGHT_SMALL = 5
-EXTRA_LINES_MAX = 2  # lines that the ALERTS pane may grow by, for hints and further alerts
+ALERTS_EXTRA_LINES_MAX = 2  # lines that the ALERTS pane may grow by, for hints and further alerts
 DIALOG_PANE = "console_dialog"
 
 
 def count_extra_alert_lines(view: DrillView) -> int:
     """Return the number of extra lines that the ALERTS pane needs for hints and for further alerts."""
-    return min(len(view.hints) + max(0, len(view.alerts) - 2), EXTRA_LINES_MAX)
+    return min(len(view.hints) + max(0, len(view.alerts) - 2), ALERTS_EXTRA_LINES_MAX)
 
 
 class ConsoleScreen(ModeScreen):
     """The on-call console. A dialog replaces the metrics and processes, or all panes on a small terminal."""
 
-    PANES = tuple(Pane(name, TITLES[name]) for name in PANES)
+    PANES = tuple(Pane(name, PANE_TITLES[name]) for name in PANES)
     VIEW = DrillView
     TITLE = "drill_title"
     SUMMARY = "batches"
@@ -136,10 +136,10 @@ class ConsoleScreen(ModeScreen):
             above.height = small if stacked and not with_changes else "1fr"
             page.height = small if stacked else "1fr"
 
-    def _frame_footer(self, ui: UiState, panes: int) -> Row:
+    def _bottom_border_hint(self, ui: UiState, pane_count: int) -> Row:
         if self._dialog:
             return (("esc ", "key"), ("back", "dim")) if self.single else ()
-        return super()._frame_footer(ui, panes)
+        return super()._bottom_border_hint(ui, pane_count)
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, DrillView)

@@ -45,7 +45,7 @@ from tui.modes.lab.reducer import (
 from tui.modes.lab.state import CHART_SPANS_S, LabState
 from tui.modes.lab.summary import describe_lab_stopped_by_quit, summarize_lab
 from tui.shell import reducer as r
-from tui.shell.action import SAFE, TAB_GROUP, Action
+from tui.shell.action import NO_DANGER, TAB_GROUP, Action
 from tui.shell.controller import APP_NAME, Click, Context, Controller, QuitNotice, QuitOption
 from tui.shell.keys import rejection_message
 from tui.shell.prompts import SHELL_COMMANDS, CommandLine, FilterLine, PausePrompt
@@ -347,7 +347,7 @@ class LabController(Controller):
             self._dashboard.show_toast(str(error), bad=True)
             return
         ui = self._store.ui
-        if ui.observer or (not ui.armed and checked.danger != SAFE):
+        if ui.observer or (not ui.armed and checked.danger != NO_DANGER):
             self._dashboard.show_toast(rejection_message(ui), bad=True)
         elif checked.consequence:
             self._dashboard.confirm(

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from tui.modes.drill.panes.dialog import DIALOG_TITLES
 from tui.modes.drill.panes.rendering import older_batch_number
-from tui.modes.drill.screens import DIALOG_PANE, TITLES, DebriefScreen
+from tui.modes.drill.screens import DIALOG_PANE, PANE_TITLES, DebriefScreen
 from tui.modes.drill.state import DrillState
 from tui.shell import help_layout
 from tui.shell.footer import key_rows, preview_height, prompt_rows
@@ -35,7 +35,7 @@ _TEAM_PANES = {
 }
 _PAGE_TEXTS = {"guide": panes.guide_text, "team": panes.team_text, "overview": panes.ground_truth_text}
 _TITLES = {
-    **TITLES,
+    **PANE_TITLES,
     **{pane.name: pane.title for pane in DebriefScreen.PANES},
     "pins": DIALOG_TITLES["pins"],
     "service": DIALOG_TITLES["service"],

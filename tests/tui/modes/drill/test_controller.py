@@ -66,7 +66,7 @@ class Driver:
 
     @property
     def entries(self) -> tuple[LogEntry, ...]:
-        return log.entries(self.store.get(DrillView), self.ui)
+        return log.matching_entries(self.store.get(DrillView), self.ui)
 
     @property
     def selected(self) -> LogEntry:

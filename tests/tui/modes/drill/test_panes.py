@@ -371,7 +371,7 @@ def test_unscored_batch_is_labeled_and_shows_no_violations() -> None:
 
 
 def selecting(view: DrillView, index: int) -> UiState:
-    return with_fields(CONSOLE, DrillState(selected_line=log.entries(view, CONSOLE)[index].reference))
+    return with_fields(CONSOLE, DrillState(selected_line=log.matching_entries(view, CONSOLE)[index].reference))
 
 
 def numbered(*lines: ObservedLine) -> tuple[ObservedLine, ...]:
@@ -379,7 +379,7 @@ def numbered(*lines: ObservedLine) -> tuple[ObservedLine, ...]:
 
 
 def test_selected_log_line_wraps_in_narrow_pane() -> None:
-    found = [entry.line.message for entry in log.entries(ACKNOWLEDGED, CONSOLE)]
+    found = [entry.line.message for entry in log.matching_entries(ACKNOWLEDGED, CONSOLE)]
     longest = max(found, key=len)
     for height in (4, 11):
         rows = log.rows(ACKNOWLEDGED, selecting(ACKNOWLEDGED, found.index(longest)), 60, height)
@@ -388,10 +388,12 @@ def test_selected_log_line_wraps_in_narrow_pane() -> None:
 
 
 def test_follow_tracks_order_across_processes() -> None:
-    position = next(i for i, entry in enumerate(log.entries(ACKNOWLEDGED, CONSOLE)) if "order-1003" in entry.line.text)
+    position = next(
+        i for i, entry in enumerate(log.matching_entries(ACKNOWLEDGED, CONSOLE)) if "order-1003" in entry.line.text
+    )
     ui = selecting(ACKNOWLEDGED, position)
-    assert log.followable_id(ACKNOWLEDGED, ui) == "order-1003"
-    assert {entry.line.process for entry in log.entries(ACKNOWLEDGED, replace(ui, filter="order-1003"))} >= {
+    assert log.find_correlation_id(ACKNOWLEDGED, ui) == "order-1003"
+    assert {entry.line.process for entry in log.matching_entries(ACKNOWLEDGED, replace(ui, filter="order-1003"))} >= {
         "w1",
         "payd",
     }
@@ -412,9 +414,9 @@ def test_following_again_picks_next_id_in_line() -> None:
         ),
     )
     ui = selecting(view, 3)
-    assert log.followable_id(view, ui) == "B9"
-    assert log.followable_id(view, replace(ui, filter="B9")) == "t31"
-    assert log.followable_id(view, replace(ui, filter="t31")) == "B9"
+    assert log.find_correlation_id(view, ui) == "B9"
+    assert log.find_correlation_id(view, replace(ui, filter="B9")) == "t31"
+    assert log.find_correlation_id(view, replace(ui, filter="t31")) == "B9"
 
 
 ONE_CLEAN = replace(MITIGATED, batches=batches("✓✓✖✖✓▸"))
@@ -431,8 +433,8 @@ def test_follow_prefers_key_to_process_name() -> None:
         lines=numbered(*hints, *others, said), processes=(ObservedProcess("db5", True, 1, 1, None),)
     )
     view = replace(ACKNOWLEDGED, batches=(Batch(1, BatchState.IMPACTED, 5, observation=seen),))
-    assert log.followable_id(view, selecting(view, 3)) == "shared-1"
-    assert log.followable_id(view, selecting(view, 40)) == "db5"
+    assert log.find_correlation_id(view, selecting(view, 3)) == "shared-1"
+    assert log.find_correlation_id(view, selecting(view, 40)) == "db5"
 
 
 TRAINEE_CHANGE = MITIGATED.changes[-1]

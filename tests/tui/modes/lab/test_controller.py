@@ -11,7 +11,7 @@ from tests.tui.sample_raft_gossip import ZERO, cut, healthy, lab, no_leader, spl
 from tui.modes.lab.controller import DEBUGGER_QUERY_HINT
 from tui.modes.lab.mode import LabMode
 from tui.modes.lab.state import LabState
-from tui.shell.action import PAUSE_S_DEFAULT, Action
+from tui.shell.action import DEFAULT_PAUSE_S, Action
 from tui.shell.keyboard import Keyboard
 from tui.shell.reducer import StateChanged
 from tui.shell.store import Store
@@ -92,7 +92,7 @@ class Bench:
         (("down", "x"), "crash n2"),
         (("j", "j", "i"), "isolate n3"),
         (("g", "5"), "pause n1 5s"),
-        (("g", "enter"), f"pause n1 {PAUSE_S_DEFAULT}s"),
+        (("g", "enter"), f"pause n1 {DEFAULT_PAUSE_S}s"),
         (("space", "down", "space", "x"), "crash n1,n2"),
         (("space", "down", "space", "space", "i"), "isolate n1"),
         (("p", "enter"), "partition n3,n4 | rest"),

@@ -8,7 +8,7 @@ from __future__ import annotations
 from itertools import chain
 
 from scenarios.drill.observations import AlertState
-from tui.modes.drill.panes.rendering import format_minutes, scrolled
+from tui.modes.drill.panes.rendering import format_minutes, visible_rows
 from tui.modes.drill.view import DrillView, Hint
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
@@ -16,7 +16,7 @@ from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the latest hint, the alerts (firing ones first), the state of the page, and the older hints."""
-    hints = [_hint(entry, width) for entry in reversed(view.hints)]
+    hints = [_hint_rows(entry, width) for entry in reversed(view.hints)]
     if view.pages:
         alerts = sorted(view.alerts, key=lambda alert: not alert.is_firing)
         blocks = [_alert_rows(view, alert, width) for alert in alerts]
@@ -31,7 +31,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     else:
         body = [((" No alerts.", "dim"),)]
     lines = [*chain(*hints[:1]), *body, *chain(*hints[1:])]
-    return fit(scrolled(ui, "alerts", lines, height), width, height, ascii=ui.ascii)
+    return fit(visible_rows(ui, "alerts", lines, height), width, height, ascii=ui.ascii)
 
 
 def _alert_rows(view: DrillView, alert: AlertState, width: int) -> list[Row]:
@@ -57,7 +57,7 @@ def _page_row(view: DrillView, ui: UiState) -> Row:
     return paged, (f"   acked after {view.acknowledged_s - first.at_s:.0f} s", "good")
 
 
-def _hint(entry: Hint, width: int) -> list[Row]:
+def _hint_rows(entry: Hint, width: int) -> list[Row]:
     return wrap_to_rows(
         entry.text,
         width - 2,

@@ -14,7 +14,7 @@ from tui.widgets.drawing.blocks import render_visible_blocks
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 
-def names(view: DrillView) -> list[str]:
+def change_ids(view: DrillView) -> list[str]:
     """Return an identifier for each change, as stored in `DrillState.selected_name` when the change is selected."""
     return [f"{change.at_s} {change.text}" for change in view.changes]
 
@@ -22,7 +22,7 @@ def names(view: DrillView) -> list[str]:
 def selected_index(view: DrillView, ui: UiState) -> int:
     """Return the index of the selected change, by default the newest."""
     state = ui.of(DrillState)
-    keys = names(view)
+    keys = change_ids(view)
     return keys.index(state.selected_name) if state.selected_name in keys else len(keys) - 1
 
 
@@ -32,14 +32,15 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     selected = selected_index(view, ui)
     focused = is_focused(ui, "changes")
     blocks = [
-        _lines(view, change, width, is_selected=focused and i == selected) for i, change in enumerate(view.changes)
+        _change_rows(view, change, width, is_selected=focused and i == selected)
+        for i, change in enumerate(view.changes)
     ]
     return fit(
         render_visible_blocks(blocks, selected, height, overflow_key(ui, "changes")), width, height, ascii=ui.ascii
     )
 
 
-def _lines(view: DrillView, change: Change, width: int, *, is_selected: bool) -> list[Row]:
+def _change_rows(view: DrillView, change: Change, width: int, *, is_selected: bool) -> list[Row]:
     when = f"{'▸' if is_selected else ' '}{format_minutes(change.at_s):>5}  "
     release_id = view.release_ids.get(change.text, "") if change.author == "release" else ""
     author = f"{release_id or change.author_label}  "

@@ -22,19 +22,19 @@ from tui.state import Row, Span
 from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
 from tui.widgets.drawing.spans import pad
 
-VALUE_CELLS = 10
-CHART_CELLS_MIN = 16
+VALUE_WIDTH = 10
+CHART_WIDTH_MIN = 16
 BATCH_SLOTS_MIN = 4  # the first batches do not stretch over the whole chart
-SAMPLED_CELLS_MIN = 3  # a narrower batch shows a single value and has no gap after it
-_NAME_INDENT_CELLS = 3
+SAMPLED_BATCH_WIDTH_MIN = 3  # a narrower batch shows a single value and has no gap after it
+_NAME_INDENT = 3
 _BAR_HEIGHTS_PER_ROW = len(BARS) - 1
 
 
-class _Axis(NamedTuple):
+class _TimeAxis(NamedTuple):
     """The indexes of the batches shown, and the columns that each takes."""
 
     batches: range
-    batch_cells: int
+    batch_width: int
 
 
 class _Column(NamedTuple):
@@ -44,19 +44,19 @@ class _Column(NamedTuple):
 
 def chart_rows(view: DrillView, trends: Sequence[SignalTrend], width: int, height: int, *, ascii: bool) -> list[Row]:
     """Render a heading with the batch numbers, and a chart of `height` rows for each trend."""
-    room = width - _NAME_INDENT_CELLS - 2 * VALUE_CELLS - 2
-    fitting = (len(trend.name) for trend in trends if len(trend.name) <= room - CHART_CELLS_MIN)
+    room = width - _NAME_INDENT - 2 * VALUE_WIDTH - 2
+    fitting = (len(trend.name) for trend in trends if len(trend.name) <= room - CHART_WIDTH_MIN)
     name_cells = max((len("batch"), *fitting))
-    chart_start = _NAME_INDENT_CELLS + name_cells + 1
+    chart_start = _NAME_INDENT + name_cells + 1
     chart_cells = max(1, room - name_cells)
     count = len(view.batches)
-    axis = _Axis(range(max(0, count - chart_cells), count), max(1, chart_cells // max(BATCH_SLOTS_MIN, count)))
+    axis = _TimeAxis(range(max(0, count - chart_cells), count), max(1, chart_cells // max(BATCH_SLOTS_MIN, count)))
     latest = latest_measured_index(view.observed_batches)
     heading: list[Span] = [(f"{'batch ':>{chart_start}}{_batch_labels(view, axis):<{chart_cells}}", "axis")]
     period = "so far" if view.batches[latest].state == BatchState.RUNNING else f"batch {view.batches[latest].number}"
-    lines: list[Row] = [(*heading, (f"{period:>{VALUE_CELLS}}{'baseline':>{VALUE_CELLS}}", "axis"))]
+    lines: list[Row] = [(*heading, (f"{period:>{VALUE_WIDTH}}{'baseline':>{VALUE_WIDTH}}", "axis"))]
     for trend in trends:
-        *upper, bottom = _draw(_columns(trend, axis), trend.baseline, chart_cells, height, ascii=ascii)
+        *upper, bottom = _draw_bars(_build_columns(trend, axis), trend.baseline, chart_cells, height, ascii=ascii)
         style = "warn" if trend.directions[latest] else "text"
         row: list[Span] = [(" ", ""), deviation_arrow(trend.directions[latest])]
         if len(trend.name) > name_cells:  # a long name has a row of its own
@@ -66,45 +66,47 @@ def chart_rows(view: DrillView, trends: Sequence[SignalTrend], width: int, heigh
             row.append((trend.name, style))
         pad(row, chart_start)
         row += bottom
-        row.append((f"{format_measurement(trend.value(latest), trend.unit):>{VALUE_CELLS}}", style))
-        row.append((f"{format_measurement(trend.baseline, trend.unit):>{VALUE_CELLS}}", "dim"))
+        row.append((f"{format_measurement(trend.value(latest), trend.unit):>{VALUE_WIDTH}}", style))
+        row.append((f"{format_measurement(trend.baseline, trend.unit):>{VALUE_WIDTH}}", "dim"))
         lines += [*(((" " * chart_start, ""), *spans) for spans in upper), tuple(row)]
     return lines
 
 
-def _batch_labels(view: DrillView, axis: _Axis) -> str:
+def _batch_labels(view: DrillView, axis: _TimeAxis) -> str:
     """Write each batch's number at its first column, leaving out the numbers that would touch or overflow."""
     text = ""
     for position, index in enumerate(axis.batches):
-        column = position * axis.batch_cells
+        column = position * axis.batch_width
         label = str(view.batches[index].number)
-        if (not text or len(text) < column) and column + len(label) <= len(axis.batches) * axis.batch_cells:
+        if (not text or len(text) < column) and column + len(label) <= len(axis.batches) * axis.batch_width:
             text = text.ljust(column) + label
     return text
 
 
-def _columns(trend: SignalTrend, axis: _Axis) -> list[_Column]:
+def _build_columns(trend: SignalTrend, axis: _TimeAxis) -> list[_Column]:
     longest_s = max((len(signal.samples) for signal in trend.signals if signal is not None), default=0)
     columns = []
     for index in axis.batches:
         style = "warn" if trend.directions[index] else "accent"
-        values = _resample(trend.signals[index], longest_s, axis.batch_cells)
+        values = _resample(trend.signals[index], longest_s, axis.batch_width)
         columns += [_Column(value, style) for value in values]
     return columns
 
 
-def _resample(signal: Signal | None, longest_s: int, cells: int) -> list[float | None]:
-    """Spread a batch over `cells` columns, on a scale on which a batch of `longest_s` seconds leaves one free."""
+def _resample(signal: Signal | None, longest_s: int, width: int) -> list[float | None]:
+    """Spread a batch over `width` columns, on a scale on which a batch of `longest_s` seconds leaves one free."""
     if signal is None:
-        return [None] * cells
-    if cells < SAMPLED_CELLS_MIN:
-        return [signal.value] * cells
-    edges = [cell * longest_s // (cells - 1) for cell in range(cells)]
+        return [None] * width
+    if width < SAMPLED_BATCH_WIDTH_MIN:
+        return [signal.value] * width
+    edges = [cell * longest_s // (width - 1) for cell in range(width)]
     periods = (signal.samples[start : max(start + 1, stop)] for start, stop in pairwise(edges))
     return [*(max((sample for sample in period if sample is not None), default=None) for period in periods), None]
 
 
-def _draw(columns: Sequence[_Column], baseline: float | None, cells: int, height: int, *, ascii: bool) -> list[Row]:
+def _draw_bars(
+    columns: Sequence[_Column], baseline: float | None, width: int, height: int, *, ascii: bool
+) -> list[Row]:
     """Draw bars from the top row down. Zero is the lowest bar, and a missing value is blank."""
     values = [value for value in (0.0, baseline, *(column.value for column in columns)) if value is not None]
     lowest = min(values)
@@ -116,7 +118,7 @@ def _draw(columns: Sequence[_Column], baseline: float | None, cells: int, height
 
     glyphs = BARS_ASCII if ascii else BARS
     baseline_row = (steps(baseline) - 1) // _BAR_HEIGHTS_PER_ROW if height > 1 else -1
-    padded = [*columns, *[_Column(None, "")] * (cells - len(columns))]
+    padded = [*columns, *[_Column(None, "")] * (width - len(columns))]
     lines: list[Row] = []
     for row in reversed(range(height)):
         empty = ("─", "axis") if row == baseline_row else (" ", "")

@@ -59,7 +59,7 @@ def suggest_next_step(view: DrillView, ui: UiState) -> tuple[str, str]:
     if outcome is None:
         return _suggest_communication(view) or _suggest_investigation(view, ui)
     text, style = outcome
-    return f"{text} {_reminder(view)}".strip(), style
+    return f"{text} {_describe_skipped_step(view)}".strip(), style
 
 
 def _diagnosis_advice(view: DrillView, state: DrillState) -> str:
@@ -127,7 +127,7 @@ def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
     )
 
 
-def _reminder(view: DrillView) -> str:
+def _describe_skipped_step(view: DrillView) -> str:
     """Name the most urgent scored step that the trainee has skipped, if any."""
     skipped = {
         "Press s to set the severity.": view.severity is None and not view.commander,
@@ -157,7 +157,11 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
     if view.diagnosis and view.detail_question and not view.detail:
         return f"Complete your diagnosis: press d, then t. {view.detail_question}", "text"
     if view.diagnosis:
-        return f"Press m to mitigate. Make the smallest change that removes the root cause. {_reminder(view)}", "text"
+        return (
+            "Press m to mitigate. Make the smallest change that removes the root cause. "
+            f"{_describe_skipped_step(view)}",
+            "text",
+        )
     if len(view.pins) >= PINS_MIN:
         text = "Press tab to check CHANGES and PROCESSES, then press d to diagnose."
     elif is_focused(ui, "log") and view.pins:

@@ -61,11 +61,11 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
             shown = [(), *_severity_rows(view, state, width)]
         case "service":
             shown = render_visible_blocks(
-                service.blocks(view, width), min(state.dialog_index, len(view.service.components)), height
+                service.rows_per_paragraph(view, width), min(state.dialog_index, len(view.service.components)), height
             )
         case "pins":
             selected = min(state.dialog_index, max(0, len(view.pins) - 1))
-            shown = render_visible_blocks(pins.blocks(view, width, selected), selected, height)
+            shown = render_visible_blocks(pins.rows_per_pin(view, width, selected), selected, height)
         case _:
             shown = []
     return fit(shown, width, height, ascii=ui.ascii)

@@ -23,13 +23,13 @@ from tui.state import Row, UiState
 from tui.widgets.drawing.blocks import visible_blocks
 from tui.widgets.drawing.spans import fit, width_of, window_around
 
-ID_SHARE_MAX = 0.3  # a value in a larger share of a batch's lines is not an ID
+ID_FREQUENCY_MAX = 0.3  # a value in a larger share of a batch's lines is not an ID
 ALIGNED_WIDTH_MIN = 100  # a narrower pane has no room to align the messages in a column
 ALIGNED_LINES = 200  # the newest lines decide the width of the origin column, so that it does not move on scrolling
-NARROW_INDENT_CELLS = 10
+NARROW_INDENT = 10
 CACHED_FILTERS_MAX = 24
 LEVEL_STYLES = {"DEBUG": "faint", "INFO": "dim", "WARN": "warn", "ERROR": "bad"}
-_VALUE = re.compile(r"=([^\s=]*\d[^\s=]*)")
+_FIELD_VALUE_WITH_DIGIT = re.compile(r"=([^\s=]*\d[^\s=]*)")
 _FIRST_FIELD = re.compile(r"\S+=|\Z")
 
 
@@ -60,12 +60,12 @@ class _MatchCache:
         return result
 
 
-matches = _MatchCache().get
+find_matches = _MatchCache().get  # (view, ui) -> the lines that pass the current filters
 
 
-def entries(view: DrillView, ui: UiState) -> tuple[LogEntry, ...]:
+def matching_entries(view: DrillView, ui: UiState) -> tuple[LogEntry, ...]:
     """Return the log lines that match the filters. The selected line is kept even if newer lines replaced it."""
-    found = matches(view, ui).entries
+    found = find_matches(view, ui).entries
     selected = ui.of(DrillState).selected_entry
     if selected is None:
         return found
@@ -108,25 +108,25 @@ def is_search_pending(view: DrillView, ui: UiState) -> bool:
     return view.search.phrase != ui.filter
 
 
-def _observation(view: DrillView, number: int) -> BatchObservation:
+def _batch_observation(view: DrillView, number: int) -> BatchObservation:
     batch = view.shown_batch(number)
     return batch.observation if batch is not None else BatchObservation()
 
 
-def selected_index(shown: Sequence[LogEntry], ui: UiState) -> int:
+def selected_index(log_entries: Sequence[LogEntry], ui: UiState) -> int:
     """Return the index of the selected line (by default the newest), or -1 if there are no lines."""
     reference = ui.of(DrillState).selected_line
-    index = find_line(shown, reference) if reference else None
-    return len(shown) - 1 if index is None else index
+    index = find_line(log_entries, reference) if reference else None
+    return len(log_entries) - 1 if index is None else index
 
 
 def selected_entry(view: DrillView, ui: UiState) -> LogEntry | None:
     """Return the selected line, or None."""
-    shown = entries(view, ui)
+    shown = matching_entries(view, ui)
     return shown[selected_index(shown, ui)] if shown else None
 
 
-def followable_id(view: DrillView, ui: UiState) -> str:
+def find_correlation_id(view: DrillView, ui: UiState) -> str:
     """Return an ID from the selected line that other processes also logged, such as an order or a key, or "".
 
     The current filter is skipped, as are values so common that they identify a peer rather than a request. Among the
@@ -138,13 +138,13 @@ def followable_id(view: DrillView, ui: UiState) -> str:
     selected = selected_entry(view, ui)
     if selected is None:
         return ""
-    observation = _observation(view, selected.batch)
+    observation = _batch_observation(view, selected.batch)
     if not observation.lines:  # a match from an older batch, whose other lines are not loaded
-        observation = _observation(view, 0)
+        observation = _batch_observation(view, 0)
     processes = {entry.name for entry in observation.processes} | {entry.process for entry in observation.lines}
     names: list[tuple[bool, bool, int, str]] = []
     for value in dict.fromkeys(
-        part for found in _VALUE.findall(selected.line.message) for part in (found, *found.split("/"))
+        part for found in _FIELD_VALUE_WITH_DIGIT.findall(selected.line.message) for part in (found, *found.split("/"))
     ):
         others = observation.matching(value)
         logged_by = {entry.process for entry in others}
@@ -152,7 +152,7 @@ def followable_id(view: DrillView, ui: UiState) -> str:
             len(value) > 1
             and value != ui.filter
             and len(logged_by) > 1
-            and len(others) <= len(observation.lines) * ID_SHARE_MAX
+            and len(others) <= len(observation.lines) * ID_FREQUENCY_MAX
         ):
             names.append((bool(re.search("[a-z]", value, re.IGNORECASE)), value not in processes, len(others), value))
     return max(names)[-1] if names else ""
@@ -160,7 +160,7 @@ def followable_id(view: DrillView, ui: UiState) -> str:
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render as many complete log lines around the selection as fit."""
-    shown = entries(view, ui)
+    shown = matching_entries(view, ui)
     if not shown:
         return fit([((_explain_empty_log(view, ui), "dim"),)], width, height, ascii=ui.ascii)
     selected = selected_index(shown, ui)
@@ -170,8 +170,8 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     origin_cells = max(len(entry.line.origin) for entry in shown[-ALIGNED_LINES:]) if is_aligned else 0
     blocks = []
     for index in nearby:
-        lead = _lead(view, ui, shown[index], origin_cells, is_selected=index == cursor_index)
-        indent = width_of(lead) if is_aligned else NARROW_INDENT_CELLS
+        lead = _render_line_prefix(view, ui, shown[index], origin_cells, is_selected=index == cursor_index)
+        indent = width_of(lead) if is_aligned else NARROW_INDENT
         block = _wrap_message(lead, shown[index], indent, width, is_selected=index == cursor_index)
         blocks.append(
             block if len(block) <= height else [*block[: height - 1], ((" … y copies the whole line", "dim"),)]
@@ -180,49 +180,49 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit([*chain(*(blocks[i] for i in visible))], width, height, ascii=ui.ascii)
 
 
-def _lead(view: DrillView, ui: UiState, entry: LogEntry, origin_cells: int, *, is_selected: bool) -> Row:
+def _render_line_prefix(view: DrillView, ui: UiState, entry: LogEntry, origin_width: int, *, is_selected: bool) -> Row:
     """Render what precedes a line's message: the cursor, pin mark, time, level and origin. A search adds the batch."""
     line = entry.line
     return (
         ("▸", "cursor") if is_selected else (" ", ""),
         ("★" if entry.reference in view.pins else " ", "accent"),
         (f"#{entry.batch:<2} " if is_searching_all_batches(ui) else "", "axis"),
-        (f"{_clock(entry.at_s)} ", "dim"),
+        (f"{_format_timestamp(entry.at_s)} ", "dim"),
         (f"{line.level:<5} ", LEVEL_STYLES[line.level]),
-        (f"{line.origin:<{origin_cells}} ", "accent+cursor" if is_selected else "accent"),
+        (f"{line.origin:<{origin_width}} ", "accent+cursor" if is_selected else "accent"),
     )
 
 
-def _wrap_message(lead: Row, entry: LogEntry, indent: int, width: int, *, is_selected: bool) -> list[Row]:
-    """Append a line's message to `lead`, and wrap it with a hanging indent. The event's name is emphasized."""
+def _wrap_message(prefix: Row, entry: LogEntry, indent: int, width: int, *, is_selected: bool) -> list[Row]:
+    """Append a line's message to `prefix`, and wrap it with a hanging indent. The event's name is emphasized."""
     highlight = "+cursor" if is_selected else ""
     message = entry.line.message
     first_field = _FIRST_FIELD.search(message)
     assert first_field is not None, "the pattern matches at the end of any text"
-    text, *more = _wrap_fields(message, width - width_of(lead), width - indent)
+    text, *more = _wrap_fields(message, width - width_of(prefix), width - indent)
     name_end = first_field.start()
     return [
-        (*lead, (text[:name_end], f"title{highlight}"), (text[name_end:], f"text{highlight}")),
+        (*prefix, (text[:name_end], f"title{highlight}"), (text[name_end:], f"text{highlight}")),
         *(((" " * indent, ""), (row, f"text{highlight}")) for row in more),
     ]
 
 
-def _wrap_fields(message: str, first_cells: int, cells: int) -> list[str]:
-    """Wrap at spaces, with `first_cells` for the first row. Only a field that is longer than a whole row is split."""
-    cells = max(1, cells)
+def _wrap_fields(message: str, first_width: int, width: int) -> list[str]:
+    """Wrap at spaces, with `first_width` for the first row. Only a field that is longer than a whole row is split."""
+    width = max(1, width)
     lines = [""]
     for word in message.split():
-        for start in range(0, len(word), cells):
-            piece = word[start : start + cells]
+        for start in range(0, len(word), width):
+            piece = word[start : start + width]
             joined = f"{lines[-1]} {piece}".lstrip()
-            if len(joined) <= (first_cells if len(lines) == 1 else cells):
+            if len(joined) <= (first_width if len(lines) == 1 else width):
                 lines[-1] = joined
             else:
                 lines.append(piece)
     return lines
 
 
-def _clock(at_s: float) -> str:
+def _format_timestamp(at_s: float) -> str:
     """Format a time as `1:05.32`: the format of alerts and changes, plus hundredths."""
     hundredths = max(0, int(at_s * 100))
     return f"{format_minutes(hundredths // 100)}.{hundredths % 100:02}"
@@ -232,7 +232,7 @@ def _explain_empty_log(view: DrillView, ui: UiState) -> str:
     if is_searching_all_batches(ui):
         if is_search_pending(view, ui):
             return " Searching…"
-    elif not _observation(view, ui.of(DrillState).batch).lines:
+    elif not _batch_observation(view, ui.of(DrillState).batch).lines:
         return (
             " No log lines yet."
             if not view.batches or not view.completed_batches

@@ -13,9 +13,9 @@ from tui.modes.drill.view import BatchState, DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, pad, window_around
 
-NAME_CELLS_MIN = 32
-NAME_MARGIN_CELLS = 5  # the cursor and arrow before a name, and the gap after it
-COLUMN_CELLS = 6
+NAME_WIDTH_MIN = 32
+NAME_MARGIN = 5  # the cursor and arrow before a name, and the gap after it
+COLUMN_WIDTH = 6
 EVENT_ROWS_MIN = 3  # with the heading; a pane that has no room for these and the charts shows only the events
 EVENT_ROWS_PREFERRED = 6  # the charts grow only if this many rows remain
 CHART_ROWS_MAX = 3
@@ -45,8 +45,8 @@ def _event_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[R
     events = sorted_event_trends(view)
     if not events:
         return [((" No events yet.", "dim"),)]
-    name_cells = _name_cells(events, width)
-    max_columns = max(1, (width - name_cells - 2) // COLUMN_CELLS)
+    name_cells = _name_column_width(events, width)
+    max_columns = max(1, (width - name_cells - 2) // COLUMN_WIDTH)
     first = max(0, len(view.batches) - max_columns)
     selected = selected_name_index(ui, [event.name for event in events])
     focused = is_focused(ui, "batch_metrics")
@@ -56,36 +56,36 @@ def _event_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[R
     ]
     for index, batch in enumerate(view.batches[first:]):
         glyph, style = batch_status(batch)
-        pad(head, name_cells + index * COLUMN_CELLS)
+        pad(head, name_cells + index * COLUMN_WIDTH)
         head += [(f"{batch.number:>3}", "axis"), (glyph[0], style)]
     return [
         tuple(head),
-        *(tuple(_row(events[i], first, name_cells, is_selected=focused and i == selected)) for i in shown),
+        *(tuple(_event_row(events[i], first, name_cells, is_selected=focused and i == selected)) for i in shown),
     ]
 
 
-def _name_cells(metrics: list[EventTrend], width: int) -> int:
+def _name_column_width(metrics: list[EventTrend], width: int) -> int:
     """Return the width of the name column: enough for the longest name, as long as two batches still fit."""
-    needed = NAME_MARGIN_CELLS + max(len(metric.name) for metric in metrics)
-    return max(NAME_CELLS_MIN, min(needed, width - 2 * COLUMN_CELLS - 2))
+    needed = NAME_MARGIN + max(len(metric.name) for metric in metrics)
+    return max(NAME_WIDTH_MIN, min(needed, width - 2 * COLUMN_WIDTH - 2))
 
 
-def _count_label(shown: int, total: int, key: str) -> str:
+def _count_label(shown_count: int, total: int, key: str) -> str:
     """Return the column heading, which says how many events fit and which key shows the others."""
-    return f" {total} events" if shown == total else f" {shown} of {total} events, {key} for more"
+    return f" {total} events" if shown_count == total else f" {shown_count} of {total} events, {key} for more"
 
 
-def _row(metric: EventTrend, first: int, name_cells: int, *, is_selected: bool) -> list[Span]:
+def _event_row(metric: EventTrend, first_batch_index: int, name_width: int, *, is_selected: bool) -> list[Span]:
     highlight = "+cursor" if is_selected else ""
     style = "warn" if metric.deviation else "text"
-    (name,) = clip(((metric.name, f"{style}{highlight}"),), name_cells - NAME_MARGIN_CELLS)
+    (name,) = clip(((metric.name, f"{style}{highlight}"),), name_width - NAME_MARGIN)
     spans: list[Span] = [
         ("▸" if is_selected else " ", "cursor" if is_selected else ""),
         deviation_arrow(metric.deviation),
         name,
     ]
-    for index, count in enumerate(metric.counts[first:]):
-        pad(spans, name_cells + index * COLUMN_CELLS - 1)
+    for index, count in enumerate(metric.counts[first_batch_index:]):
+        pad(spans, name_width + index * COLUMN_WIDTH - 1)
         spans.append((f"{_format_count(count):>4}", "text" if count else "faint"))
     return spans
 

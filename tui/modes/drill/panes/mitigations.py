@@ -11,7 +11,7 @@ count appears beside the rating, as does the share of requests served where that
 from __future__ import annotations
 
 from scenarios.drill.rating import Rating
-from tui.modes.drill.panes.rendering import scrolled
+from tui.modes.drill.panes.rendering import visible_rows
 from tui.modes.drill.view import Debrief, DrillView, Mitigation, SettingEffect
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, join_names, pad, width_of, wrap_to_rows
@@ -35,7 +35,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     for entry in debrief.mitigations:
         lines += [*_mitigation_rows(entry, width), *wrap_to_rows(entry.help, width - 2, "dim", "   ", lines_max=6)]
     lines += [(), *_single_setting_rows(debrief, width)]
-    return fit(scrolled(ui, "mitigations", lines, height), width, height, ascii=ui.ascii)
+    return fit(visible_rows(ui, "mitigations", lines, height), width, height, ascii=ui.ascii)
 
 
 def _mitigation_rows(entry: Mitigation, width: int) -> list[Row]:
@@ -72,10 +72,10 @@ def _single_setting_rows(debrief: Debrief, width: int) -> list[Row]:
     ]
 
 
-def _setting_effect_rows(entry: SettingEffect, name_cells: int, width: int) -> list[Row]:
+def _setting_effect_rows(entry: SettingEffect, name_width: int, width: int) -> list[Row]:
     """Render a setting with its violation count and rating. The parts that do not fit move to further rows."""
     spans: list[Span] = [("●" if entry.was_applied else " ", "accent"), (entry.setting, "text")]
-    pad(spans, name_cells)
+    pad(spans, name_width)
     spans.append((f"{entry.violations:>5}  ", "text"))
     rating = (entry.rating.text, RATING_STYLES[entry.rating])
     if not entry.served_note:

@@ -11,10 +11,10 @@ NO_PINS = "No pins. Press e on a log line to pin it."
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    return fit(render_visible_blocks(blocks(view, width), 0, height, "p"), width, height, ascii=ui.ascii)
+    return fit(render_visible_blocks(rows_per_pin(view, width), 0, height, "p"), width, height, ascii=ui.ascii)
 
 
-def blocks(view: DrillView, width: int, selected: int = -1) -> list[list[Row]]:
+def rows_per_pin(view: DrillView, width: int, selected: int = -1) -> list[list[Row]]:
     """Render each pin with its reference, such as `4:ledger/payd:12`, and text. `selected` is the cursor's index."""
     if not view.pins:
         return [wrap_to_rows(NO_PINS, width - 2, "dim", " ")]

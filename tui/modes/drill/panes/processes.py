@@ -22,14 +22,14 @@ UNUSUAL_GAP_FACTOR = 3.0  # a log gap over this multiple of the baseline is high
 UNUSUAL_GAP_MIN_S = 1.0  # shorter log gaps are never highlighted
 
 
-def processes(view: DrillView, ui: UiState) -> tuple[ObservedProcess, ...]:
+def displayed_processes(view: DrillView, ui: UiState) -> tuple[ObservedProcess, ...]:
     """Return the processes of the batch shown."""
     batch = view.shown_batch(ui.of(DrillState).batch)
     return batch.observation.processes if batch is not None else ()
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    observed = processes(view, ui)
+    observed = displayed_processes(view, ui)
     if not observed:
         return fit([((" No processes yet.", "dim"),)], width, height, ascii=ui.ascii)
     selected = selected_name_index(ui, [process.name for process in observed])
@@ -41,7 +41,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         pad(head, cell)
         head.append((text, "axis"))
     blocks = [
-        [tuple(_row(view, process, running=running, is_selected=focused and i == selected))]
+        [tuple(_process_row(view, process, is_running=running, is_selected=focused and i == selected))]
         for i, process in enumerate(observed)
     ]
     return fit(
@@ -52,7 +52,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     )
 
 
-def _row(view: DrillView, process: ObservedProcess, *, running: bool, is_selected: bool) -> list[Span]:
+def _process_row(view: DrillView, process: ObservedProcess, *, is_running: bool, is_selected: bool) -> list[Span]:
     spans: list[Span] = [
         ("▸" if is_selected else " ", "cursor" if is_selected else ""),
         (process.name, "title+cursor" if is_selected else "title"),
@@ -68,7 +68,7 @@ def _row(view: DrillView, process: ObservedProcess, *, running: bool, is_selecte
     if process.longest_gap_s is None:
         if baseline_s is None:
             return [*spans, ("no log", "faint")]
-        return [*spans, ("no output yet", "dim") if running else ("no output ↑", "warn")]
+        return [*spans, ("no output yet", "dim") if is_running else ("no output ↑", "warn")]
     unusual = baseline_s is not None and process.longest_gap_s > max(UNUSUAL_GAP_MIN_S, UNUSUAL_GAP_FACTOR * baseline_s)
     spans.append((f"{process.longest_gap_s:.1f} s", "warn" if unusual else "text"))
     return [*spans, (f" ↑ usual {baseline_s:.1f} s", "warn")] if unusual else spans

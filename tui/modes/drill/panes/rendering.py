@@ -39,7 +39,7 @@ def format_minutes(seconds: float) -> str:
     return f"{whole // 60}:{whole % 60:02}"
 
 
-def scrolled(ui: UiState, pane: str, lines: Sequence[Row], height: int) -> list[Row]:
+def visible_rows(ui: UiState, pane: str, lines: Sequence[Row], height: int) -> list[Row]:
     """Return the part of `lines` that is visible in the pane named `pane`.
 
     Only the focused pane scrolls. If more lines follow, their count replaces the last visible line.

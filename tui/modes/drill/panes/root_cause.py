@@ -6,7 +6,7 @@ A *pin* is a log line that the trainee has attached as evidence.
 
 from __future__ import annotations
 
-from tui.modes.drill.panes.rendering import scrolled
+from tui.modes.drill.panes.rendering import visible_rows
 from tui.modes.drill.view import DebriefedDetail, DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
@@ -58,7 +58,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         if text
         for row in wrap_to_rows(text, width - 2, style, f" {lead}", lines_max=12)
     ]
-    return fit(scrolled(ui, "root_cause", lines, height), width, height, ascii=ui.ascii)
+    return fit(visible_rows(ui, "root_cause", lines, height), width, height, ascii=ui.ascii)
 
 
 def _detail_parts(detail: DebriefedDetail) -> list[tuple[str, str, str]]:

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from tui.modes.drill.panes.rendering import scrolled
+from tui.modes.drill.panes.rendering import visible_rows
 from tui.modes.drill.view import DrillView, LostPoints, ScorePart
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import draw_bar, fit, width_of, wrap_to_rows
 
-BAR_CELLS = 8
-BARS_MIN_WIDTH = 70  # minimum pane width
+BAR_WIDTH = 8
+PANE_WIDTH_FOR_BARS_MIN = 70
 REASON_LINES_MAX = 12
-REASON_CELLS_MIN = 30  # with less room beside the points, a long reason goes below them
+REASON_WIDTH_MIN = 30  # with less room beside the points, a long reason goes below them
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -33,16 +33,16 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         total = sum(penalty.points for penalty in debrief.penalties)
         lines.append(((f" {'penalties':<{name_cells}}", "text"), (f"{-total:>4g}", "bad")))
         lines += _deduction_rows(debrief.penalties, width)
-    return fit(scrolled(ui, "score", lines, height), width, height, ascii=ui.ascii)
+    return fit(visible_rows(ui, "score", lines, height), width, height, ascii=ui.ascii)
 
 
-def _part_rows(part: ScorePart, name_cells: int, width: int, *, ascii: bool) -> list[Row]:
+def _part_rows(part: ScorePart, name_width: int, width: int, *, ascii: bool) -> list[Row]:
     style = "good" if part.points == part.max_points else "text" if part.points else "bad"
-    lead: Row = ((f" {part.name:<{name_cells}}", "text"), (f"{part.points:>4g} of {part.max_points:<3}", style))
-    if width >= BARS_MIN_WIDTH:
-        lead = (*lead, (draw_bar(part.points / part.max_points, BAR_CELLS, ascii=ascii), style), ("  ", ""))
+    lead: Row = ((f" {part.name:<{name_width}}", "text"), (f"{part.points:>4g} of {part.max_points:<3}", style))
+    if width >= PANE_WIDTH_FOR_BARS_MIN:
+        lead = (*lead, (draw_bar(part.points / part.max_points, BAR_WIDTH, ascii=ascii), style), ("  ", ""))
     room = width - width_of(lead)
-    if room < min(REASON_CELLS_MIN, len(part.reason)):
+    if room < min(REASON_WIDTH_MIN, len(part.reason)):
         return [lead, *wrap_to_rows(part.reason, width - 1, "dim", "   ", lines_max=REASON_LINES_MAX)]
     first, *more = wrap_to_rows(part.reason, room, "dim", lines_max=REASON_LINES_MAX)
     return [(*lead, *first), *(((" " * width_of(lead), ""), *row) for row in more)]

@@ -13,10 +13,10 @@ NO_COMPONENTS = "The service is starting. Its components appear here in a few se
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    return fit(render_visible_blocks(blocks(view, width), 0, height, "o"), width, height, ascii=ui.ascii)
+    return fit(render_visible_blocks(rows_per_paragraph(view, width), 0, height, "o"), width, height, ascii=ui.ascii)
 
 
-def blocks(view: DrillView, width: int) -> list[list[Row]]:
+def rows_per_paragraph(view: DrillView, width: int) -> list[list[Row]]:
     """Render the description of the service, and then each component with the components that it calls."""
     service = view.service
     description: list[Row] = [((f" {service.name}", "title"),)]

@@ -21,7 +21,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     batch = view.shown_batch(state.batch)
     if batch is None:
         return [()]
-    entries = log.entries(view, ui)
+    entries = log.matching_entries(view, ui)
     is_search = is_searching_all_batches(ui)
     spans: list[Span] = (
         [(" all batches", "text")] if is_search else [(" batch ", "dim"), (str(batch.number), "text"), (" log", "dim")]
@@ -53,6 +53,6 @@ def _describe_search(view: DrillView, ui: UiState) -> str:
     """Count the matches of a search across all batches, and say if the log shows only the newest of them."""
     if log.is_search_pending(view, ui):
         return "searching…"
-    result = log.matches(view, ui)
+    result = log.find_matches(view, ui)
     total = sum(result.counts.values())
     return count(total, "line") if total == len(result.entries) else f"last {len(result.entries)} of {total} lines"

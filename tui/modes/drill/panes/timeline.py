@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from tui.modes.drill.panes.rendering import batch_status, format_minutes, scrolled
+from tui.modes.drill.panes.rendering import batch_status, format_minutes, visible_rows
 from tui.modes.drill.view import BatchState, Debrief, DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, pad, wrap_to_rows
 
-NAME_CELLS_MIN = 22
-COLUMN_CELLS = 5
+NAME_WIDTH_MIN = 22
+COLUMN_WIDTH = 5
 ACTION_LEGEND = {
     "P": "page",
     "a": "ack",
@@ -30,26 +30,26 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     debrief = view.debrief
     if debrief is None:
         return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
-    above = _batch_columns(debrief, width)
+    above = _batch_table_rows(debrief, width)
     events = [
         row
         for at_s, text in debrief.events
         for row in wrap_to_rows(text, width - 2, "text", f" {format_minutes(at_s):>5}  ", lines_max=4)
     ]
     return fit(
-        [*above, (), *scrolled(ui, "debrief_timeline", events, max(0, height - len(above) - 1))],
+        [*above, (), *visible_rows(ui, "debrief_timeline", events, max(0, height - len(above) - 1))],
         width,
         height,
         ascii=ui.ascii,
     )
 
 
-def _batch_columns(debrief: Debrief, width: int) -> list[Row]:
+def _batch_table_rows(debrief: Debrief, width: int) -> list[Row]:
     """Render one column per batch. If not all fit, start just before the first batch with customer impact."""
     texts = (text for batch in debrief.batches for text in (batch.action_letters, batch_status(batch)[0]))
-    cells = max(COLUMN_CELLS, *(len(text) + 1 for text in texts))
+    cells = max(COLUMN_WIDTH, *(len(text) + 1 for text in texts))
     names = (debrief.impact_unit, *(fault for batch in debrief.batches for fault in batch.faults))
-    name_cells = max(NAME_CELLS_MIN, min(max(map(len, names)) + 2, width // 2))
+    name_cells = max(NAME_WIDTH_MIN, min(max(map(len, names)) + 2, width // 2))
     max_columns = max(1, (width - name_cells - 1) // cells)
     first_affected = next(
         (index for index, batch in enumerate(debrief.batches) if batch.state == BatchState.IMPACTED), 0
@@ -64,10 +64,13 @@ def _batch_columns(debrief: Debrief, width: int) -> list[Row]:
         **{(fault, "warn"): [("▒▒" if fault in batch.faults else "", "warn") for batch in shown] for fault in faults},
         ("your actions", "accent"): [(batch.action_letters, "accent") for batch in shown],
     }
-    return [*(_line(name, texts, name_cells, cells) for name, texts in lines.items()), *_legend(debrief, width)]
+    return [
+        *(_table_row(name, texts, name_cells, cells) for name, texts in lines.items()),
+        *_legend_rows(debrief, width),
+    ]
 
 
-def _legend(debrief: Debrief, width: int) -> list[Row]:
+def _legend_rows(debrief: Debrief, width: int) -> list[Row]:
     """Render the legend of the action letters in use, wrapped to `width`."""
     used = "".join(batch.action_letters for batch in debrief.batches)
     lines = [""]
@@ -78,9 +81,9 @@ def _legend(debrief: Debrief, width: int) -> list[Row]:
     return [((line, "dim"),) for line in lines]
 
 
-def _line(name: Span, texts: list[Span], name_cells: int, cells: int) -> Row:
-    spans: list[Span] = [(" ", ""), *clip((name,), name_cells - 2)]
-    for index, text in enumerate(texts):
-        pad(spans, name_cells + index * cells)
+def _table_row(label: Span, values: list[Span], label_width: int, column_width: int) -> Row:
+    spans: list[Span] = [(" ", ""), *clip((label,), label_width - 2)]
+    for index, text in enumerate(values):
+        pad(spans, label_width + index * column_width)
         spans.append(text)
     return tuple(spans)

@@ -12,7 +12,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the title bar, dropping parts from the right if they do not fit."""
     spans: list[Span] = [(" ╱╱ ", "accent"), ("faultline", "title")]
     right: Span = (f"{format_minutes(view.now_s)} ", "dim")
-    for part in _parts(view):
+    for part in _list_title_fields(view):
         if width_of([*spans, *part, right]) + 4 > width:
             break
         spans += [(" │ ", "line"), *part]
@@ -20,7 +20,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit([[*spans, (" " * gap, ""), right]], width, height, ascii=ui.ascii)
 
 
-def _parts(view: DrillView) -> list[list[Span]]:
+def _list_title_fields(view: DrillView) -> list[list[Span]]:
     if view.debrief is not None:
         score = f"{view.debrief.total} of 100" if not view.debrief.unscored_reason else "not scored"
         debrief = view.debrief
@@ -42,14 +42,14 @@ def _parts(view: DrillView) -> list[list[Span]]:
         )
         parts += [
             [(f"SEV{view.severity}", "title") if view.severity else ("no severity", "warn")],
-            [_last_update(view)],
+            [_describe_last_update(view)],
         ]
     if view.batches:
         parts.append([(f"batch {view.batches[-1].number} of {view.batches_max}", "text")])
     return [*parts, [(f"level {view.level}", "dim")]]
 
 
-def _last_update(view: DrillView) -> Span:
+def _describe_last_update(view: DrillView) -> Span:
     if not view.last_update:
         return "no update", "warn"
     return f"updated {format_minutes(view.update_age_s)} ago", "warn" if view.is_update_due else "text"

@@ -6,7 +6,7 @@ from scenarios.records.outcome import variant_name
 from tui.modes.incidents.panes.run_status import describe_proxy_ends
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentView
-from tui.shell.footer import LAST_LABEL
+from tui.shell.footer import LAST_COMMAND_LABEL
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, width_of
 
@@ -33,13 +33,13 @@ def incident_status_rows(view: IncidentView, ui: UiState, width: int) -> list[Ro
         short = ui.status.shortest
         setting_spans: list[Span] = [("   setting ", "dim"), (state.setting or "–", "text")]
         # Omit the setting if the last action needs the space. The footer's label for the t key also names it.
-        if not short or width_of([*spans, *setting_spans]) + len(f"{LAST_LABEL}{short}") <= width:
+        if not short or width_of([*spans, *setting_spans]) + len(f"{LAST_COMMAND_LABEL}{short}") <= width:
             spans += setting_spans
     else:
         spans += [("incident ", "dim"), (state.slug or "–", "text")]
     if not ui.armed:
         spans += [("   ", ""), ("disarmed (! to arm)", "warn")]
     if ui.status:
-        free_width = width - width_of(spans) - len(LAST_LABEL)
-        spans += [(LAST_LABEL, "dim"), (ui.status.fitted(free_width), "text")]
+        free_width = width - width_of(spans) - len(LAST_COMMAND_LABEL)
+        spans += [(LAST_COMMAND_LABEL, "dim"), (ui.status.fitted(free_width), "text")]
     return [clip(tuple(spans), width)]

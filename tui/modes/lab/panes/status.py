@@ -6,7 +6,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.fault_preview import target_nodes
 from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 from tui.modes.lab.state import LabState
-from tui.shell.footer import LAST_LABEL
+from tui.shell.footer import LAST_COMMAND_LABEL
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, width_of
 
@@ -51,7 +51,7 @@ def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
             )
         ]
     if ui.status:
-        spans += [(LAST_LABEL, "dim"), (ui.status.text, "warn" if ui.status.failed else "text")]
+        spans += [(LAST_COMMAND_LABEL, "dim"), (ui.status.text, "warn" if ui.status.failed else "text")]
     if state.undo and not ui.observer:
         spans.append(("   undo ", "dim"))
         spans.append((state.undo.fitted(width - width_of(spans)), "text"))
