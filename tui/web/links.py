@@ -9,7 +9,7 @@ from __future__ import annotations
 import hashlib
 import secrets
 from collections import deque
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Callable, Mapping
 from typing import Final
 
 from tui.web.limits import Limits, RateLimiter
@@ -22,8 +22,8 @@ REVOKED_TOKENS_MAX: Final = 1_000
 
 # Sets up a new viewer with `Viewer.show` and `Viewer.set_page`, and returns the handler of its input.
 Connect = Callable[[Viewer], Handler]
-# Returns the content of a file, or None if it is not available now. Slow work belongs in a coroutine.
-Download = Callable[[], bytes | Awaitable[bytes | None] | None]
+# Returns the content of a file, or None if it is not available now.
+Download = Callable[[], bytes | None]
 
 
 class Link:

@@ -32,7 +32,6 @@ class CloseCode(IntEnum):
     FULL = 4004
     RATE_LIMITED = 4005
     READ_ONLY = 4006
-    REPLACED = 4007
 
 
 class _Message(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag=str.lower):
@@ -95,14 +94,8 @@ class Resize(_Message, frozen=True):
     rows: Annotated[int, msgspec.Meta(ge=24, le=ROWS_MAX)]
 
 
-class Select(_Message, frozen=True):
-    """The user chose one of `Page.tabs`."""
-
-    tab: str
-
-
 Input = Key | Text | Paste | Click | Wheel | Resize
-PageMessage = Hello | Pong | Select | Input
+PageMessage = Hello | Pong | Input
 _DECODER: Final[msgspec.json.Decoder[PageMessage]] = msgspec.json.Decoder(PageMessage)
 
 
@@ -124,16 +117,12 @@ class Page(_Message, frozen=True):
         title: The title of the browser tab, which is repeated in the page's status bar.
         banner: A line of text in the status bar.
         accepts_input: Whether the viewer may send an `Input`.
-        tabs: The names of the screens that the viewer may select.
-        selected_tab: The highlighted tab.
         downloads: The names in `Link.downloads` that get a button. `Link.downloads` itself decides on access.
     """
 
     title: str = "faultline"
     banner: str = ""
     accepts_input: bool = False
-    tabs: tuple[str, ...] = ()
-    selected_tab: str = ""
     downloads: tuple[str, ...] = ()
 
 

@@ -9,7 +9,6 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-import inspect
 import logging
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
@@ -147,7 +146,7 @@ class _Site:
         if path == SOCKET_PATH:
             return _respond(403, "missing Origin header")
         if path.startswith(DOWNLOAD_PATH):
-            return await self._serve_download(request, path.removeprefix(DOWNLOAD_PATH))
+            return self._serve_download(request, path.removeprefix(DOWNLOAD_PATH))
         return _respond(404, "not found")
 
     async def _serve_websocket(self, request: web.BaseRequest) -> web.StreamResponse:
@@ -169,7 +168,7 @@ class _Site:
             self._connections.pop(connection).set()
         return socket
 
-    async def _serve_download(self, request: web.BaseRequest, name: str) -> web.Response:
+    def _serve_download(self, request: web.BaseRequest, name: str) -> web.Response:
         scheme, _, token = request.headers.get(hdrs.AUTHORIZATION, "").partition(" ")
         link = self._table.find(token) if scheme.lower() == "bearer" else None
         if link is None:
@@ -177,9 +176,7 @@ class _Site:
         if not link.download_rate.allow(asyncio.get_running_loop().time()):
             return _respond(429, "too many downloads", {"Retry-After": "1"})
         content = link.downloads[name]() if name in link.downloads else None
-        if inspect.isawaitable(content):
-            content = await content
-        if content is None or self._table.find(token) is not link:
+        if content is None:
             return _respond(404, "not available")
         disposition = f"attachment; filename*=UTF-8''{quote(name, safe='')}"
         return _respond(200, content, {"Content-Type": "application/octet-stream", "Content-Disposition": disposition})

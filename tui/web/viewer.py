@@ -12,7 +12,7 @@ import msgspec
 
 from tui.terminal.key_names import key_name
 from tui.web.channel import Channel
-from tui.web.messages import Bell, Click, CloseCode, Input, Key, Page, Paste, Resize, Select, Text, Wheel
+from tui.web.messages import Bell, Click, CloseCode, Input, Key, Page, Paste, Resize, Text, Wheel
 
 
 class Connection(Protocol):
@@ -44,9 +44,6 @@ class Handler:
 
     def on_resize(self, columns: int, rows: int) -> None:
         """Handle the size that fits the window. The page sends it when input is enabled, and after every change."""
-
-    def on_select(self, tab: str) -> None:
-        """Switch to one of the current `Page.tabs`."""
 
     def on_disconnect(self) -> None:
         """Release the viewer's resources. Called exactly once."""
@@ -95,14 +92,11 @@ class Viewer:
             self._channel = None
         self._connection.close(code)
 
-    def dispatch(self, message: Input | Select, handler: Handler) -> None:
+    def dispatch(self, message: Input, handler: Handler) -> None:
         """Pass a message to `handler` if the page permits it. Disconnect a read-only viewer that sends input."""
         if self.is_closed:
             return
-        if isinstance(message, Select):
-            if message.tab in self.page.tabs:
-                handler.on_select(message.tab)
-        elif self.page.accepts_input:
+        if self.page.accepts_input:
             self._dispatch_input(message, handler)
         elif not self._has_accepted_input:  # otherwise the input may have been sent before the page changed
             self.close(CloseCode.READ_ONLY)

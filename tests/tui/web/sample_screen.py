@@ -60,8 +60,5 @@ class SampleScreen(Handler):
     def on_resize(self, columns: int, rows: int) -> None:
         self.inputs.put_nowait(("resize", columns, rows))
 
-    def on_select(self, tab: str) -> None:
-        self.inputs.put_nowait(("select", tab))
-
     def on_disconnect(self) -> None:
         self.inputs.put_nowait(("disconnect",))

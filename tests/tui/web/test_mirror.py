@@ -15,7 +15,6 @@ from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import painted, text_of, toasts
 from tests.tui.sample_raft_gossip import healthy
 from tests.tui.web.client import Client, connect
-from tests.tui.web.sample_screen import SampleScreen
 from tui.app import DashboardOptions, FaultlineApp
 from tui.state import UiState
 from tui.terminal.snapshot import render_text
@@ -96,11 +95,3 @@ async def test_dialog_counts_viewers_and_revokes_after_confirmation() -> None:
         await host.press("r")
         assert host.link.url not in ("", old_url)
         assert host.link.url in text_of(host.app, "overlay")
-
-
-async def test_dialog_scrolls_to_the_selected_link() -> None:
-    async with shared_dashboard() as host:
-        *_, last = [host.links.add(f"responder {number}", SampleScreen().connect) for number in range(12)]
-        await host.press("up", "y")
-        assert last.url in text_of(host.app, "overlay")
-        assert host.app.clipboard == last.url

@@ -81,7 +81,7 @@ async def test_characters_line_up_at_any_window_size(browser: Browser) -> None:
 
 
 async def test_page_shows_text_and_reports_each_connection_state(browser: Browser) -> None:
-    screen = SampleScreen(MARKUP, page=Page(title=MARKUP, banner=MARKUP, tabs=(MARKUP,), downloads=(MARKUP,)))
+    screen = SampleScreen(MARKUP, page=Page(title=MARKUP, banner=MARKUP, downloads=(MARKUP,)))
     async with serve(ShareSettings(), PATIENT) as links:
         link = links.add("viewers", screen.connect)
         page = await browser.open(link.url)
@@ -107,7 +107,7 @@ async def test_page_shows_text_and_reports_each_connection_state(browser: Browse
 
 async def test_interactive_page_sends_input_and_downloads(browser: Browser) -> None:
     lines = [f"line {y}" for y in range(24)]
-    screen = SampleScreen(*lines, columns=80, page=Page(accepts_input=True, tabs=("one", "two"), downloads=("a.md",)))
+    screen = SampleScreen(*lines, columns=80, page=Page(accepts_input=True, downloads=("a.md",)))
     async with serve(ShareSettings(), PATIENT) as links:
         link = links.add("responder", screen.connect, downloads={"a.md": lambda: b"report"})
         page = await browser.open(link.url, width=900, height=300)
@@ -136,8 +136,6 @@ async def test_interactive_page_sends_input_and_downloads(browser: Browser) -> N
         assert await screen.next_input() == ("click", 0, 12, 1)
         await page.mouse.wheel(0, 110)
         assert await screen.next_input() == ("wheel", 0, 12, -3)
-        await page.get_by_role("button", name="two").click()
-        assert await screen.next_input() == ("select", "two")
         async with page.expect_download() as downloading:
             await page.get_by_role("button", name="a.md").click()
         download = await downloading.value

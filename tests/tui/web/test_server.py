@@ -180,11 +180,9 @@ async def test_oversized_header_is_rejected_and_not_logged(caplog: pytest.LogCap
 
 
 async def test_download_needs_the_token_of_a_link_that_offers_it() -> None:
-    async def build_report() -> bytes:
-        return b"report"
-
+    files = {"a b.md": lambda: b"report", "later.md": lambda: None}
     async with serve(ShareSettings(), PATIENT) as links:
-        owner = links.add("owner", SampleScreen().connect, downloads={"a b.md": build_report, "later.md": lambda: None})
+        owner = links.add("owner", SampleScreen().connect, downloads=files)
         other = links.add("other", SampleScreen().connect)
         url = owner.url
         assert await download(url, "a b.md") == (200, b"report")
@@ -222,15 +220,14 @@ async def test_input_on_a_read_only_link_disconnects_the_viewer(message: dict[st
         assert await screen.inputs.get() == ("disconnect",)
 
 
-async def test_only_offered_tabs_and_permitted_input_reach_the_handler() -> None:
+async def test_input_is_ignored_after_the_permission_is_withdrawn() -> None:
     screen = SampleScreen(page=INTERACTIVE)
     async with shared(screen) as link, connect(link.url) as client:
         await client.wait_for_text("first screen")
-        link.viewers[0].set_page(Page(tabs=("offered",)))
+        link.viewers[0].set_page(Page())
         await client.send("text", text="q")
-        await client.send("select", tab="hidden")
-        await client.send("select", tab="offered")
-        assert await screen.inputs.get() == ("select", "offered")
+        await client.socket.close()
+        assert await screen.inputs.get() == ("disconnect",)
 
 
 @pytest.mark.parametrize(

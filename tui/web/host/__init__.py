@@ -1,1 +1,1 @@
-"""The host's side of sharing: the dialog that lists the links, and the read-only mirror of the dashboard."""
+"""The host's side of sharing: the dialog that shows the link, and the read-only mirror of the dashboard."""

@@ -1,4 +1,4 @@
-"""`LinksDialog`: lists the links and their viewers, and lets the host copy, revoke and renew them.
+"""`LinksDialog`: shows the mirror's link and its viewer count, and lets the host copy, revoke and renew the link.
 
 Invariant: a token leaves this dialog only through the clipboard. The dialog is never mirrored, and a copied link is
 neither saved to a file nor quoted in a toast.
@@ -16,49 +16,33 @@ from tui.shell.overlays import Overlay
 from tui.shell.painter import Painter
 from tui.state import Row, UiState
 from tui.terminal.screen_capture import PrivateScreen
-from tui.web.links import Link, LinkTable
+from tui.web.links import Link
 from tui.widgets.drawing.spans import count, wrap_to_rows
 from tui.widgets.rows import RowPane
 from tui.widgets.themes import ThemeStyles
 
-_MOVES = {"up": -1, "k": -1, "down": 1, "j": 1}
 _CLOSING_KEYS = ("escape", "q", "enter", "ctrl+l")
 _BORDER_LINES = 2
-_SCREEN_MARGIN_LINES = 2
 
 
 class LinksDialog(Overlay, PrivateScreen):
-    """The list of links. Revoking or renewing a valid link takes a second press of the same key."""
+    """The link's dialog. Revoking or renewing a valid link takes a second press of the same key."""
 
     TITLE_TEXT = "Browser links"
 
-    def __init__(self, sheet: ThemeStyles, painter: Painter, links: LinkTable) -> None:
+    def __init__(self, sheet: ThemeStyles, painter: Painter, link: Link) -> None:
         super().__init__(sheet, painter)
-        self._links = links
-        self._selected = 0
+        self._link = link
         self._unconfirmed_key = ""
 
     def text(self, view: View, ui: UiState, width: int) -> list[Row]:
-        """Return the rows of as many links as fit, including the selected one, followed by a hint."""
-        links = self._links.links
-        entries = [_link_rows(link, width, is_selected=index == self._selected) for index, link in enumerate(links)]
-        hint = self._hint_rows(width)
-        available = self.size.height - _SCREEN_MARGIN_LINES - _BORDER_LINES - len(hint) - 1
-        shown = max(1, available // max(map(len, entries), default=1))
-        first = max(0, self._selected - shown + 1)
-        rows = [*(row for entry in entries[first : first + shown] for row in entry), (), *hint]
+        """Return the rows of the link, followed by a hint."""
+        rows = [*_link_rows(self._link, width), (), *self._hint_rows(width)]
         self.query_one(RowPane).styles.height = len(rows) + _BORDER_LINES
         return rows
 
-    def head(self, ui: UiState) -> Row:
-        total = len(self._links.links)
-        position: Row = ((f" {self._selected + 1}/{total}", "dim"),) if total > 1 else ()
-        return (*super().head(ui), *position)
-
     def foot(self, below: int) -> Row:
         keys = [("y", "copy"), ("r", "new link"), ("x", "revoke"), ("esc", "close")]
-        if len(self._links.links) > 1:
-            keys.insert(0, ("↑↓", "select"))
         spans = [span for key, label in keys for span in (("  ", ""), (f"{key} ", "key"), (label, "dim"))]
         return tuple(spans[1:])
 
@@ -67,7 +51,7 @@ class LinksDialog(Overlay, PrivateScreen):
             hint = "Anyone who has a link can use it. Viewers do not see this dialog. Press ctrl+l to open it again."
             return wrap_to_rows(hint, width, "dim")
         verb = "revoke" if self._unconfirmed_key == "x" else "replace"
-        viewers = count(len(self._links.links[self._selected].viewers), "viewer")
+        viewers = count(len(self._link.viewers), "viewer")
         warning = f"Press {self._unconfirmed_key} again to {verb} this link and disconnect {viewers}."
         return wrap_to_rows(warning, width, "warn")
 
@@ -81,14 +65,12 @@ class LinksDialog(Overlay, PrivateScreen):
             self.dismiss()
         elif event.key == "ctrl+c":  # the app's own binding does not apply on a modal screen
             cast("FaultlineApp", self.app).request_quit()
-        elif self._links.links:
+        else:
             self._handle_link_key(event.key, is_repeated=is_repeated)
 
     def _handle_link_key(self, key: str, *, is_repeated: bool) -> None:
-        link = self._links.links[self._selected]
-        if key in _MOVES:
-            self._selected = (self._selected + _MOVES[key]) % len(self._links.links)
-        elif key in ("y", "Y"):
+        link = self._link
+        if key in ("y", "Y"):
             self._copy_link(link.url)
         elif key in ("r", "x") and link.token and not is_repeated:
             self._unconfirmed_key = key
@@ -106,13 +88,9 @@ class LinksDialog(Overlay, PrivateScreen):
         cast("FaultlineApp", self.app).copy_secret(text, "the link")
 
 
-def _link_rows(link: Link, width: int, *, is_selected: bool) -> list[Row]:
+def _link_rows(link: Link, width: int) -> list[Row]:
     """Return a link's heading and URL. The URL is not indented, so that it fits on one line where possible."""
-    heading: Row = (
-        ("▸ " if is_selected else "  ", "cursor" if is_selected else ""),
-        (link.label, "title" if is_selected else "heading"),
-        (f"  {len(link.viewers)} connected", "dim"),
-    )
+    heading: Row = ((link.label, "title"), (f"  {len(link.viewers)} connected", "dim"))
     if not link.token:
         return [heading, (("revoked: press r for a new link", "warn"),)]
     width = max(1, width)

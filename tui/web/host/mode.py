@@ -1,4 +1,4 @@
-"""The dashboard modes of a sharing host. They have a key and a dialog, but no screen."""
+"""The dashboard mode of a presenter who uses `--share`. It has a key and a dialog, but no screen."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tui.shell.controller import Context, Controller
 from tui.shell.mode import Footer, Mode
 from tui.state import ModeState, UiState
 from tui.web.host.mirror import Mirror
-from tui.web.links import LinkTable
+from tui.web.links import Link, LinkTable
 from tui.widgets.drawing.spans import count
 
 SHARE_ACTION = Action(
@@ -27,7 +27,7 @@ SHARE_ACTION = Action(
 
 
 class ShareState(ModeState, frozen=True):
-    """The number of connected viewers, over all links."""
+    """The number of connected viewers."""
 
     viewers: int = 0
 
@@ -35,9 +35,10 @@ class ShareState(ModeState, frozen=True):
 class ShareController(Controller):
     """Opens the links dialog, and keeps the viewer count up to date."""
 
-    def __init__(self, context: Context, links: LinkTable) -> None:
+    def __init__(self, context: Context, links: LinkTable, link: Link) -> None:
         super().__init__(context)
         self._links = links
+        self._link = link
 
     def start(self) -> None:
         self._links.listen(self._refresh)
@@ -45,16 +46,16 @@ class ShareController(Controller):
         self.do(SHARE_ACTION)
 
     def do(self, action: Action, key: str = "") -> None:
-        self._dashboard.open("share", self._links)
+        self._dashboard.open("share", self._link)
 
     def _refresh(self) -> None:
-        ui = self._store.ui.updated(ShareState(len(self._links.viewers)))
+        ui = self._store.ui.updated(ShareState(len(self._link.viewers)))
         self._store.set_ui_fields(records=ui.records)
-        self._dashboard.request_frame()  # the dialog reads the links directly
+        self._dashboard.request_frame()  # the dialog reads the link directly
 
 
-class ShareMode(Mode[ShareController]):
-    """Lets the host see, copy, revoke and renew `links`. The dialog opens when the dashboard starts."""
+class MirrorMode(Mode[ShareController]):
+    """Adds a read-only link that mirrors the dashboard to `links`. Its dialog opens when the dashboard starts."""
 
     name = "share"
     screens = {}
@@ -64,22 +65,12 @@ class ShareMode(Mode[ShareController]):
 
     def __init__(self, links: LinkTable) -> None:
         self._links = links
-
-    def create_controller(self, context: Context) -> ShareController:
-        return ShareController(context, self._links)
-
-    def footer(self, ui: UiState) -> Footer:
-        return Footer(({"share": 1},), labels={"share": (count(ui.of(ShareState).viewers, "viewer"),)})
-
-
-class MirrorMode(ShareMode):
-    """A `ShareMode` that adds one read-only link, which mirrors the dashboard."""
-
-    def __init__(self, links: LinkTable) -> None:
-        super().__init__(links)
         self._mirror = Mirror()
         self.link = links.add("viewers", self._mirror.connect)
 
     def create_controller(self, context: Context) -> ShareController:
         self._mirror.attach(cast("FaultlineApp", context.dashboard))
-        return super().create_controller(context)
+        return ShareController(context, self._links, self.link)
+
+    def footer(self, ui: UiState) -> Footer:
+        return Footer(({"share": 1},), labels={"share": (count(ui.of(ShareState).viewers, "viewer"),)})

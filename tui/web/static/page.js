@@ -18,7 +18,6 @@ const FINAL_STATES = {
   4002: ["revoked", "The host has revoked this link. Ask the host for a new one."],
   4003: ["ended", "The session has ended."],
   4006: ["disconnected", "This link is read-only. Reload the page to continue watching."],
-  4007: ["replaced", "This link was opened in another tab. Reload the page to continue here."],
 };
 const RETRY_NOTICES = {
   4004: "The session has reached its viewer limit. Retrying…",
@@ -90,25 +89,22 @@ function showPage(message) {
   page = message;
   document.title = element("title").textContent = page.title;
   element("banner").textContent = element("banner").title = page.banner;
-  showButtons("tabs", page.tabs, "", (tab) => send({ type: "select", tab }));
-  page.tabs.forEach((tab, index) => {
-    element("tabs").children[index].setAttribute("aria-pressed", tab === page.selected_tab);
-  });
-  showButtons("downloads", page.downloads, "Download ", download);
+  showDownloadButtons(page.downloads);
   showState("connected", "");
   input.setEnabled(page.accepts_input);
 }
 
 /** Show a button for each name. Existing buttons are reused, so that an update does not interrupt a click. */
-function showButtons(id, names, labelPrefix, onClick) {
-  const group = element(id);
+function showDownloadButtons(names) {
+  const group = element("downloads");
   while (group.children.length > names.length) group.lastChild.remove();
   names.forEach((name, index) => {
     const button = group.children[index] ?? group.appendChild(document.createElement("button"));
-    if (button.textContent !== labelPrefix + name) button.textContent = labelPrefix + name;
+    const label = `Download ${name}`;
+    if (button.textContent !== label) button.textContent = label;
     button.disabled = false;
     button.onclick = () => {
-      onClick(name);
+      download(name);
       input.focus();
     };
   });
