@@ -9,6 +9,7 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Callable
 from typing import Final, Protocol
 
@@ -29,17 +30,34 @@ class Subscriber(Protocol):
     def send(self, message: bytes, /) -> None: ...
 
 
+class RenderBudget:
+    """Limits the rendering of a group of channels to `core_share` of one core. The channels take turns."""
+
+    def __init__(self, core_share: float) -> None:
+        self._core_share = core_share
+        self._reserved_until_s = float("-inf")
+
+    def reserve(self, now_s: float, cost_s: float) -> float:
+        """Return the earliest time at which a frame that takes `cost_s` of CPU time may be rendered."""
+        start_s = max(now_s, self._reserved_until_s)
+        self._reserved_until_s = start_s + cost_s / self._core_share
+        return start_s
+
+
 class Channel:
     """Broadcasts the frames that `render` returns. Call `invalidate` whenever the screen may have changed.
 
     `render` returns None if there is no frame yet. The event loop logs its exceptions, and the previous frame stays.
+    With a `budget`, frames are delayed to stay within it.
 
     Attributes:
         skipped_frames: The number of updates that were not sent to a congested viewer, summed over all viewers.
     """
 
-    def __init__(self, render: Callable[[], Frame | None]) -> None:
+    def __init__(self, render: Callable[[], Frame | None], budget: RenderBudget | None = None) -> None:
         self._render = render
+        self._budget = budget
+        self._render_cost_s = 0.0  # the CPU time of the latest frame, as an estimate for the next
         self._subscribers: dict[Subscriber, bool] = {}  # whether each has received the latest frame
         self._frame: Frame | None = None
         self._lines: list[tuple[Span, ...]] = []
@@ -67,14 +85,21 @@ class Channel:
         if self._subscribers and self._timer is None:
             loop = asyncio.get_running_loop()
             interval_s = max(FRAME_INTERVAL_S_MIN, FRAME_INTERVAL_S_PER_VIEWER * len(self._subscribers))
-            self._timer = loop.call_at(max(loop.time(), self._broadcast_s + interval_s), self._broadcast)
+            due_s = max(loop.time(), self._broadcast_s + interval_s)
+            if self._budget is not None and self._is_stale:
+                due_s = max(due_s, self._budget.reserve(loop.time(), self._render_cost_s))
+            self._timer = loop.call_at(due_s, self._broadcast)
 
     def _broadcast(self) -> None:
         loop = asyncio.get_running_loop()
         self._timer = None
         if not self._subscribers:
             return
-        update = self._render_update() if self._is_stale else None
+        update = None
+        if self._is_stale:
+            cpu_before_s = time.thread_time()
+            update = self._render_update()
+            self._render_cost_s = time.thread_time() - cpu_before_s
         if self._frame is None:
             return
         whole_screen = b""

@@ -24,6 +24,7 @@ class Limits(NamedTuple):
         messages_per_s: The sustained rate of messages from one viewer. Each typed character counts as a message.
         message_burst: The number of messages that may arrive at once.
         connections_per_s: The rate at which connections are accepted. Further ones wait in the listen backlog.
+        connection_burst: The number of connections that may be accepted at once.
         downloads_per_s: The sustained rate of downloads through one link.
         download_burst: The number of downloads that may be requested at once.
         send_buffer_bytes: The kernel's send buffer for one connection. A viewer skips frames while it is full.
@@ -40,6 +41,7 @@ class Limits(NamedTuple):
     messages_per_s: float = 100.0
     message_burst: int = 300
     connections_per_s: float = 200.0
+    connection_burst: int = 256
     downloads_per_s: float = 2.0
     download_burst: int = 20
     send_buffer_bytes: int = 65_536

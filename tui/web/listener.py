@@ -74,7 +74,7 @@ class Listener:
     async def run(self) -> None:
         """Accept connections until cancelled, then abort the unauthenticated ones."""
         loop = asyncio.get_running_loop()
-        rate = RateLimiter(self._limits.connections_per_s, BACKLOG)
+        rate = RateLimiter(self._limits.connections_per_s, self._limits.connection_burst)
         async with asyncio.TaskGroup() as tasks:
             while True:
                 while not rate.allow(loop.time()):  # noqa: ASYNC110 (waits for time to pass, not for an event)

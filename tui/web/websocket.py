@@ -99,6 +99,7 @@ class WebSocketConnection:
                     self._missed_pings = 0
                 else:
                     viewer.dispatch(message, handler)
+                    await asyncio.sleep(0)  # `receive` does not yield while messages are buffered
         finally:
             self._ping_timer.cancel()
             viewer.close(CloseCode.INTERNAL_ERROR)  # takes effect only if the connection is still open

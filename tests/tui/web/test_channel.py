@@ -9,7 +9,8 @@ import pytest
 from rich.style import Style
 
 from tests.tui.web.sample_screen import SampleScreen
-from tui.web.frames import encode_row
+from tui.web.channel import Channel, RenderBudget
+from tui.web.frames import Frame, encode_row
 from tui.web.limits import RateLimiter
 
 PLAIN = [-1, -1, 0]
@@ -101,3 +102,27 @@ def test_rate_limiter_refills_up_to_its_burst() -> None:
     assert [limiter.allow(0), limiter.allow(0, 2), limiter.allow(0)] == [True, True, False]
     assert [limiter.allow(0.5), limiter.allow(0.5)] == [True, False]
     assert [limiter.allow(100, 4), limiter.allow(100, 3)] == [False, True]
+
+
+def test_render_budget_spaces_frames_by_their_cost_and_saves_up_nothing() -> None:
+    budget = RenderBudget(core_share=0.25)
+    assert [budget.reserve(0, cost_s) for cost_s in (1, 2, 1)] == [0, 4, 12]
+    assert [budget.reserve(100, 1) for _ in range(2)] == [100, 104]
+
+
+async def test_costly_channel_delays_only_the_channels_in_its_budget() -> None:
+    def render() -> Frame:
+        return Frame(40, [[(str(sum(range(1_000_000))), None)]])  # takes measurable CPU time
+
+    budget = RenderBudget(core_share=1e-9)
+    costly = Channel(render, budget)
+    costly.subscribe(first := Inbox())
+    await first.next_rows()
+    costly.invalidate()  # reserves the cost of its first frame
+    Channel(render, budget).subscribe(delayed := Inbox())
+    screen = SampleScreen("a")
+    independent = subscribe(screen)
+    await independent.next_rows()
+    screen.set_line(0, "b")
+    await independent.next_rows()
+    assert delayed.messages.empty()

@@ -277,6 +277,27 @@ async def test_input_above_the_rate_limit_disconnects_the_viewer(texts: list[str
     assert screen.inputs.qsize() == len(texts)  # all but the last message, and the disconnection
 
 
+async def test_burst_of_input_does_not_hold_up_other_tasks() -> None:
+    screen = SampleScreen(page=INTERACTIVE)
+    async with shared(screen) as link, connect(link.url) as client:
+        await client.wait_for_text("first screen")
+        for _ in range(50):
+            await client.send("key", key="enter")
+        await screen.inputs.get()
+        assert screen.inputs.qsize() < 5
+
+
+async def test_revocation_discards_input_that_has_already_arrived() -> None:
+    screen = SampleScreen(page=INTERACTIVE)
+    async with shared(screen) as link, connect(link.url) as client:
+        await client.wait_for_text("first screen")
+        screen.on_paste = lambda text: link.revoke()  # type: ignore[method-assign]
+        await client.send("paste", text="")
+        await client.send("key", key="enter")
+        assert await client.wait_for_close() == CloseCode.REVOKED
+        assert await screen.inputs.get() == ("disconnect",)
+
+
 async def test_failing_handler_disconnects_only_its_viewer() -> None:
     class Failing(Handler):
         def on_key(self, key: str, character: str) -> None:
@@ -329,6 +350,25 @@ async def test_idle_connections_are_evicted_and_viewers_are_not(uses_tls: bool, 
         screen.set_line(0, "second screen")
         await early.wait_for_text("second screen")
         await late.wait_for_text("second screen")
+
+
+async def test_connections_above_the_accept_rate_wait_in_the_backlog() -> None:
+    screen = SampleScreen()
+    async with shared(screen, connection_burst=2, connections_per_s=1e-9) as link, connect(link.url) as client:
+        assert (await request(link, "GET /", "Host: localhost"))[0] == 200
+        async with tcp_connection(link) as (reader, writer):
+            writer.write(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            response = asyncio.ensure_future(reader.read())
+            for number in range(10):  # more iterations of the event loop than a request needs
+                screen.set_line(0, f"frame {number}")
+                await client.wait_for_text(f"frame {number}")
+            assert response.cancel(), "the connection was accepted"
+
+
+async def test_waiting_connection_is_accepted_when_the_rate_allows() -> None:
+    async with shared(connection_burst=1, connections_per_s=20) as link:
+        responses = await asyncio.gather(*(request(link, "GET /", "Host: localhost") for _ in range(3)))
+    assert [status for status, _ in responses] == [200] * 3
 
 
 async def test_unfinished_request_is_closed_at_its_deadline() -> None:
