@@ -315,6 +315,7 @@ class IncidentDriver:
         name, _, value = setting.partition("=")
         for batch in (self._plan.batches[0], self._plan.batches[-1]):
             settings = self._planned_settings(batch) | self._overrides | {name: value}
+            self._reject_hidden_conflict(setting, settings)
             resolve_settings(self._spec, "broken", (f"{other}={current}" for other, current in settings.items()))
         self._overrides[name] = value
         is_live = next(toggle.is_live for toggle in self._spec.settings if toggle.name == name)
@@ -322,6 +323,13 @@ class IncidentDriver:
             self._session.submit(f"set {name} {value}")
             return APPLIED_IMMEDIATELY
         return "applies from the next request batch"
+
+    def _reject_hidden_conflict(self, change: str, settings: Mapping[str, str]) -> None:
+        """Raise `UsageError` for a conflict with a setting that configures the failure, without naming that setting."""
+        hidden = {setting.name for setting in self._spec.settings if setting.configures_failure}
+        for conflict in self._spec.conflicts:
+            if conflict.settings.items() <= settings.items() and hidden & conflict.settings.keys():
+                raise UsageError(f"{change} is not available in this drill; choose another value or setting")
 
     def restart(self, name: str) -> str:
         """Restart a process in the running batch and describe the effect. Raise `UsageError` between batches."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import msgspec
@@ -9,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.catalog import load_incident
+from scenarios.catalog import load_incident, load_specs
 from scenarios.drill import history
 from scenarios.drill.actions import is_basic_script, parse_action, parse_drill_script
 from scenarios.drill.factory import plan_drill
@@ -130,6 +131,21 @@ def test_hold_pauses_the_scoring_clock(monkeypatch: pytest.MonkeyPatch) -> None:
         session.set_hold(hold)
     monkeypatch.setattr(session.journal, "now_s", lambda: 100.0)
     assert session.log().elapsed_s(0, 100) == 30
+
+
+def test_rejected_mitigation_names_no_setting_that_configures_the_failure() -> None:
+    named: dict[str, set[str]] = {}
+    for spec in (spec for spec in load_specs() if spec.drill.diagnoses):
+        hidden = {setting.name for setting in spec.settings if setting.configures_failure}
+        for conflict in spec.conflicts:
+            session = FakeSession(spec, plan_drill(spec, 1, 3))
+            for name in conflict.settings.keys() - hidden:
+                try:
+                    session.driver.change_setting(f"{name}={conflict.settings[name]}")
+                except UsageError as error:
+                    named.setdefault(spec.slug, set()).update(hidden & set(re.findall(r"(\w+)=", str(error))))
+    assert "2pc-in-doubt" in named
+    assert {slug: names for slug, names in named.items() if names} == {}
 
 
 def test_resumed_drill_keeps_pins_detail_severity_and_updates() -> None:
