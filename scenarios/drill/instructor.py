@@ -95,7 +95,7 @@ class Instructor:
                     raise NotPermitted(f"inject: {rest.split()[0]!r} is not a fault; try pause, crash or latency")
                 return self._session.inject(rest, on_result, self._name)
             case "wait":
-                self._session.set_hold(True)
+                self._session.set_hold(True, self._name)
                 return "the next request batch is on hold; type 'go' to start it"
             case "go":
                 self._session.set_hold(False)

@@ -50,21 +50,22 @@ class Journal:
         self.paged = asyncio.Event()
         self._began_s = time.monotonic()
         self._pauses: list[Pause] = []
-        self._paused_since_s: float | None = None
+        self._ongoing_pause: Pause | None = None
 
     def now_s(self) -> float:
         """Return the seconds since the drill started, rounded to milliseconds."""
         return round(time.monotonic() - self._began_s, 3)
 
-    def set_paused(self, paused: bool) -> None:
+    def set_paused(self, paused: bool, actor: str = "") -> None:
         """Stop (True) or restart (False) the scoring clock, which measures response times. `now_s` keeps running."""
         self._pauses = [*self.pauses]
-        self._paused_since_s = self.now_s() if paused else None
+        now_s = self.now_s()
+        self._ongoing_pause = Pause(now_s, now_s, actor or UNSET) if paused else None
 
     @property
     def pauses(self) -> tuple[Pause, ...]:
         """The periods in which the scoring clock was stopped. A pause in progress ends at the present."""
-        ongoing = () if self._paused_since_s is None else (Pause(self._paused_since_s, self.now_s()),)
+        ongoing = () if self._ongoing_pause is None else (replace(self._ongoing_pause, ended_s=self.now_s()),)
         return (*self._pauses, *ongoing)
 
     @property

@@ -156,10 +156,14 @@ class Remark(msgspec.Struct, frozen=True):
 
 
 class Pause(msgspec.Struct, frozen=True):
-    """A period during which an instructor held the drill, in seconds since the drill started."""
+    """A period during which an instructor held the drill, in seconds since the drill started.
+
+    `actor` is the name of a team's instructor.
+    """
 
     began_s: float
     ended_s: float
+    actor: str | UnsetType = UNSET
 
 
 class Rubric(msgspec.Struct, frozen=True):

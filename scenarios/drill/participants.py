@@ -30,6 +30,7 @@ _INSTRUCTOR_NOUNS = {
     "hint": ("hint", "hints"),
     "note": ("note", "notes"),
     "inject": ("injected fault", "injected faults"),
+    "pause": ("pause", "pauses"),
 }
 
 
@@ -56,6 +57,7 @@ def list_participants(log: DrillLog) -> list[Participant]:
     """Return the members of a drill's team, ordered by role. A solo drill has none."""
     commands = [(record.actor, command_name(record.action.verb)) for record in log.actions]
     commands += [(remark.actor, remark.kind) for remark in log.remarks]
+    commands += [(pause.actor, "pause") for pause in log.pauses]
     return [
         Participant(member.name, member.role, dict(Counter(name for actor, name in commands if actor == member.name)))
         for member in sorted(log.members, key=lambda member: [*Role].index(member.role))

@@ -229,12 +229,15 @@ class DrillSession:
         return self._console.perform(action, member.name)
 
     def _enforce_member_limits(self, member: Member, action: DrillAction) -> None:
-        """Raise `UsageError` if an action comes too late, or would let one member grow the log without bound."""
+        """Raise `UsageError` if an action comes too late, could stall the others, or grows the log without bound."""
         command = command_name(action.verb)
         if self._has_ended and action.verb != Verb.NOTE:  # the summary is written while the comparison batch runs
             raise UsageError(f"{command}: the drill has ended")
         if action.verb == Verb.NOTE and (length := len(action.argument)) > TEXT_CHARS_MAX:
             raise UsageError(f"{command}: the text has {length:,} characters; shorten it to {TEXT_CHARS_MAX}")
+        if action.verb in (Verb.PIN, Verb.UNPIN) and " " in action.argument:
+            # Finding a phrase can read every batch, which would stop all consoles for seconds.
+            raise UsageError(f"{command}: in a team drill, search with /, then select the line and press e")
         if sum(record.actor == member.name for record in self.actions) >= MEMBER_ACTIONS_MAX:
             raise UsageError(f"{command}: you have reached the limit of {MEMBER_ACTIONS_MAX} actions in one drill")
 
@@ -246,9 +249,9 @@ class DrillSession:
         """Inject an instructor's fault command and describe when it will run. The result goes to `on_result`."""
         return self._driver.inject(line, on_result, actor)
 
-    def set_hold(self, hold: bool) -> None:
-        """Hold the next batch and stop the scoring clock (True), or continue (False)."""
-        self._journal.set_paused(hold)
+    def set_hold(self, hold: bool, actor: str = "") -> None:
+        """Hold the next batch and stop the scoring clock (True), or continue (False). `actor` names who paused."""
+        self._journal.set_paused(hold, actor)
         if hold:
             self._may_start_batch.clear()
         else:

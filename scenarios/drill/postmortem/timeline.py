@@ -52,10 +52,9 @@ def list_events(facts: IncidentFacts, *, complete: bool = False) -> list[Event]:
         Event(remark.at_s, f"{_REMARK_TEXTS.get(remark.kind, 'Instructor')}: {remark.text}", remark.actor or "")
         for remark in log.remarks
     ]
-    events += [
-        Event(pause.began_s, f"Instructor paused the drill for {format_duration(pause.ended_s - pause.began_s)}")
-        for pause in log.pauses
-    ]
+    for pause in log.pauses:
+        duration = format_duration(pause.ended_s - pause.began_s)
+        events.append(Event(pause.began_s, f"Instructor paused the drill for {duration}", pause.actor or ""))
     if facts.impacted_batches and facts.recovery_confirmed_s is not None:
         events.append(
             Event(facts.recovery_confirmed_s, f"Recovery confirmed by {RECOVERY_BATCHES} consecutive clean batches")

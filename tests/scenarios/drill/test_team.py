@@ -115,9 +115,10 @@ def test_solo_drill_saves_no_team_fields() -> None:
     session = FakeSession(SPEC, PLAN)
     session.perform(DrillAction(Verb.NOTE, "summary"))
     Instructor(session).execute("note slow start", ignore)
+    Instructor(session).execute("pause", ignore)
     saved = msgspec.to_builtins(session.log())
     assert "team" not in saved
-    assert "actor" not in saved["deeds"][0] | saved["remarks"][0]
+    assert "actor" not in saved["deeds"][0] | saved["remarks"][0] | saved["pauses"][0]
 
 
 def test_one_responder_cannot_grow_the_log_without_bound() -> None:
@@ -129,6 +130,14 @@ def test_one_responder_cannot_grow_the_log_without_bound() -> None:
     with pytest.raises(UsageError, match=str(MEMBER_ACTIONS_MAX)):
         session.perform_as(BOB, DrillAction(Verb.ACKNOWLEDGE))
     session.perform_as(ANN, DrillAction(Verb.ACKNOWLEDGE))
+
+
+@pytest.mark.parametrize("line", ["pin trace/w1 lock", "at 1 pin trace/w1 lock", "unpin\u00a0trace/w1\u00a0lock"])
+def test_member_cannot_search_all_batches_by_pinning_a_phrase(line: str) -> None:
+    session = create_team_session()
+    session.console.perform = lambda *arguments: pytest.fail("performed")  # type: ignore[method-assign]
+    with pytest.raises(UsageError):
+        session.perform_as(BOB, parse_action(line, SPEC, PLAN.choices))
 
 
 async def test_responder_cannot_change_the_service_after_the_drill_ends() -> None:
@@ -170,6 +179,15 @@ def test_named_instructor_can_still_resume_at_the_command_limit() -> None:
         instructor.execute("note late", ignore)
     instructor.execute("resume", ignore)
     assert not session.is_held
+
+
+def test_pause_names_the_instructor_while_it_lasts_and_afterwards() -> None:
+    session = create_team_session()
+    instructor = Instructor(session, IDA)
+    for command in ("pause", "resume", "pause"):
+        instructor.execute(command, ignore)
+    log = msgspec.json.decode(msgspec.json.encode(session.log()), type=DrillLog)
+    assert [pause.actor for pause in log.pauses] == ["Ida", "Ida"]
 
 
 def test_pause_with_a_target_does_not_pause_the_drill() -> None:

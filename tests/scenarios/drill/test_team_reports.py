@@ -15,7 +15,7 @@ from scenarios.drill.changes import list_changes
 from scenarios.drill.comparison import TEAM_EXCLUSION_REASON, compare, exclusion_reason
 from scenarios.drill.debrief import build_timeline
 from scenarios.drill.history import SavedDrill, due_times_by_slug, read, score_and_save, write
-from scenarios.drill.log import Remark
+from scenarios.drill.log import Pause, Remark
 from scenarios.drill.postmortem import render_postmortem, render_timeline
 from scenarios.drill.results import read_results
 from scenarios.drill.team import Member, NotPermitted, Role
@@ -73,6 +73,12 @@ def test_postmortem_lists_the_participants_and_names_each_actor() -> None:
     }
     assert all("(by Bob)" in found[title] for title in ("Summary", "Root cause", "Evidence", "What was tried"))
     assert "he responder" not in "".join(found.values())
+
+
+def test_postmortem_names_the_instructor_who_paused() -> None:
+    found = sections(with_log(build_team_drill(), pauses=(Pause(56.0, 57.0, IDA.name),)))
+    assert ("Ida", "instructor", "1 hint, 1 pause") in rows(found["Participants"])
+    assert [time for time, actor, _ in rows(found["Timeline"]) if actor == "Ida"] == ["T+0:07", "T+0:13"]
 
 
 def test_solo_documents_have_no_team_content() -> None:
