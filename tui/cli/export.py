@@ -70,7 +70,7 @@ def _export_stdin(file: str, node: str, start_number: int) -> int:
             raise UsageError(f"--to stdin: {file} was not recorded by `faultline own`")
         if lab.servers:
             raise UsageError(
-                f"--to stdin: {file} was recorded with a server file, and servers receive no messages on stdin"
+                f"--to stdin: {file} is a recording of servers, which read no messages from stdin; try --to history"
             )
         if node not in lab.nodes:
             raise UsageError(f"--to stdin requires --node (choose from {', '.join(lab.nodes)})")

@@ -85,7 +85,7 @@ def _suggest_before_page(view: DrillView) -> tuple[str, str]:
         return UNSCORED_NOTICE, "text"
     return (
         "No alerts. Press o for an overview of the service. "
-        "To study the baseline, press tab to move between panes, or ← → to view another batch.",
+        "To study the baseline, press tab to change panes, or ← → to see earlier request batches.",
         "text",
     )
 
