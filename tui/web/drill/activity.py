@@ -17,7 +17,7 @@ from tui.web.drill.view import Activity, Fact
 
 
 def list_activity(log: DrillLog, *, is_for_instructor: bool) -> list[Activity]:
-    """Return the pages, the responders' actions, the instructor's remarks and the batch results, unsorted."""
+    """Return the pages, the responders' actions, the instructor's remarks and pauses, and batch results, unsorted."""
     events = [Activity(alert.at_s, "", f"PAGE {alert.name}: {alert.message}", "bad") for alert in log.alerts]
     events += [
         Activity(record.at_s, record.actor or "", replace(record, actor=UNSET).description) for record in log.actions
@@ -27,6 +27,7 @@ def list_activity(log: DrillLog, *, is_for_instructor: bool) -> list[Activity]:
         for remark in log.remarks
         if remark.kind == "hint" or is_for_instructor
     ]
+    events += [Activity(pause.began_s, pause.actor or "instructor", "paused the drill", "warn") for pause in log.pauses]
     if is_for_instructor:
         events += [
             Activity(batch.ended_s, "", f"batch {batch.number}: {describe_batch(batch)}", "dim")

@@ -25,6 +25,7 @@ from tui.shell import reducer as r
 from tui.shell.controller import Context
 from tui.shell.footer import action_at
 from tui.shell.keyboard import Keyboard
+from tui.shell.line_editor import LINE_CHARS_MAX
 from tui.shell.mode_set import ModeSet
 from tui.shell.store import Store
 from tui.state import Row, UiState
@@ -119,11 +120,17 @@ class BrowserConsole:
     # ---- input ------------------------------------------------------------------------------------------------------
 
     def press(self, key: str, character: str = "") -> None:
-        """Handle a key by its name in Textual. The key "paste" types `character` into the open prompt."""
+        """Handle a key by its name in Textual. `character` is the text that it types."""
         self._begin_input()
         if not self._keyboard.press(key, character):
             self._explain_unused_key(key)
         self._end_input()
+
+    def paste(self, text: str) -> None:
+        """Type as much of `text` as fits into the open prompt, as one line. Without a prompt, do nothing."""
+        self.sync()
+        if (prompt := self.store.ui.prompt) is not None:
+            self.press("paste", " ".join(text.split())[: max(0, LINE_CHARS_MAX - len(prompt.value))])
 
     def click(self, column: int, line: int) -> None:
         """Run the action under a click in the key row, or focus the pane under it."""

@@ -6,8 +6,7 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from cluster.core.errors import UsageError
-from scenarios.drill.actions import VERBS, Verb
+from scenarios.drill.actions import VERBS
 from scenarios.drill.queries import split_command
 from scenarios.drill.team import Member, NotPermitted, Role
 from tui.modes.drill.handle import DrillHandle
@@ -37,12 +36,9 @@ class MemberHandle(DrillHandle):
         return replace(self.shared.view, commander=commander.name)
 
     def execute(self, line: str) -> str:
-        verb, argument = split_command(line)
+        verb, _ = split_command(line)
         if verb in VERBS:  # before parsing, so that the error names the role rather than a missing argument
             self.shared.team.authorize(self.member, verb)
-        if verb in (Verb.PIN, Verb.UNPIN) and len(argument.split()) > 1:
-            # Finding a phrase can read every batch, which would stop all consoles for seconds.
-            raise UsageError(f"{verb}: in a team drill, search with /, then select the line and press e")
         return self.shared.execute(self.member, line)
 
     async def search(self, phrase: str) -> None:

@@ -43,6 +43,7 @@ class SharedDrill:
         self.listeners: list[Callable[[], None]] = []
         self.revision = 0
         self._spec = options.spec
+        self._around_session = options.around_session
         self._start_requested = asyncio.Event()
         self._has_started = False
         self._connections = Counter[Member]()
@@ -56,7 +57,8 @@ class SharedDrill:
 
     async def run_when_started(self) -> None:
         """Wait until `start` is called, and then run the drill to its debrief."""
-        await self._start_requested.wait()
+        async with self._around_session(self.run.session):  # so that dashboards can be set up before the start
+            await self._start_requested.wait()
         self._has_started = True
         await self.run.run()
 

@@ -16,7 +16,7 @@ from typing import Any, Final
 from rich.color import Color
 
 from scenarios.drill.team import Member, Role
-from tui.web.channel import Channel
+from tui.web.channel import Channel, RenderBudget
 from tui.web.drill.console import BrowserConsole
 from tui.web.drill.panes import ROLE_NAMES
 from tui.web.drill.shared import SharedDrill
@@ -29,6 +29,7 @@ from tui.widgets.themes import ThemeStyles
 
 TABS_MAX: Final = 4  # of one named member
 OBSERVERS_MAX: Final = 20
+OBSERVERS_CORE_SHARE: Final = 0.2  # for drawing all observers' consoles, which must not delay the responders
 OBSERVERS_LABEL: Final = "observers"
 POST_MORTEM_FILE: Final = "post-mortem.md"
 TIMELINE_FILE: Final = "timeline.md"
@@ -38,9 +39,9 @@ REDRAW_GAP_S: Final = 0.01  # between two consoles that are redrawn for the same
 class _Display:
     """A console, the channel that sends its frames, and the tabs that show it."""
 
-    def __init__(self, console: BrowserConsole, render: Callable[[BrowserConsole], Frame]) -> None:
+    def __init__(self, console: BrowserConsole, channel: Channel) -> None:
         self.console = console
-        self.channel = Channel(partial(render, console))
+        self.channel = channel
         self.viewers: list[Viewer] = []
 
 
@@ -57,7 +58,8 @@ class _Tab(Handler):
         self._console.press(key, character)
 
     def on_paste(self, text: str) -> None:
-        self.on_key("paste", " ".join(text.split()))
+        self._console.size = self._size
+        self._console.paste(text)
 
     def on_click(self, column: int, row: int, count: int) -> None:
         if count == 1:  # the first click of a double click has already acted
@@ -97,6 +99,7 @@ class DrillSite:
         self._spawn = spawn
         self._named: dict[str, _Display] = {}
         self._observers: list[_Display] = []
+        self._observers_budget = RenderBudget(OBSERVERS_CORE_SHARE)
         self._changed = asyncio.Event()
         self._was_waiting = not shared.has_started
         self.links: dict[Member, Link] = {}
@@ -143,7 +146,8 @@ class DrillSite:
 
     def _create_display(self, member: Member) -> _Display:
         console = BrowserConsole(self._shared, member, self._spawn)
-        display = _Display(console, self._render)
+        budget = self._observers_budget if member == OBSERVER else None
+        display = _Display(console, Channel(partial(self._render, console), budget))
         console.on_change = partial(self._invalidate, display)
         console.on_bell = partial(_ring, display)
         return display

@@ -13,6 +13,7 @@ import pytest
 
 from cluster.core.errors import UsageError
 from scenarios.drill.team import Member, Role
+from tests.tui.metrics import scraping
 from tests.tui.web.client import connect
 from tests.tui.web.drill.host_process import run_host
 from tests.tui.web.drill.stepped import ANN, BOB, INSTRUCTOR, SPEC, SteppedDrill
@@ -141,6 +142,24 @@ async def test_lab_drill_is_shared_without_a_terminal(tmp_path: Path) -> None:
         (code, output), close_code = await asyncio.gather(host.quit(), responder.wait_for_close())
     assert (code, json.loads(output), close_code) == (UNKNOWN, {"drills": []}, CloseCode.ENDED)
     assert tmp_path.name not in "".join(responder.received)
+
+
+@pytest.mark.processes
+@pytest.mark.exhaustive
+async def test_metrics_are_exported_before_and_after_the_start(tmp_path: Path) -> None:
+    async with run_host(tmp_path, "--lab", "--metrics", "0") as host, connect(host.links["Commander"]) as commander:
+        port = urlsplit(next(line for line in host.printed if "/metrics" in line).split()[-1]).port
+        assert port is not None
+        await commander.wait_for_text("WELCOME")
+        _, waiting = await asyncio.to_thread(scraping.request, port)
+        assert scraping.parse(waiting)["faultline_drill_batch_running",] == 0
+        host.type("start")
+        running = waiting
+        while not scraping.parse(running)["faultline_drill_batch_running",]:
+            assert await commander.receive() is not None
+            _, running = await asyncio.to_thread(scraping.request, port)
+        assert scraping.decreased_counters(scraping.parse(waiting), scraping.parse(running)) == []
+        await asyncio.gather(host.quit(), commander.wait_for_close())
 
 
 @pytest.mark.processes

@@ -12,8 +12,10 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.drill.history import load_all
 from scenarios.drill.team import Member
 from tests.tui.web.client import Client, connect, download
-from tests.tui.web.drill.stepped import ANN, BOB, INSTRUCTOR, MEMBERS, SPEC, SteppedDrill
+from tests.tui.web.drill.stepped import ANN, BOB, INSTRUCTOR, MEMBERS, SPEC, SteppedDrill, serve_stepped_drill
 from tui.modes.drill.handle import DrillHandle
+from tui.shell.line_editor import LINE_CHARS_MAX
+from tui.web.drill import site
 from tui.web.drill.console import BrowserConsole
 from tui.web.drill.handle import MemberHandle
 from tui.web.drill.site import OBSERVERS_MAX, POST_MORTEM_FILE, TIMELINE_FILE
@@ -247,3 +249,37 @@ async def test_pinning_reads_no_files_and_searches_no_batches(drill: SteppedDril
     with pytest.raises(UsageError):
         handle.execute("pin trace/w1 lock lost")
     assert [*drill.shared.view.pins] == ["1:ledger/payd:1"]
+
+
+async def test_long_paste_fills_the_prompt(drill: SteppedDrill) -> None:
+    await drill.run_to_page()
+    async with join(drill, ANN) as ann:
+        await ann.send("text", text="/ab")
+        await ann.send("paste", text="c\nd" + "x" * LINE_CHARS_MAX)
+        await ann.wait_for_text("xxxx")
+        await ann.send("key", key="home")
+        await ann.wait_for_text("/abc dxx")
+
+
+async def test_team_sees_who_paused(drill: SteppedDrill) -> None:
+    await drill.start()
+    drill.shared.instruct(INSTRUCTOR, "pause", print)
+    assert [event.actor for event in drill.shared.team_view(BOB).activity] == [INSTRUCTOR.name]
+
+
+async def test_observers_over_their_budget_wait_and_responders_do_not(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(site, "OBSERVERS_CORE_SHARE", 1e-9)
+    async with serve_stepped_drill(tmp_path) as drill, join(drill, BOB) as bob:
+        async with connect(drill.url(OBSERVER)) as first:
+            await first.wait_for_text("WELCOME")
+            await first.send("key", key="down")  # the next frame uses up the budget
+        await drill.wait_until(lambda: not drill.shared.count_connections(OBSERVER))
+        async with connect(drill.url(OBSERVER)) as second:
+            await drill.wait_until(lambda: drill.shared.count_connections(OBSERVER))
+            await drill.run_to_page()
+            await bob.wait_for_text("PAGED")
+            drill.site.revoke(OBSERVER)
+            await second.wait_for_close()
+    assert second.rows == []
