@@ -189,11 +189,11 @@ class LiveCheckers:
         self._monitors.feed(line)
 
     def _outage_us(self) -> Micros:
-        """Return the total time in which writes were unavailable."""
+        """Return the total duration of the outages (see `cluster.check.availability`)."""
         return self._outage_before_us + self._gaps.snapshot().total_outage_us
 
     def _longest_gap_us(self) -> Micros:
-        """Return the longest time between two acknowledged writes."""
+        """Return the longest period in which clients sent requests and none succeeded."""
         return max(self._longest_gap_before_us, self._gaps.snapshot().longest_gap_us)
 
     def _forget_idle_keys(self, now: Micros) -> None:

@@ -48,14 +48,14 @@ class CommandLine:
     ) -> None:
         self._store = store
         self._dashboard = dashboard
-        self._verb = prompt_kind
+        self._prompt_kind = prompt_kind
         self._label = label
         self._complete = complete
         self._preview = preview
         self._run_command = run_command
 
     def open(self, text: str = "") -> None:
-        self._show(Prompt(self._verb, "", text))
+        self._show(Prompt(self._prompt_kind, "", text))
 
     def handle_key(self, prompt: Prompt, key: str, character: str) -> None:
         """Handle a key in the open prompt."""
@@ -92,12 +92,12 @@ class PausePrompt:
 
     def __init__(self, store: Store, prompt_kind: str, submit: Callable[[str], None]) -> None:
         self._store = store
-        self._verb = prompt_kind
+        self._prompt_kind = prompt_kind
         self._submit = submit
 
     def open(self, targets: str) -> None:
         label = f"pause {targets.replace(',', ' ')} for how long?  1–9 s · enter for {DEFAULT_PAUSE_S} s · esc cancel"
-        self._store.dispatch(r.PromptOpened(Prompt(self._verb, label, targets)))
+        self._store.dispatch(r.PromptOpened(Prompt(self._prompt_kind, label, targets)))
 
     def handle_key(self, prompt: Prompt, key: str, character: str) -> None:
         """Accept a digit as seconds, or enter for the default. Ignore other keys."""

@@ -23,7 +23,7 @@ def test_prestarted_process_is_taken_once() -> None:
 
 def test_unused_process_exits_with_its_parent() -> None:
     """This happens when the command line is rejected."""
-    code = "from cluster.processes import prestart as p; p.start('x'); print(p._waiting['x'].pid)"
+    code = "from cluster.processes import prestart as p; p.start('x'); print(p._prestarted_by_module['x'].pid)"
     done = subprocess.run(
         [sys.executable, "-P", "-c", code], env={**os.environ, "PYTHONPATH": str(ROOT)}, capture_output=True, check=True
     )

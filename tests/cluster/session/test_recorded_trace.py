@@ -23,7 +23,7 @@ def recording(node, term):
         count=1,
         event=lambda _: event,
         events=lambda *_: (),
-        turns=lambda: [TraceBatch(node, body)],
+        trace_batches=lambda: [TraceBatch(node, body)],
     )
 
 
