@@ -55,7 +55,7 @@ class Arm(msgspec.Struct, frozen=True, array_like=True, tag="arm"):
     Attributes:
         action: The fault to inject, such as "pause" or "delay".
         hold: Makes tasks that reach the failpoint before the nth hit wait there, so that the action affects them too.
-            True holds all of them; a number holds only that many.
+            True makes all of them wait. A number N applies only to the last N hits before the nth.
         step: The index of the fault, which `FailpointFired` echoes.
         ms: The duration of a `delay` action.
         field: If set, the action applies only to hits whose value of this field is a key of `hits_left`.

@@ -25,8 +25,9 @@ def list_alerts(
 ) -> tuple[AlertState, ...]:
     """Return the state of each alert that paged the trainee, in the order of their first pages.
 
-    `states` lacks the alerts that fired before a drill was resumed. Such an alert counts as cleared if a whole batch
-    has run since its page.
+    `pages` lists every alert that has fired, and `states` holds their current states. An alert that fired before the
+    drill was interrupted and resumed is missing from `states`. It counts as cleared if a whole batch has run since its
+    last page.
     """
     measured = {state.name: state for state in states}
     last_began_s = batches[-1].began_s if batches else 0.0
@@ -85,7 +86,8 @@ class AlertMonitor:
     def check(self, now_ns: int, *, is_final: bool = False) -> None:
         """Evaluate the rules at `now_ns`. `is_final` means that no more records will arrive.
 
-        The time is capped at the end of the workload, after which every process is silent.
+        If the workload has ended, its end time replaces a later `now_ns`. Otherwise the silence after the workload
+        would fire alerts.
         """
         for evaluator in self._evaluators:
             alert = evaluator.check(min(now_ns, self._ended_ns or now_ns), is_workload_over=is_final)

@@ -56,8 +56,8 @@ def checkpointing(
 ) -> Iterator[Path | None]:
     """Write a checkpoint after each drill event and yield its path, or yield None if `folder` is None.
 
-    The file is removed on normal exit and on ctrl+c. Other exits look like a lost terminal, so a caller that quits
-    in another way must remove the file itself.
+    The file is removed when the block ends normally or with `KeyboardInterrupt`. Any other exception keeps the file, so
+    that the drill can be resumed. A caller that quits a drill with such an exception must remove the file itself.
 
     Args:
         blind: Whether the incident's name is hidden from the trainee until the debrief.

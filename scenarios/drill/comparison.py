@@ -1,7 +1,8 @@
 """Compares the results of several people, and finds the weak areas of each person and of the team.
 
 A part is one component of a drill's score, such as diagnosis or evidence. A family is a group of incidents on one
-topic.
+topic. "The team" means all compared people together. It is unrelated to a team drill, in which several people share one
+score.
 
 Invariants:
 - An average covers one version of the scoring rules.
@@ -43,8 +44,8 @@ class Summary(msgspec.Struct, frozen=True):
         drills: The number of drills.
         recovered: The number of drills in which the service recovered.
         diagnosed: The number of drills with a correct diagnosis.
-        ack_s: The median time to acknowledge, of the drills with an acknowledgement.
-        mitigate_s: The median time to mitigate, of the drills that recovered.
+        ack_s: The median time to acknowledge the page. Drills without an acknowledgement are omitted.
+        mitigate_s: The median time to mitigate. Drills in which the service did not recover are omitted.
         part_percents: The mean percentage for each part, by display name.
         weak_parts: The parts below `WEAK_PERCENT`, weakest first.
         deductions: The most frequent reasons for lost points.
@@ -94,7 +95,7 @@ def incident_family(drill: SavedDrill) -> str:
 
 
 def compare(results: Iterable[Result]) -> list[Comparison]:
-    """Summarize the comparable results for each version of the rules, newest version first."""
+    """Summarize the results by version of the rules, newest first. Drills with an `exclusion_reason` are omitted."""
     by_rules: dict[int, list[Result]] = defaultdict(list)
     for result in results:
         if not exclusion_reason(result.drill):

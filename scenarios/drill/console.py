@@ -28,7 +28,8 @@ class Console:
     """Applies actions through the driver and records them in the journal.
 
     Attributes:
-        resolve_requested: Whether the last `resolve` was accepted, which requires that the latest batch was clean.
+        resolve_requested: Whether the trainee's last `resolve` command, which declares the incident over, was accepted.
+            It is accepted only if the latest batch was clean.
         resolved_while_idle: Set when `resolve` succeeds between two batches, so that the session stops waiting.
         read_batch: Returns a completed batch with its log lines. If it is None, the driver reads the batch's files.
     """

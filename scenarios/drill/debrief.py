@@ -69,7 +69,8 @@ class ReleaseEvent(NamedTuple):
     Attributes:
         is_trigger: Whether they started the incident.
         is_unrelated: Whether they are decoys: changes that were measured to have no effect.
-        is_secondary: Whether they shipped with the trigger, although rolling them back does not reduce the impact.
+        is_secondary: Whether they were released together with the settings that started the incident, but rolling them
+            back does not reduce the impact.
     """
 
     at_s: float
@@ -217,7 +218,11 @@ class ObservedEffect(NamedTuple):
 
     @property
     def helped(self) -> bool | None:
-        """Whether the change helped; None if unknown or unchanged. A change that stops serving requests did not."""
+        """True if the change reduced the violations or raised a low served share.
+
+        False if the change increased the violations or caused a low served share, even if the other measure improved.
+        None if the change had no effect, or if a batch to compare with is missing.
+        """
         if self.violations_before is None or self.violations_after is None:
             return None
         more_served = self.served_after - self.served_before
@@ -408,7 +413,7 @@ def _format_time_and_target(event: str, elapsed_s: float | None, target_s: float
 
 
 def describe_impact(log: DrillLog, score: Score, drill: DrillSpec) -> str:
-    """Describe the customer impact, and how much of it came in the batches that the rules count."""
+    """Describe the customer impact, and how much of it came from batches that started after the target time."""
     if not log.valid_affected:
         began = any(batch.affected for batch in log.batches)
         return "no request batch could be scored during the incident" if began else "none recorded"

@@ -46,7 +46,7 @@ class Driver(Protocol):
         """Run a batch to its end and return its result. Record its start time in `Journal.batch_began_s`."""
 
     def finish(self) -> None:
-        """Record the operations that are still in progress after the last batch."""
+        """After the last batch, mark the trainee's operations that are still in progress as unfinished."""
 
     async def unmitigated_violations(self) -> int:
         """Return the number of violations in an affected batch with no mitigation applied."""

@@ -126,8 +126,10 @@ class Effects(msgspec.Struct, frozen=True):
     def classify(self, measurement: Measurement) -> Rating:
         """Rate the run of one changed setting against the broken variant.
 
-        A setting that is neither a fix nor part of the minimal fix worsens or mitigates the incident only if it changes
-        the result by at least `SIGNIFICANT_CHANGE`, beyond the broken variant's random variation.
+        A setting that fixes the incident, or belongs to the minimal fix, is rated as such. For any other, the violation
+        count is compared with the range of counts in the broken variant's runs. The count must lie outside that range
+        by the fraction `SIGNIFICANT_CHANGE` to be better or worse. A served share that drops by that fraction is also
+        worse.
         """
         if measurement.is_fix:
             return Rating.FIXES

@@ -58,7 +58,7 @@ class EvidenceExample(msgspec.Struct, frozen=True):
 
 
 def distinct_examples(examples: Iterable[EvidenceExample]) -> tuple[EvidenceExample, ...]:
-    """Return the first example of each symptom. Several evidence tables can describe the same one."""
+    """Return the examples without repeats. Of those with the same `shows` text, only the first is kept."""
     first: dict[str, EvidenceExample] = {}
     for example in examples:
         first.setdefault(example.shows, example)

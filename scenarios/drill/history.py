@@ -74,7 +74,7 @@ class SavedDrill(msgspec.Struct, frozen=True):
 
     @property
     def is_own_practice(self) -> bool:
-        """Whether the drill counts toward the user's practice schedule. In a shared drill, other people responded."""
+        """Whether the drill counts toward the practice schedule: it has a final score and is not a team drill."""
         return self.has_final_score and not self.log.responders
 
     @property

@@ -44,7 +44,8 @@ class ImpactMeter(msgspec.Struct, frozen=True):
     Attributes:
         singular, plural: The name of the unit, such as "order charged twice".
         is_business_unit: Whether the incident defines the unit. Otherwise the count is the oracle's violations.
-        is_independent_of_violations: Whether the unit has its own measurement, so that a clean batch can have impact.
+        is_independent_of_violations: Whether the count comes from a metric rather than from the violations. A clean
+            batch can then have a count above 0.
         work_noun: The name for the service's completed work in descriptions, such as "requests served".
     """
 
@@ -56,7 +57,7 @@ class ImpactMeter(msgspec.Struct, frozen=True):
 
     @classmethod
     def for_drill(cls, log: DrillLog, drill: DrillSpec) -> ImpactMeter:
-        """Return the meter for the affected batches of a drill that have a valid result. See `for_batches`."""
+        """Return the meter for a drill: `for_batches` applied to the valid batches after the incident started."""
         return cls.for_batches(log.valid_affected, log.plan.slug, drill)
 
     @classmethod
@@ -88,7 +89,11 @@ class ImpactMeter(msgspec.Struct, frozen=True):
         return format_count(count, self.singular, self.plural)
 
     def describe(self, batches: Sequence[BatchResult]) -> str:
-        """Describe the impact of batches: the count, failures that the unit does not cover, and unserved requests."""
+        """Describe the impact of batches.
+
+        The text has up to three parts: the count in this unit, the violations of batches whose count is 0, and the
+        lowest share of completed work if that share is too low.
+        """
         count = self.count(batches)
         other = sum(batch.violations for batch in batches if not self.count([batch]))
         shares = [batch.served for batch in batches if batch.served < SERVED_MIN]
@@ -111,8 +116,8 @@ class ImpactMeter(msgspec.Struct, frozen=True):
     def describe_clean(self, batches: Sequence[BatchResult]) -> str:
         """Describe clean batches.
 
-        The text claims that there was no impact only if it was measured. Drills from earlier releases did not measure
-        it.
+        The text says that there was no customer impact only if the impact was measured. Drills that earlier releases
+        saved have no such measurement.
         """
         if count := self.count(batches):
             return f"passed the correctness checks, with {self.format(count)}"

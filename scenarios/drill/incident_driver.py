@@ -177,7 +177,11 @@ class IncidentDriver:
         self._journal.announce(message)
 
     def _find_ground_truth(self, outcome: Outcome) -> GroundTruth:
-        """Return the facts of an affected batch. Only the plan knows which releases caused the incident."""
+        """Return the facts against which an affected batch is scored.
+
+        If the drill asks the trainee which release (setting change) caused the incident, the correct answers come from
+        the plan, because the run's records do not have them.
+        """
         truth = find_ground_truth(self._spec, outcome)
         detail = self._spec.drill.detail
         if detail is not None and detail.answer == "release":
@@ -310,7 +314,8 @@ class IncidentDriver:
     def change_setting(self, setting: str) -> str:
         """Apply `NAME=VALUE` and describe when it takes effect.
 
-        Raise `UsageError` if it conflicts with the settings of the first or last batch.
+        Raise `UsageError` if the spec forbids combining it with the other settings. Those can differ before and during
+        the incident, so both the first and the last planned batch are checked.
         """
         name, _, value = setting.partition("=")
         for batch in (self._plan.batches[0], self._plan.batches[-1]):
@@ -325,7 +330,10 @@ class IncidentDriver:
         return "applies from the next request batch"
 
     def _reject_hidden_conflict(self, change: str, settings: Mapping[str, str]) -> None:
-        """Raise `UsageError` for a conflict with a setting that configures the failure, without naming that setting."""
+        """Raise `UsageError` if `settings` has a forbidden combination that involves a hidden setting.
+
+        A setting is hidden from the trainee if it configures the failure, so the message does not name it.
+        """
         hidden = {setting.name for setting in self._spec.settings if setting.configures_failure}
         for conflict in self._spec.conflicts:
             if conflict.settings.items() <= settings.items() and hidden & conflict.settings.keys():

@@ -67,7 +67,10 @@ def _build_period(fault: Fault, lines: list[Line], ended_ns: int) -> FaultPeriod
 
 
 def describe_faults(periods: Sequence[FaultPeriod], records: Records, batch_began_ns: int) -> Iterator[InjectedFault]:
-    """Describe each fault. Repeats of a fault, on the same process or on others, share the entry of the first."""
+    """Yield a description of each fault.
+
+    Faults that differ only in their process or start time share one description, which has the earliest start time.
+    """
     params = records.params()
     groups: dict[str, list[FaultPeriod]] = {}
     for period in periods:

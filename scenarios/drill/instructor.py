@@ -48,7 +48,7 @@ class Instructor:
 
     There are two kinds of instructor:
 
-    - The host's own user, who joined with `drill --join`. `member` is None.
+    - A local instructor: the OS user who runs the drill, attached with `drill --join`. `member` is None.
     - A member of a team drill, who may be remote. That instructor's commands are limited in number and length, and
       `inject` accepts only faults.
     """
@@ -63,7 +63,7 @@ class Instructor:
         session.instructors.add(self)
 
     def leave(self) -> None:
-        """Stop instructing. If no instructor is left to resume a paused drill, it resumes now."""
+        """Detach this instructor. If the drill is paused and no other instructor remains, resume the drill."""
         self._session.instructors.discard(self)
         if not self._session.instructors:
             self._session.set_hold(False)

@@ -1,7 +1,10 @@
 """The log of a drill: its batches, alerts and actions, and everything else that it is scored on.
 
 A batch is one run of the service's workload. It is affected if it ran after the incident started, and clean if it had
-no violations and served enough requests.
+no violations and served enough requests. A baseline batch runs before the incident.
+
+A pin is a log line or log file that the trainee marked as evidence. A detail is an answer to the drill's detail
+question (see `Rubric`).
 """
 
 from __future__ import annotations
@@ -57,14 +60,15 @@ class BatchResult(msgspec.Struct, frozen=True):
 
     @property
     def unserved(self) -> float:
-        """The share of work not completed; 0 within the tolerance of `SERVED_MIN`."""
+        """The share of the expected work that was not completed; 0 if `served` is at least `SERVED_MIN`."""
         return 0.0 if self.served >= SERVED_MIN else 1 - self.served
 
     @property
     def has_no_impact(self) -> bool:
         """Whether the verdict shows no customer impact.
 
-        An inconclusive (VACUOUS) verdict counts too: a mitigation may prevent the failure from being triggered at all.
+        That is true of PASS, and of an inconclusive (VACUOUS) verdict without violations. A successful mitigation can
+        make a run inconclusive, by preventing the failure from being triggered at all.
         """
         return self.verdict == "PASS" or (self.verdict == "VACUOUS" and not self.violations)
 
@@ -156,9 +160,9 @@ class Remark(msgspec.Struct, frozen=True):
 
 
 class Pause(msgspec.Struct, frozen=True):
-    """A period during which an instructor held the drill, in seconds since the drill started.
+    """A period during which an instructor paused the drill, in seconds since the drill started.
 
-    `actor` is the name of a team's instructor.
+    In a team drill, `actor` is the instructor's name.
     """
 
     began_s: float
@@ -238,7 +242,7 @@ class DrillLog(msgspec.Struct, frozen=True):
         return [batch for batch in self.batches if batch.affected and not batch.invalid]
 
     def elapsed_s(self, from_s: float, to_s: float) -> float:
-        """Return the seconds on the scoring clock between two moments: without pauses, and never negative."""
+        """Return the seconds between two moments, excluding pauses. The result is never negative."""
         paused_s = sum(max(0.0, min(to_s, pause.ended_s) - max(from_s, pause.began_s)) for pause in self.pauses)
         return max(0.0, to_s - from_s - paused_s)
 

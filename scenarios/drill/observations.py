@@ -64,12 +64,15 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
 
     @cached_property
     def search_text(self) -> str:
-        """The lowercase text that a search covers: the line as displayed, `PROCESS TEXT`, and its `kind`."""
+        """The lowercase text that a search covers.
+
+        It has three lines: the message with its level and origin, the message with its process name, and `kind`.
+        """
         message = self.message
         return f"{self.level} {self.origin} {message}\n{self.process} {message}\n{self.kind}".lower()
 
     def mentions(self, phrase: str) -> bool:
-        """Return whether a phrase occurs in the message or the `kind`, ignoring case, the level and the origin."""
+        """Return whether a phrase occurs in the message or in `kind`, ignoring case."""
         return phrase.lower() in f"{self.message}\n{self.kind}".lower()
 
 

@@ -61,7 +61,7 @@ _EVENT_NAMES = {
 _PERIODIC_EVENTS = frozenset({"raft.state"})
 # Events that a process logs when a fault is injected: a new link fault plan, or a clock skew.
 _INJECTION_EVENTS = frozenset({"raft.plan", "clock.skewed"})
-VALUE_CHARS_MAX = 240  # characters per field
+VALUE_CHARS_MAX = 240  # characters per field; the limit is high because values often differ only near their end
 
 
 class RunObserver:
@@ -204,7 +204,10 @@ def _hide_host_paths(value: str) -> str:
 
 @cache
 def _host_directory_pattern() -> re.Pattern[str]:
-    """Return a pattern for the directories of a path in the home or temporary directory, or of a run's own files."""
+    """Return a pattern that matches the directory part of a host path.
+
+    A host path is under the home or temporary directory, or names a `.sock`, `.jsonl` or `.py` file.
+    """
     roots = {"/tmp", tempfile.gettempdir(), os.path.expanduser("~")}
     known = "|".join(re.escape(root.rstrip("/")) for root in roots if root.strip("/"))
     segments = r"(?:[^\s/]+/)*"
@@ -212,5 +215,5 @@ def _host_directory_pattern() -> re.Pattern[str]:
 
 
 def _truncate(value: str) -> str:
-    """Truncate a value with an ellipsis. The limit is generous because texts often differ only near their end."""
+    """Truncate a value to `VALUE_CHARS_MAX` characters, with an ellipsis."""
     return value if len(value) <= VALUE_CHARS_MAX else f"{value[: VALUE_CHARS_MAX - 1]}…"

@@ -192,7 +192,8 @@ def shuffle_choices(
 ) -> tuple[tuple[Choice, ...], tuple[Choice, ...]]:
     """Shuffle the choices and those of earlier faultline versions with the same permutation.
 
-    Both start with the true root cause, which therefore keeps the letter that it had in those versions.
+    Both sequences must start with the true root cause. It then gets the same menu letter as in those versions, so older
+    drill scripts still select it.
     """
     order = list(range(len(choices)))
     rng.shuffle(order)
@@ -218,8 +219,8 @@ def _plan_decoy_releases(
 ) -> Iterator[Release]:
     """Yield up to `count` decoys: releases of harmless settings, which appear in the change log.
 
-    Each changes a different setting, between batch 2 and the first affected batch. If a setting change triggers the
-    incident, all decoys coincide with that change.
+    Each decoy changes a different setting. It starts at a random batch, from batch 2 to the first affected batch. If a
+    release causes the incident, all decoys start in the same batch as that release.
     """
     first = baseline_batch_count + 1 if baseline_uses_fixed_variant(spec) else 2
     chosen: dict[str, str] = {}

@@ -22,7 +22,7 @@ from scenarios.spec.model import SettingSpec
 LINES_MAX = 20  # the log lines or metric rows that one command prints
 BATCH_COLUMNS_MAX = 4  # the recent batches that the metrics table shows
 _COLUMN_CHARS = 9
-_TABLE_CHARS = 73  # 80 columns without the indent and the mark after a row
+_TABLE_CHARS = 73  # the width of the metrics table, which leaves room in 80 columns for an indent and a marker
 HELP = f"""\
 Investigate (ps and log use the last completed batch of requests):
   status                  show the latest request results and page status

@@ -42,9 +42,9 @@ class ResponseTimes(msgspec.Struct, frozen=True):
     Attributes:
         page_s: From the start of the drill to the first page.
         acknowledge_s: From the page to the acknowledgement.
-        diagnose_s: From the acknowledgement, or else the page, to the correct diagnosis.
+        diagnose_s: From the acknowledgement to the correct diagnosis. Without an acknowledgement, from the page.
         recover_s: From the page to recovery.
-        severity_s: From the page to the first severity.
+        severity_s: From the page until the trainee first set the severity.
         update_s: From the page to the first status update.
     """
 
@@ -62,8 +62,8 @@ class CustomerImpact(msgspec.Struct, frozen=True):
     Attributes:
         violations: The total number of violations.
         unmitigated_violations: The violations of one unmitigated batch.
-        preventable_share: The mean impact of the batches in `preventable_batches`, relative to an unmitigated batch.
-            Under rules 2, that of the last batch if the drill ended unrecovered before any batch was preventable.
+        preventable_share: The mean impact of the preventable batches, relative to an unmitigated batch. Under rules 2,
+            the last batch is used instead if no batch was preventable and the service did not recover.
     """
 
     violations: int = msgspec.field(name="count")

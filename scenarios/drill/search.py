@@ -17,7 +17,8 @@ class SearchResult(msgspec.Struct, frozen=True):
     Attributes:
         entries: The newest `MATCHES_MAX` matches, oldest first.
         counts: The number of matches in each batch that was searched, by batch number.
-        earlier_entries: `entries` as it was before the latest batch was added. A rerun of that batch starts from it.
+        earlier_entries: `entries` as it was before the latest batch was added. If that batch runs again, its new
+            matches are appended to these entries.
     """
 
     phrase: str = ""

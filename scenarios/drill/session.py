@@ -229,7 +229,11 @@ class DrillSession:
         return self._console.perform(action, member.name)
 
     def _enforce_member_limits(self, member: Member, action: DrillAction) -> None:
-        """Raise `UsageError` if an action comes too late, could stall the others, or grows the log without bound."""
+        """Raise `UsageError` if a team member's action exceeds a limit.
+
+        The drill must still be running, except for a note. The length of a note and the number of actions per member
+        are limited. Pinning by phrase is rejected, because the search would block the other members.
+        """
         command = command_name(action.verb)
         if self._has_ended and action.verb != Verb.NOTE:  # the summary is written while the comparison batch runs
             raise UsageError(f"{command}: the drill has ended")
@@ -250,7 +254,7 @@ class DrillSession:
         return self._driver.inject(line, on_result, actor)
 
     def set_hold(self, hold: bool, actor: str = "") -> None:
-        """Hold the next batch and stop the scoring clock (True), or continue (False). `actor` names who paused."""
+        """Pause (True) or resume (False) the drill for `actor`. A pause holds the next batch and the scoring clock."""
         self._journal.set_paused(hold, actor)
         if hold:
             self._may_start_batch.clear()

@@ -3,6 +3,8 @@
 A batch is one run of the service's workload in a drill, and a `Signal` is one metric of one batch. The business metric
 is the incident-specific number that the service's owners watch (`[drill.service.metric]` in the incident spec).
 
+A pipeline is a group of requests that a client sends in one call.
+
 Invariant: every value comes from the records. A service without client histories has no traffic, errors or latency.
 """
 

@@ -105,7 +105,11 @@ class TruthResolver:
         return self._select_lines(rule)
 
     def _choose_example(self, rule: EvidenceRule, lines: list[LineId]) -> EvidenceExample:
-        """Return the first selected line. For a gap, return the line that ends it: earlier lines show no symptom."""
+        """Return the first of `lines` as the example for an evidence table.
+
+        If the table selects the lines around a gap in a log, return the line after the gap: the lines before it look
+        normal.
+        """
         if not rule.gap or len(lines) == 1:
             return EvidenceExample(*lines[0], rule.shows)
         timed = sorted((self._lines[line].at_ns, line) for line in lines)
@@ -230,7 +234,8 @@ class TruthResolver:
     def _count_impact(self, unit: ImpactUnit) -> int | None:
         """Count the run's customer impact in `unit`.
 
-        If the unit has its own metric, a run without violations can have some.
+        If `unit` takes its count from a metric, even a run without violations can have an impact. Return None if the
+        run has violations but the oracle did not report that metric.
         """
         if unit.expression:
             return max(0, round(evaluate_metric(unit.expression, self._records)))

@@ -1,7 +1,8 @@
 """Defines `FaultStep`, and writes `faults.jsonl`, the log of the faults that took effect in an incident run.
 
-A step is one fault of an incident run, from the spec or from the user. Each line of the log has one of these phases:
-- "chosen": the user approved the step in a manual run, which prompts before each fault of the spec.
+A step is one fault of an incident run. It comes from the incident spec, or is manual: entered by the user. Each line of
+the log has one of these phases:
+- "chosen": the user approved a step of the spec. This occurs only in a run that prompts before each fault.
 - "landed": all targets have confirmed that the step is in effect.
 - "hit": a repeating step occurred once more.
 - "ended": all targets have confirmed that the step is no longer in effect.
@@ -72,9 +73,10 @@ class FaultStep(msgspec.Struct, frozen=True, eq=False):
 
     @property
     def undone_after_ms(self) -> float | None:
-        """The time until the step is undone, or None.
+        """The time from the step's start until it is undone, or None if no timer undoes it.
 
-        It is None for a fault that drops or holds RPC responses, whose `duration_ms` is the response delay.
+        No timer undoes a fault that drops or holds RPC responses. For such a fault, `duration_ms` is the response
+        delay.
         """
         return None if self.fault.do in RESPONSE_FAULTS else self.duration_ms
 

@@ -7,8 +7,8 @@ undone afterwards, by resuming or restarting the process.
 Invariants:
 - A step is logged only when the kernel has reported the state change, or the process is already in that state.
 - A process that several steps paused is resumed when the last of those steps ends.
-- A process that several steps killed is restarted when the last step that has a duration ends. A kill without a
-  duration never delays a restart.
+- A process that several steps killed is restarted once all of their durations have elapsed. Steps without a duration
+  are ignored for this purpose.
 - A stop or exit that no step requested is neither logged nor undone here.
 """
 

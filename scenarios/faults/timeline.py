@@ -51,9 +51,9 @@ def _do_nothing(process: str, message: object) -> None:
 
 
 def _start_group_key(step: FaultStep) -> tuple[object, ...]:
-    """Return a key that is equal for steps that start together.
+    """Return a key that is equal for steps that start together, so that the user is asked about them in one prompt.
 
-    A `delay` fault at a failpoint gets the same key as the steps at time 0.
+    A `delay` fault at a failpoint must be approved before the workload starts, so it joins the steps at time 0.
     """
     if step.fault.do == "delay":
         return (0.0, None, 1, 0.0)
@@ -136,7 +136,8 @@ class Timeline:
     def arm_manually(self, event: str, process: str, fault_type: FaultType, duration_ms: float | None) -> Arm:
         """Create a manual step for the next hit of the failpoint `event`, and return its `Arm` message.
 
-        The step stays armed if `process` restarts first. `duration_ms` is None for a fault that is never undone.
+        If `process` restarts before that hit, the failpoint is armed again. `duration_ms` is None for a fault that is
+        never undone.
         """
         nth = self._event_counts[event, process] + 1
         step = self.create_manual_step(
@@ -152,7 +153,7 @@ class Timeline:
     # ---- starting steps
 
     def start_initial_steps(self) -> None:
-        """Start the steps that must be in effect, or decided, before the workload starts."""
+        """Start the steps at time 0. In a manual run, prompt for those steps and for the `delay` faults instead."""
         for step in self._steps:
             if step.at_ms == 0 or (step.fault.do == "delay" and self._needs_approval(step)):
                 self._start_or_prompt(step)

@@ -3,8 +3,8 @@
 The runner, the process that orchestrates the run, arms a failpoint by sending an `Arm` message. The message names the
 action to perform and selects the hits that trigger it. A hit is one pass through the failpoint.
 
-`Arm.hold` makes the tasks of earlier hits wait at the failpoint until the action is performed, so that one pause or
-crash affects several requests.
+With `Arm.hold`, tasks that reach the failpoint before the triggering hit wait there until the action is performed. One
+pause or crash then affects several requests.
 
 Invariants:
 - A signal (SIGSTOP, SIGKILL) is raised synchronously at the failpoint. No `except`, `finally` or other task runs first,

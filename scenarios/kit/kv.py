@@ -24,7 +24,7 @@ async def open_kv(
         attempt_ms: How long a read waits for one server of the built-in group before trying the next.
         first_server: The 1-based number of the server to try first, or 0 for no preference. If it is set, opening
             does not wait for a quorum.
-        known_servers: Restricts the client to this many servers, starting from the first; 0 means all.
+        known_servers: If this is N, the client uses only the servers numbered 1 to N. 0 means all servers.
 
     Raises:
         EnvironmentFailed: An etcd backend is unreachable.

@@ -35,9 +35,10 @@ class _Window(msgspec.Struct):
 
 
 class FixedWindows:
-    """A fixed-window limiter. A user's first request opens a window of `period_ms`; the first after it opens the next.
+    """A fixed-window limiter, which counts each user's requests in windows of `period_ms`.
 
-    Around a window boundary, up to twice the limit can pass in a short time.
+    A request opens a new window if its user has none or the last one has expired. Around a window boundary, up to twice
+    the limit can pass in a short time.
     """
 
     def __init__(self, limit: Limit) -> None:

@@ -6,7 +6,7 @@ Process arguments (all optional):
         - "same_txn": In SQLite, in the transaction of the charge or refund.
         - "separate": In SQLite, in a later transaction.
         - "memory", "redis": In this process's memory, or in Redis.
-    concurrent: How concurrent requests with the same key are handled.
+    concurrent: How two concurrent requests with the same key are handled.
         - "check_then_insert": Both run.
         - "unique_key": Both run, but the second fails to store its result. With "same_txn", it is rolled back.
         - "lock": The second gets status 409.

@@ -91,7 +91,10 @@ async def _run_process(config: ProcessConfig) -> None:
 
 
 def _describe_crash(failure: BaseException, process_module: ModuleType) -> str:
-    """Describe the first leaf exception in `failure` in one line, with its location in a user's own incident."""
+    """Describe the first leaf exception in `failure` in one line.
+
+    If the process module belongs to an incident that is not built in, the line starts with the file and line number.
+    """
     error = innermost_error(failure)
     pack = directory_of(process_module.__name__)
     if pack is None:

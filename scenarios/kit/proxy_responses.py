@@ -5,8 +5,8 @@ request's ID, and later drops or delays the response with that ID.
 
 Invariants:
 - The request is always forwarded and takes effect, whatever happens to its response.
-- A fault affects a limited number of requests (`hits`), which it claims in arrival order. A hit is reported only when
-  the response arrives, so a request that gets no response uses a hit without reporting it.
+- A fault claims at most `hits` requests, in arrival order. The proxy reports a claim to the runner only when the
+  response arrives. A claimed request that gets no response is never reported, but still counts towards `hits`.
 - Each connection tracks at most `IN_FLIGHT_MAX` requests, the limit that servers enforce.
 """
 
@@ -40,7 +40,7 @@ class ResponseFaults:
         self._faults = tuple(faults)
 
     def claim(self, request: Request) -> ClaimedResponse | None:
-        """Use one hit of the first fault that matches `request` and has hits left. Return None if there is none."""
+        """Claim `request` for the first matching fault that has not reached its `hits`, or return None."""
         for fault in self._faults:
             value = str(request.args.get(fault.field)) if fault.field else ""
             matches = value in fault.values and fault.method in ("", request.method)

@@ -2,8 +2,8 @@
 
 Invariants:
 - One script acquires the lock and increments the fencing token, so a server never gives two holders the same token.
-- Commands are retried until the server is reachable. An acquisition whose response was lost only blocks the lock for
-  the rest of its TTL, provided that callers never reuse an owner ID.
+- Commands are retried until the server is reachable. If the response to a successful acquisition is lost, the retry
+  finds the lock held, and the lock stays unavailable until its TTL expires. Callers must never reuse an owner ID.
 """
 
 from __future__ import annotations

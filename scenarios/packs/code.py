@@ -205,7 +205,10 @@ class PackOracle:
 
 
 def _validate_oracle_result(result: object) -> OracleResult:
-    """Check the types of an oracle's result, which its constructor does not. A condition may be any truth value."""
+    """Check the field types of an `OracleResult`, because its constructor does not.
+
+    Return a copy in which the values of `coverage`, `fixed` and `finished` are converted to `bool`.
+    """
     if not isinstance(result, OracleResult):
         raise TypeError(f"expected an OracleResult, not {type(result).__name__}")
     conditions = {

@@ -40,8 +40,9 @@ class Evidence(msgspec.Struct, frozen=True):
     Attributes:
         rule: The name of the violated rule, such as "duplicate_charge".
         records: The locations of the records that show it, such as `ledger/payd.jsonl:12`.
-        subjects: The identifiers that it concerns, such as an order ID, the most specific first. The dashboard keeps
-            the table row of the first matching one visible. If omitted, they are parsed from the start of `text`.
+        subjects: The identifiers that the violation concerns, such as an order ID, the most specific first. The
+            dashboard uses them to keep the affected table row visible. If omitted, they are parsed from the start of
+            `text`.
     """
 
     rule: str
@@ -140,7 +141,7 @@ class Outcome(msgspec.Struct, frozen=True):
     def problems(self) -> tuple[str, ...]:
         """Return messages for the run's error, a failure to store the verdict, and unexpected exits.
 
-        The crash that ended the run is listed only as its error, which starts with the name of the process.
+        If a process crash ended the run, `error` already describes that crash, so it is not listed again as an exit.
         """
         exits = self.unexpected_exits
         if exits and exits[0].by_itself and self.error.startswith(f"{exits[0].process} "):

@@ -79,10 +79,10 @@ class Line(msgspec.Struct, frozen=True):
 
 
 class OracleResult(msgspec.Struct, frozen=True):
-    """An oracle's findings, from which the verdict is computed. Each set of conditions maps a label to True if met.
+    """An oracle's result, from which the verdict is computed. Each dict of conditions maps a label to True if met.
 
     Attributes:
-        violations: Only definite violations. Work that is merely unfinished is late, not wrong.
+        violations: The definite violations. Unfinished work is not a violation; report it in `finished`.
         coverage: Conditions that show that the run exercised the failure. If one is unmet, the verdict is VACUOUS
             (inconclusive).
         metrics: Numbers for the run's report.
@@ -353,8 +353,9 @@ def first_dump_ns(dumps: Iterable[Line]) -> int:
 def arrived_exactly_once(sends: Iterable[Line], arrivals: Iterable[Line]) -> bool:
     """Return whether a service's ledger has each request that the gateways forwarded exactly once.
 
-    `sends` are the clients' history lines (`kit/traffic.py`), and `arrivals` are the service's ledger lines. If a batch
-    of requests got no response, any number of them may have arrived.
+    A gateway is a rate limiter between the clients and the service. `sends` are the clients' history lines
+    (`kit/traffic.py`), and `arrivals` are the service's ledger lines. Requests that got no response may be in the
+    ledger or missing from it.
     """
     sent = set[str]()
     confirmed = 0

@@ -372,7 +372,10 @@ class Orchestrator:
     # ---- waiting ------------------------------------------------------------------------------------------------
 
     async def _wait_until_empty(self, pending: Callable[[], set[str]], problem: str) -> None:
-        """Wait until `pending()` returns no names. On timeout, fail the run with the error "NAMES `problem`"."""
+        """Wait until `pending()` returns no names.
+
+        On timeout, fail the run. The error message lists the remaining names, followed by the text `problem`.
+        """
         timeout_s = READY_TIMEOUT_S * max(1.0, self._params.scale)  # election timeouts grow with the scale
         try:
             async with asyncio.timeout(timeout_s):

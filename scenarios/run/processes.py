@@ -132,7 +132,11 @@ class Processes:
             self._connections[name].send(RUNNER_CODEC, message)
 
     def signal(self, name: str, signum: signal.Signals) -> None:
-        """Send a signal, except SIGSTOP to a frozen process: `resume` keeps such a process paused instead."""
+        """Send a signal to a process.
+
+        SIGSTOP is not sent to a frozen process, which is already stopped. To pause such a process, pass its name to
+        `resume` in `keep_paused`.
+        """
         assert self._children is not None
         if signum != signal.SIGSTOP or name not in self._frozen:
             self._children.signal(name, signum)

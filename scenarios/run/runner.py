@@ -247,7 +247,10 @@ async def _run_and_serve(
     records_dir: Path,
     ui: UiProcess | None,
 ) -> Outcome:
-    """Run the incident while serving attached clients. Send all records before the verdict, which may move them."""
+    """Run the incident while `server` streams its records to attached clients, and then store the verdict.
+
+    The remaining records are sent first, because storing the verdict may rename their directory.
+    """
     await server.open()
     if ui is not None:
         asyncio.get_running_loop().add_reader(ui.pipe_fd, _on_ui_pipe_readable, ui.pipe_fd, orchestrator.interrupt)

@@ -78,7 +78,7 @@ def overload_warning(scale: float, share_needed: float = 0.0) -> str:
 
 
 def capped_scale(wakeup_latency_ms: float, core_share: float, share_needed: float = 0.0) -> int:
-    """Return `scale_needed`, limited to `_SCALE_MAX`. The result is 1 on a machine with an idle core."""
+    """Return the result of `scale_needed`, limited to `_SCALE_MAX`."""
     return min(_SCALE_MAX, scale_needed(wakeup_latency_ms, core_share, share_needed))
 
 

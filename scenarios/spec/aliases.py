@@ -1,8 +1,9 @@
 """Lets an incident spec use standard terms (`setting`, `partition`) in place of the released ones (`toggle`, `cut`).
 
 A *released* name is the spelling of a key or value that earlier releases introduced. Records and JSON still store it,
-so the parser converts each standard name (an alias) to its released name before validation. Error messages convert it
-back, with `restore_key`. A *path* locates a key in the spec, as in `toggle[0].name`.
+so the parser converts each standard name (an alias) to its released name before validation. For error messages,
+`restore_key` converts a released name back to the one in the file. A *path* locates a key in the spec, as in
+`toggle[0].name`.
 """
 
 from __future__ import annotations

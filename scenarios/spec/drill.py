@@ -114,8 +114,8 @@ class EvidenceRule(RecordSelection, frozen=True, kw_only=True):
     """A `[[drill.evidence]]` table: log lines that show the root cause, besides those that the oracle cites.
 
     Attributes:
-        gap: Instead of `source`: the lines on either side of this process's longest log gap. "faulted" selects the
-            lines on either side of every injected pause, kill and stop.
+        gap: Instead of `source`: the lines on either side of the longest period in which this process logged nothing.
+            "faulted" selects the lines on either side of every injected pause, kill and stop.
         shows: What such a line shows, for the debrief.
     """
 
@@ -158,15 +158,17 @@ class ActionItem(SpecTable, frozen=True, kw_only=True):
 class DrillSpec(SpecTable, frozen=True, kw_only=True):
     """The `[drill]` table: the alerts, answers, hints and targets for an on-call drill of the incident.
 
-    A spec has either `[[drill.diagnosis]]` tables or the keys `right` and `wrong`. `completed` derives the other form.
-    All other keys are optional.
+    A spec has either `[[drill.diagnosis]]` tables or the keys `right` and `wrong`. The method `completed` derives the
+    missing form. All other keys are optional.
 
     Attributes:
         alert_descriptions: Descriptions of the alerts, for display before anything runs.
         alert_rules: The alert rules that are evaluated against a run's records.
-        baseline_variant: The variant that runs before the incident. A spec uses "fixed" (stored as "cured") if the
-            broken settings cause violations without any fault; the incident then starts with a settings change.
-        served: The measure of useful work. Without it, any batch with no violations is healthy, even an idle one.
+        baseline_variant: The variant that runs before the incident. Use "fixed" (stored as "cured") if the broken
+            settings cause violations even without a fault. The incident then starts with a switch to the broken
+            settings.
+        served: The measure of useful work. Without it, any batch with no violations counts as healthy, even one that
+            did no work.
         evidence_logs: Prefixes of log files that show the root cause ("trace/kv" covers kv1, kv2 and so on), in
             addition to the files that the oracle cites.
         fixing_actions: Actions that fix the incident.

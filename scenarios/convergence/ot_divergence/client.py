@@ -13,9 +13,9 @@ Invariants:
 - A remote operation and the pending local operations are transformed against each other before either is used. The
   broken variant skips this step (see `ClientPolicy`).
 - At most one operation is in flight, so the server always knows which of the author's operations it builds on.
-- Local echo shows an edit before the server acknowledges it. Without local echo, the text is never ahead of the
-  server's and only the server transforms. An operation then carries the revision (the length of the server's log) at
-  which it was written, even if later revisions arrive before it is sent.
+- Local echo shows an edit before the server acknowledges it. Without local echo, the editor shows only acknowledged
+  edits, and only the server transforms. An operation is then submitted with the revision (the length of the server's
+  log) that the user edited, even if later log entries arrive before it is sent.
 """
 
 from __future__ import annotations
@@ -93,7 +93,7 @@ class OtClient:
         self._has_unsent_finish = True
 
     def take_submission(self) -> Submission | None:
-        """Move the buffer into flight and return it as a submission for the caller to send.
+        """Return the buffered edits as a submission for the caller to send, and mark them as in flight.
 
         Return None if there is nothing to send, or if a submission is already in flight.
         """

@@ -19,7 +19,7 @@ Process args:
 Settings:
     topology: Whether operations go through the document server ("server") or directly to the other editors ("p2p").
     edits: Where the editors type: at opposite ends ("both_ends"), at the start ("one_place"), or around the same word
-        ("one_word"). Only the last involves carol.
+        ("one_word"). Carol takes part only with "one_word".
 
 Settings that apply only with `topology=server`:
     client_buffer: "on" transforms remote operations (the fix).

@@ -139,7 +139,7 @@ def _document_text(line: Line) -> str:
 
 
 def _find_diverged_texts(final_texts: Mapping[str, Line]) -> Iterator[Violation]:
-    """Yield one violation for each distinct text after the first."""
+    """Yield a violation for each final text that differs from the server's. Equal texts are reported only once."""
     owner_by_text: dict[str, str] = {}
     for name, line in reversed([*final_texts.items()]):  # the server's text comes first and is the reference
         text = _document_text(line)

@@ -8,8 +8,8 @@ one.
 
 Invariants:
 - Each operation carries a version vector and is applied only after everything that its author had seen.
-- Before it is applied, it is transformed over all concurrent operations, one at a time. Each step leads to a version
-  that an editor could have had.
+- Before an operation is applied, it is transformed against each concurrent operation in turn. Each step leads to a
+  version of the text that some editor could have had.
 
 Transformation property 2 (TP2) requires that transforming an operation along different paths gives the same result. The
 functions in `operation.py` do not satisfy it, and neither do any others for plain inserts and deletes. Two editors
@@ -95,7 +95,10 @@ class Peer:
         return self._transform_cache[key]
 
     def _transform_last_step(self, edit: PeerEdit, version: VersionVector) -> Operation:
-        """Transform the edit to a version that is one operation before `version`, and then over that operation."""
+        """Transform the edit to `version` in two stages.
+
+        First transform it to a version that lacks one operation of `version`. Then transform it against that operation.
+        """
         for author, count in enumerate(version):
             before = _adjust_version(version, author, -1)
             if count > edit.base_version[author] and self._is_causally_closed(before):

@@ -81,7 +81,10 @@ class ServerSession:
         self._finished_editors.update(body["left"])
 
     async def _reload_document(self) -> None:
-        """Reload the document after diverging. No submission may be in flight, or it would be applied twice."""
+        """Reload the document from the server after diverging.
+
+        Call this only while no submission is in flight. Otherwise the submission's edits would be applied twice.
+        """
         is_leaving = self._client.has_unsent_finish
         self._has_diverged = False
         self._is_loading = True

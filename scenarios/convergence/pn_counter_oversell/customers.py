@@ -93,7 +93,10 @@ class Customers:
             await asyncio.sleep(self._args["look_ms"] / 1_000)
 
     async def read_product_pages(self) -> dict[str, int]:
-        """Read both product pages and return each shop's sync count, omitting shops that report an error."""
+        """Read both product pages, and return how often each shop has synced its stock with the other shop.
+
+        A shop that reports an error is omitted.
+        """
         result = {}
         for shop, response in zip(SHOPS, await asyncio.gather(*map(self._read_product_page, SHOPS)), strict=True):
             if response.status == OK:
@@ -108,7 +111,10 @@ class Customers:
         return response
 
     async def wait_for_sync(self) -> None:
-        """Wait for two more syncs per shop. The first may already be in progress and miss the latest sales."""
+        """Wait until each shop has synced its stock with the other shop two more times.
+
+        One sync is not enough: it may already be in progress and miss the latest sales.
+        """
         before = await self.read_product_pages()
         sync_counts = dict[str, int]()
         while any(sync_counts.get(shop, 0) < before.get(shop, 0) + 2 for shop in SHOPS):

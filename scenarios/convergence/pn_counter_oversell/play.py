@@ -19,7 +19,7 @@ MAX_CUSTOMERS_BY_SHOP = {"europe": 25, "america": 25}
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """Return all possible orders. By default, 20 are placed in Europe and 15 in America, 15 more than the stock."""
+    """Return every order that a run can place. The `customers` setting selects how many are placed at each shop."""
     shops = [shop for shop, count in MAX_CUSTOMERS_BY_SHOP.items() for _ in range(count)]
     return [
         {"order": f"order-{number:03}", "shop": shop}

@@ -364,7 +364,7 @@ def _build_diagnoses(fault: LabFault) -> Iterator[Diagnosis]:
 
 
 def _build_operator_settings() -> tuple[SettingSpec, ...]:
-    """Return the operator's actions as settings. Each is a one-off operation, and its value stays "no"."""
+    """Return the trainee's one-off operations as settings. Choosing a value runs one, and the setting stays "no"."""
     return (
         _build_operator_setting(
             "repair", ("yes",), "send a crew to repair the fault you diagnosed; no effect if the diagnosis is wrong"

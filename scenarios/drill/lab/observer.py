@@ -189,7 +189,10 @@ class LabObserver:
 
 
 def _client_signals(samples: Sequence[OpsCounted]) -> tuple[Signal, ...]:
-    """Compute traffic, errors and latency from the clients' totals. A batch's latency is the median of its samples."""
+    """Compute traffic, errors and latency from periodic samples of the clients' request counters.
+
+    The latency of the whole batch is the median of the samples' p99 latencies.
+    """
     steps = [(before, after) for before, after in pairwise(samples) if after.at_us > before.at_us]
     if not steps:
         return ()

@@ -104,7 +104,7 @@ def _status_shows_fault(fault: LabFault, line: ObservedLine) -> bool:
 def build_lab_rubric(seed: int, level: int) -> Rubric:
     """Build the facts that scoring needs (`Rubric`), including the operations that fix the fault.
 
-    A repair always does. Depending on the fault, so do some restarts, replacements and leadership transfers.
+    The `repair` operation fixes every fault. Restarts, node replacements and leadership transfers fix only some.
     """
     fault = pick_fault(seed)
     fixes: list[tuple[str, ...]] = [("repair=yes",)]

@@ -77,8 +77,8 @@ def _accept_equivalent_values(
 ) -> list[ActionItem]:
     """Replace the value that an item recommends for a setting with the responder's value, if that works as well.
 
-    The responder's value must be a measured fix that no item names. The recommended value must also belong to a fix, so
-    an item with another purpose stays open.
+    The responder's value must have been measured to fix the incident, and no item may already recommend it. Only values
+    that belong to a fix are replaced, so an item with another purpose stays open.
     """
     fixing = {
         setting for fix in build_rubric(facts.spec, facts.log.plan.level, facts.drill.effects).fixes for setting in fix
@@ -105,7 +105,7 @@ def _find_settings_in_text(facts: IncidentFacts, text: str) -> tuple[str, ...]:
 
 
 def _responder_settings(facts: IncidentFacts) -> list[str]:
-    """Return the responder's last value for each setting, unless it restores the value that the setting had."""
+    """Return the responder's last change of each setting, omitting changes back to the original value."""
     if facts.is_lab:  # its settings stand for one-off operations
         return []
     last = {

@@ -61,7 +61,11 @@ class IncidentFacts:
         ]
 
     def _is_degraded_despite_fix(self, batch: BatchResult) -> bool:
-        """Return whether a batch had no violations, ran with a measured fix, and nobody disturbed it."""
+        """Return whether the incident cannot explain why a batch did too little work.
+
+        That is the case if the batch had no violations and its settings were measured to fix the incident. No restart,
+        immediate setting change or instructor's fault may have occurred during the batch.
+        """
         effects = self.drill.effects
         if effects is None or not batch.has_no_impact or not is_measured_fix(self.spec, effects, batch.settings):
             return False

@@ -86,7 +86,10 @@ def _fault_events(facts: IncidentFacts) -> Iterator[_TimedText]:
 
 
 def _batch_events(facts: IncidentFacts) -> Iterator[_TimedText]:
-    """Yield one event for each series of consecutive batches with the same state and no change by the responder."""
+    """Yield one event for each series of consecutive batches with the same kind of result.
+
+    A setting change by the responder also splits a series of batches that had customer impact.
+    """
     changes_s = [record.effective_s for record in facts.log.actions if record.action.verb == Verb.MITIGATE]
 
     def similarity(batch: BatchResult) -> tuple[bool, bool, bool, int]:

@@ -47,11 +47,11 @@ def assess_changes(log: DrillLog) -> tuple[AssessedChange, ...]:
 def mitigated_at(log: DrillLog) -> float | None:
     """Return when the change that led to the recovery took effect, or None if the service did not recover.
 
-    The first of these that exists counts:
+    A change is useful if its assessment is in `_USEFUL_ASSESSMENTS`. The result is the first of these that exists:
 
-    1. The last useful change between the start of the last impacted batch and the start of the first clean one.
-    2. The first useful change during that clean batch, since a live setting applies immediately.
-    3. The start of that clean batch.
+    1. The last useful change between the start of the last impacted batch and the start of the next batch.
+    2. The first useful change during that next batch, since some settings apply immediately.
+    3. The start of that next batch.
     """
     since_s = clean_streak_start_s(log.valid_affected)
     if since_s is None:
@@ -182,7 +182,8 @@ def _may_belong_to_fix(log: DrillLog, change: str) -> bool:
     """Return whether a change may be one step of a fix that was never measured. Both of these must hold:
 
     - The change was in force when the service recovered, and no known fix explains the recovery.
-    - The change was measured only on its own, or it is to a setting that a known fix also changes.
+    - The change was measured to have no effect on its own, but may help in a combination. Alternatively, a known fix
+      changes the same setting.
     """
     since_s = clean_streak_start_s(log.valid_affected)
     if since_s is None or change.startswith("restart="):

@@ -1,7 +1,7 @@
 """Scores the evidence of a drill under version 2 of the scoring rules.
 
 A pin is a log line or log file that the trainee marked as evidence. It is relevant if it shows the incident's root
-cause or impact. Precision is the share of pins that are relevant.
+cause or impact. Precision is the share of pins that are relevant. A batch is one run of the service's workload.
 """
 
 from __future__ import annotations
@@ -39,10 +39,13 @@ def evidence_share(log: DrillLog, pins: Sequence[AssessedPin]) -> float:
 
 
 def supports_diagnosis(log: DrillLog, pins: Sequence[AssessedPin]) -> bool:
-    """Return whether the pins support the trainee's diagnosis, which requires a relevant log line.
+    """Return whether the pins support the trainee's diagnosis.
 
-    One relevant line among many irrelevant pins counts as a guess. A basic script (see `actions.is_basic_script`) can
-    pin only files. It must pin only a few, including a relevant one.
+    At least one pin must be a relevant log line. Fewer than `RELEVANT_LINES_COUNTED_MAX` pins may be irrelevant, so
+    that guessing does not pay.
+
+    A script in the first drill format (see `actions.is_basic_script`) can pin only files. It needs one relevant file,
+    and fewer than `RELEVANT_LINES_COUNTED_MAX` pins in total.
     """
     if log.is_basic_script:
         return any(pin.relevant for pin in pins) and len(pins) < RELEVANT_LINES_COUNTED_MAX
@@ -55,7 +58,10 @@ def _relevant_line_count(log: DrillLog) -> int:
 
 
 def _is_relevant(log: DrillLog, pin: str) -> bool:
-    """Return whether a pin shows the incident. If the incident marks no lines, any line of a relevant file does."""
+    """Return whether a pin is relevant.
+
+    If the drill recorded no individual lines as evidence, every line of a relevant file is relevant.
+    """
     line = LineId.parse(pin)
     batches = [batch for batch in log.batches if batch.affected and (line is None or batch.number == line.batch)]
     if line is not None and _relevant_line_count(log):

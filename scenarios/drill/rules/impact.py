@@ -31,7 +31,11 @@ def response_start_s(log: DrillLog) -> float:
 
 
 def relative_impact(log: DrillLog, batch: BatchResult) -> float:
-    """Return a batch's violations relative to an unmitigated batch, or its unserved share if that is larger."""
+    """Return a batch's impact as the larger of two ratios.
+
+    One is its violation count relative to an unmitigated batch. The other is the share of its expected work that it did
+    not complete.
+    """
     return max(min(RELATIVE_IMPACT_MAX, batch.violations / max(1, log.unmitigated_violations)), batch.unserved)
 
 
@@ -55,7 +59,10 @@ def late_impact_loss(log: DrillLog) -> float:
 
 
 def ongoing_impact_loss(log: DrillLog) -> float:
-    """Return the share of the impact points that an unrecovered service costs: its last impact is assumed to last."""
+    """Return the share of the impact points that is lost because the service has not recovered, or 0 if it has.
+
+    The impact of the last batch is assumed to continue.
+    """
     affected = log.valid_affected
     if clean_streak_start_s(affected) is not None:
         return 0.0

@@ -35,7 +35,7 @@ from scenarios.drill.score import (
 from scenarios.spec.drill import DrillSpec
 
 RELATIVE_IMPACT_MAX = 2.0  # the cap on one batch's violations, relative to an unmitigated batch
-# Full recovery points allow this multiple of the spec's recovery target.
+# A recovery earns full points if it takes at most this multiple of the spec's target time to recover.
 RECOVERY_TARGET_FACTOR = 4
 
 
@@ -109,7 +109,11 @@ def preventable_batches(log: DrillLog, drill: DrillSpec) -> list[BatchResult]:
 def _customer_impact(
     log: DrillLog, affected_batches: Sequence[BatchResult], preventable: Sequence[BatchResult]
 ) -> CustomerImpact:
-    """Average the impact of the preventable batches: relative violations or unserved share, whichever is larger."""
+    """Compute the mean impact of the batches in `preventable`.
+
+    A batch's impact is the larger of its violation count relative to an unmitigated batch, and the share of its
+    expected work that it did not complete.
+    """
     shares = [
         max(min(RELATIVE_IMPACT_MAX, batch.violations / max(1, log.unmitigated_violations)), batch.unserved)
         for batch in preventable

@@ -204,7 +204,11 @@ def _recovery_shortfalls(log: DrillLog, times: ResponseTimes) -> Iterator[Deduct
 def _unexplained_fix_penalty(
     log: DrillLog, points_by_part: dict[str, float], pins: Sequence[AssessedPin]
 ) -> Iterator[Deduction]:
-    """Yield the penalty for a wrong root cause, or for a right one that neither the detail nor a log line supports."""
+    """Yield a penalty if the trainee has not shown that they understood the incident.
+
+    It applies if the root cause is missing or wrong. It also applies if the root cause is right, but the detail is not
+    and the pins do not support the diagnosis.
+    """
     if not _is_root_cause_correct(log):
         missing = "the correct root cause"
     elif _is_detail_correct(log) is False and not supports_diagnosis(log, pins):

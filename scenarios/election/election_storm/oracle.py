@@ -7,8 +7,8 @@ The network flap is the 10 s period in which the incident adds latency to all li
 A gap is a period of at least 0.5 s during the flap in which no write is acknowledged.
 
 Violations:
-- If the gaps total more than 1.5 s, one for each full half second of a gap.
-- Any operation that is not linearizable.
+- The gaps total more than 1.5 s. Each full half second of a gap then counts as one violation.
+- An operation is not linearizable.
 
 Coverage (required for a conclusive run): the flap lasted its full duration, there was a leader before it, and every
 writer kept sending requests.

@@ -182,7 +182,11 @@ def _find_rejections_for_leaked_holds(
 
 
 def _blocks_purchase(hold: _HoldSpan, all_holds: list[_HoldSpan], rejection: Line, leaked_since_ns: int) -> bool:
-    """Return whether a dead owner's hold blocked a purchase: it had not ended, and the unit was not held again."""
+    """Return whether a leaked hold blocked the purchase that the ledger record `rejection` describes.
+
+    The hold must be on a unit of the requested product. At the time of the rejection, the hold must have leaked and not
+    ended, and no later hold may have replaced it.
+    """
     now_ns = rejection["mono_ns"]
     if not hold.unit.startswith(f"{rejection['sku']}.") or not leaked_since_ns < now_ns < hold.end_ns:
         return False

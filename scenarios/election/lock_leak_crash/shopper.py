@@ -1,4 +1,4 @@
-"""The shoppers: each purchase is sent to its worker at its scheduled time, on its own connection.
+"""The shoppers: each purchase is sent to a checkout worker at its scheduled time, on its own connection.
 
 Runs as the process `shopper` in the lock-leak-crash incident, in which a crashed checkout worker leaves its stock
 reservations locked.

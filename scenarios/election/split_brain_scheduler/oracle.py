@@ -6,10 +6,10 @@ Five schedulers, s1 to s5, elect a leader that sends email through the mailer. T
 up on the minority side of the partition.
 
 Coverage (required for a conclusive run): the network was partitioned, s1 was paused for longer than the lock TTL,
-another scheduler led meanwhile, and s1 sent its pending request after resuming. With Redis and asynchronous
+another scheduler led meanwhile, and s1 sent the mailer a request after resuming. With Redis and asynchronous
 replication, two leaders must also have been active at once.
 
-With Raft and fencing, the fix counts as effective only if the mailer rejected s1's late request.
+With Raft and fencing, the fix counts as effective only if the mailer rejected that request from s1.
 """
 
 from __future__ import annotations

@@ -60,8 +60,8 @@ class PaymentWorker:
     async def _retry_until_charged(self, order: dict[str, Any]) -> None:
         """Retry one order until it is charged.
 
-        Each order has its own retry loop, because the incident's failpoint blocks an attempt until the worker has
-        locked all other orders too.
+        Each order needs its own retry loop. Just before a charge, the incident's injected fault blocks the attempt
+        until the worker has locked all other orders too, so a shared loop would never advance.
         """
         while True:
             if await self._try_lock_and_charge(order):

@@ -5,7 +5,7 @@ In this incident, a paused payment worker charges orders after its locks have ex
 Workload: ten orders.
 
 A metamorphic case reruns the incident with other settings and predicts the verdict. The cases show that only fencing
-helps, not a longer TTL, a better lock or a recheck.
+tokens prevent duplicate charges. A longer TTL, another lock service or a second check of the lock does not.
 """
 
 from __future__ import annotations

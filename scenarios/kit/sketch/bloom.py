@@ -2,8 +2,8 @@
 
 Invariants:
 - There are no false negatives, however full a filter is.
-- Bit positions depend only on the item's bytes and the shape, never on Python's salted `hash()`, so they are the same
-  in every process.
+- Bit positions depend only on the item's bytes and the filter's `Shape`, never on Python's salted `hash()`, so they are
+  the same in every process.
 - The current error rate is computed from the fraction of set bits, not from the number of `add` calls, because a false
   positive sets no bit.
 
@@ -154,7 +154,7 @@ class ScalableBloom:
         return any(item in bloom for bloom in reversed(self._filters))
 
     def _grow(self) -> None:
-        """Append a filter with twice the capacity and half the error rate: p/2 + p/4 + … = p."""
+        """Append a filter with twice the capacity and half the error rate of the previous one."""
         self._items_per_filter *= GROWTH
         self._error_rate *= TIGHTENING
         self._filters.append(Bloom(shape_for(self._items_per_filter, self._error_rate)))

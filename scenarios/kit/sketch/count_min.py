@@ -5,8 +5,8 @@ estimate is the lowest of them.
 
 Invariants:
 - An estimate is never below the true count, because collisions only add to it.
-- Each row hashes with its own bytes of the digest. One hash with several moduli could make the same two items collide
-  in every row.
+- An item is hashed once, and each row uses a different part of that digest. Two items that collide in one row are
+  therefore unlikely to collide in the others.
 - Cell positions depend only on the item's bytes and the shape, never on Python's salted `hash()`, so they are the same
   in every process.
 

@@ -1,7 +1,7 @@
 """HyperLogLog: estimates the number of distinct items in a few kilobytes, with merging and serialization.
 
-An item's hash selects one of 2^precision registers. Its rank is the position of the lowest set bit in the rest of the
-hash. Each register keeps the highest rank that it has seen.
+An item's hash selects one of 2^precision registers. The item's rank is the position of the lowest set bit in the rest
+of the hash. Each register keeps the highest rank that it has seen.
 
 Invariants:
 - Merging is valid only for sketches with the same hash seed and precision. `merge_sketches` rejects different seeds,
@@ -79,7 +79,10 @@ class HyperLogLog:
         return 1.04 / math.sqrt(len(self.registers))
 
     def fold(self, precision: int) -> HyperLogLog:
-        """Return the equivalent sketch at a lower or equal precision. Dropped index bits become part of the rank."""
+        """Return the equivalent sketch at a lower or equal precision.
+
+        The hash bits that are no longer needed to select a register are used to compute the rank instead.
+        """
         assert precision <= self.precision
         folded = HyperLogLog(precision, self.seed)
         dropped_bits = self.precision - precision
@@ -151,7 +154,7 @@ def merge_unchecked(sketches: Sequence[HyperLogLog]) -> HyperLogLog:
 
 
 def _rank(hash_bits: int, bit_count: int) -> int:
-    """Return the 1-based position of the lowest set bit, or `length + 1` if no bit is set."""
+    """Return the 1-based position of the lowest set bit, or `bit_count + 1` if no bit is set."""
     return (hash_bits & -hash_bits).bit_length() if hash_bits else bit_count + 1
 
 

@@ -72,10 +72,10 @@ def judge(records: Records, params: RunParams) -> OracleResult:
 
 
 def _expects_removal(settings: dict[str, str]) -> bool:
-    """Return whether the settings should remove a paused node.
+    """Return whether the settings make the cluster remove a paused node.
 
-    On an overloaded machine the removal can fail to happen, because nodes that detect their own pauses do not suspect
-    others.
+    A run may still lack that removal on an overloaded machine. The other nodes are then delayed too, and a node that
+    notices its own delay suspects no peer.
     """
     times_out = settings["detector"] == "timeout" and int(settings["timeout_ms"]) < int(settings["pause_ms"])
     return times_out and settings["on_suspect"] == "decommission"

@@ -8,8 +8,8 @@ space.
 The prober reads and writes one key in every token range, four times per second. Power "returns" when the first node
 restarts after the shutdown.
 
-Violations: each second of an outage that exceeds ten seconds, and any row that returns a value other than the one
-written.
+Violations: the outage lasts longer than ten seconds, or a row returns a value other than the one written. Such an
+outage counts as one violation per second.
 
 Coverage (required for a conclusive run): all nodes stopped, most restarted together, and the seed node db1 restarted
 much later.

@@ -78,7 +78,10 @@ def _check_read(read_invocation: Line, read_result: Line, config_writes: list[Li
 
 
 def _fault_interval(records: Records, fault_kind: str) -> tuple[int, float]:
-    """Return when the incident spec's fault of this kind took effect and ended, in nanoseconds (0 if it did not)."""
+    """Return the start and end times, in nanoseconds, of the incident spec's fault of this kind.
+
+    The start is 0 if the fault never took effect, and the end is 0 if it never ended.
+    """
     lines = [line for line in records.fault_log() if line["do"] == fault_kind and line["on"] != MANUAL_TRIGGER]
     start_ns = min((line["mono_ns"] for line in lines if line["phase"] == "landed"), default=0)
     return start_ns, max((line["mono_ns"] for line in lines if line["phase"] == "ended"), default=0.0)
