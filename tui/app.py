@@ -188,7 +188,7 @@ class FaultlineApp(App[None]):
             controller.resync()
 
     def create_terminal_title(self, write: Callable[[str], object]) -> TerminalTitle | None:
-        """Return the title for the driver to manage, or None if the user has turned it off."""
+        """Create the object that updates the terminal's title through `write`. Return None if titles are off."""
         if self._options.config.of("title") != "on":
             return None
         title = TerminalTitle(self.context.terminal_title, write)

@@ -1,7 +1,8 @@
 """The `[[fault]]` tables of an incident spec: when each fault starts, what it does to which target, and when it ends.
 
 A failpoint is a named place in a process's code at which a fault can be injected, and a hit is one pass through it. A
-trace event is an event that a process reports about itself.
+trace event is an event that a process reports about itself. A backend (`kv`) is a service that the incident depends
+on, and its servers (`kv1`, `kv2`, …) are its processes.
 
 Invariants:
 - A fault has exactly one trigger: a failpoint (the process injects the fault itself at that line), a trace event, or
@@ -106,7 +107,7 @@ class Fault(SpecTable, frozen=True, kw_only=True):
             True holds all of them; a number holds only that many, the last ones before the nth hit.
         where: Restricts the fault to requests or failpoint hits in which one field has one of the given values.
         method: Restricts a response fault to one RPC method.
-        hits: How many times the fault applies for each value of `where`.
+        hits: How many times the fault applies for each of the values that `where` lists.
         in_turn: Applies the fault to one process after another, one per trigger event. `target` must then be a
             `[[proc]]` with a `count`.
         skew_ms: How far the process's wall clock runs ahead. Timers are unaffected.
@@ -164,7 +165,7 @@ class SpecNames(msgspec.Struct, frozen=True):
 
 
 def failpoints_of(faults: Iterable[Fault]) -> tuple[str, ...]:
-    """Return the failpoints that trigger any fault under any settings, such as "pay.before_charge@w1"."""
+    """Return the failpoints, such as "pay.before_charge@w1", that trigger the faults. `when` is ignored."""
     failpoints = [fault.on.removeprefix("failpoint:") for fault in faults if fault.on.startswith("failpoint:")]
     return tuple(dict.fromkeys(failpoints))
 

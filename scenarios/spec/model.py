@@ -4,6 +4,10 @@ An incident has two variants: the broken one reproduces the failure, and the fix
 The original report (`[seed]`) is the written account on which the incident is based. The time scale is a factor by
 which a run multiplies all durations.
 
+Some keys have two accepted names: a standard one (`setting`), and the one from earlier releases (`toggle`). The structs
+use the latter. A *released path*, such as `toggle[0].name`, identifies a key by those names (see
+`scenarios.spec.aliases`).
+
 Invariants:
 - Each validation error is one line that names the file, the line, the key and the expected value.
 - References between tables (a fault's target, a setting in an argument) are validated here, before any run starts.
@@ -82,9 +86,10 @@ class ScenarioInfo(SpecTable, frozen=True):
         mechanism: The kind of coordination that fails. Drills use it to find similar incidents.
         duration_s: The time limit; the run ends then even if its clients have not finished.
         must_run_alone: Whether the incident is too timing-sensitive to run concurrently with another run.
-        exact_scale: The time scale that reproduces the report's durations; 1 if they match or the report gives none.
+        exact_scale: The time scale at which a run has the durations of the original report; 1 if the report gives none.
         typical_durations_s: The workload durations of the broken and fixed variants on two idle cores; 0 if unmeasured.
-        core_share: The share of a core that each process needs. With less, all durations are scaled up.
+        core_share: The share of a core that each process needs. If the machine provides less, the run gets a larger
+            time scale.
     """
 
     slug: str
@@ -253,8 +258,7 @@ class SpecCheck(msgspec.Struct, frozen=True):
 
     Attributes:
         spec: The spec as written, with invalid values replaced; None if the text is not TOML.
-        spellings: The name that the file uses for each key, by the key's released path. That path uses the names of
-            earlier releases, such as `toggle[0].name` for `setting[0].name` (see `scenarios.spec.aliases`).
+        spellings: The name that the file uses for each key, by the key's released path (see the module docstring).
         line_numbers: The line of each key, by its path in the file.
     """
 

@@ -20,7 +20,8 @@ class ProcessSpec(SpecTable, frozen=True):
     """One process, or a group of identical ones.
 
     Attributes:
-        app: The module that the process runs, in a pack or relative to `scenarios`.
+        app: The module that the process runs, relative to `scenarios`. An incident that is not built in names a module
+            in its own directory instead.
         count: Start this many numbered copies: `n` with 50 gives `n1` to `n50`. 0 starts one, without a number.
         args: `$name` expands to a setting's value and `$workload` to the generated workload. Numbers whose key ends
             in `_ms` are multiplied by the time scale.

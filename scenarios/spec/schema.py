@@ -120,7 +120,11 @@ class SchemaCheck:
     def _report_unknown_key(
         self, key: str, table: dict[str, Any], fields: dict[str, types.Field], path: str
     ) -> str | None:
-        """Report an unknown key. Return the key that it is a misspelling of, if the table lacks that one."""
+        """Report an unknown key, and return the valid key that was probably meant.
+
+        Return None if no valid key is similar, if the table already has that key, or if the value has the wrong type
+        for it.
+        """
         if len(self.errors) >= self._errors_max:
             return None
         if released_key(path, key) in fields:

@@ -23,11 +23,11 @@ such as an order. Each column summarizes the records of one source, written `FOL
     says = "asks {asks}"                # may contain record fields
     value = "asking"                    # what `bad` and `good` compare (default: the text); may contain fields too
     [[view.column]]
-    title = "cells"                     # the last column may show a `Strip` field, with one glyph per cell
+    title = "cells"                     # the last column may show a `Strip` field, with one glyph per element
     of = "trace/edge:sketch.row"
     show = "cells"
     strip = true
-    bad = "> 8"                         # tests each cell's level
+    bad = "> 8"                         # tests each element's level
     [[view.counter]]
     title = "charged"
     of = "ledger/payd:charged"
@@ -100,8 +100,8 @@ class Column(_ViewTable, frozen=True):
         show: How a row's records become one value, such as "count" or "sum FIELD". See the module docstring.
         where: Use only records that have these field values.
         row: The field that identifies the row, if it differs from `view.rows`.
-        until: Sources that clear a cell. For example, a `lock.released` record clears the lock's holder. The record
-            must be in the same file as those of `of`, and must name the cell's current value.
+        until: Sources that clear a table cell. For example, a `lock.released` record clears the lock's holder. The
+            clearing record must be in a file that `of` selects, and must contain the value that the cell shows.
         bad, good: Comparisons, such as "> 1", that color a value red or green.
         same_as: The title of another column. A value is green if it equals that column's value, and otherwise red.
         gauge: If not 0, a bar is drawn beside the number, and is full at this value.
@@ -123,12 +123,12 @@ class Column(_ViewTable, frozen=True):
 
 
 class Strip(msgspec.Struct, frozen=True):
-    """The value of a strip column's field.
+    """An array, such as a sketch's counters, that a column with `strip = true` draws with one glyph per element.
 
     Attributes:
-        levels: One digit per cell, from 0 (empty) to 9 (full).
-        marked: The indexes of the cells to highlight.
-        used: How many leading cells are in use; None for all.
+        levels: One digit per element, from 0 (empty) to 9 (full).
+        marked: The indexes of the elements to highlight.
+        used: How many leading elements are in use; None for all.
     """
 
     levels: str
@@ -167,8 +167,9 @@ class View(_ViewTable, frozen=True):
         ring: Draw the servers as a ring in this order. The first column says why a server is out of the ring, and the
             second counts what it received.
         tiles: Draw the columns side by side, each as a grid with one glyph per row. Suits a hundred rows or more.
-        texts: The title of a column that holds each editor's text. The texts are shown in full with their differences
-            inverted. A "words" column beside it shows what the user typed.
+        texts: For a collaborative editing incident, the title of the column that holds each editor's text. The texts
+            are shown in full, with their differences highlighted. A column with `show = "words FIELD"` adds what each
+            user typed.
         cells: Draw each row as one large cell, filled according to its first column. Suits a few dozen rows.
         note: A legend, shown at the bottom if there is room.
         rules: Display names for violation rules, such as `old_maps = "seconds with stale slot maps"`.
@@ -265,7 +266,7 @@ def column_part_for(column: Column, file: str, kind: str, line: dict[str, Any]) 
 
 
 def retracts_value(column: Column, kind: str) -> bool:
-    """Return whether records of this kind retract a value of the column (see `Column.until`)."""
+    """Return whether records of this kind clear a cell of the column (see `Column.until`)."""
     return any(parse_source(text).kind == kind for text in column.until)
 
 

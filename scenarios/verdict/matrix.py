@@ -78,7 +78,10 @@ class Table(msgspec.Struct, frozen=True):
 
 
 def plan_runs(spec: IncidentSpec) -> dict[Settings, str]:
-    """Return the settings of each run besides the two variants, with the reason to skip it ("" if none)."""
+    """Plan the runs other than those of the broken and fixed variants.
+
+    Map the settings of each run to the reason why it must be skipped, or to "" if it can run.
+    """
     single = [(change,) for setting in spec.settings for change in _alternative_assignments(spec, setting.name)]
     both = (
         product(_alternative_assignments(spec, spec.matrix.rows), _alternative_assignments(spec, spec.matrix.columns))

@@ -86,7 +86,7 @@ def compare_pair(spec: IncidentSpec, broken: Outcome, fixed: Outcome) -> PairRes
 
 
 def _read_comparable_faults(outcome: Outcome) -> list[dict[str, Any]]:
-    """Return a run's comparable fault log, which is empty if the run never started."""
+    """Return a run's fault log without the fields that vary between runs, or [] if the run never started."""
     return comparable_log(Records(Path(outcome.run_dir)), outcome.scale) if outcome.run_dir else []
 
 
@@ -292,7 +292,7 @@ def report_row_sections(row: ReportRow) -> Sections:
 
 
 def spec_sections(spec: IncidentSpec) -> Sections:
-    """Return the non-empty sections of an incident in reading order. Settings are drawn separately."""
+    """Return the non-empty sections of an incident in reading order. They do not include its settings."""
     sections = (
         Section("summary", "SUMMARY", (spec.scenario.summary,)),
         *_report_sections(spec.report),
@@ -421,7 +421,7 @@ def report_row_to_json(row: ReportRow) -> dict[str, Any]:
 
 
 def _mask_control_characters(text: str) -> str:
-    """Replace the control characters that a pack's spec or records may contain."""
+    """Replace the control characters that the spec or records of a user-written incident may contain."""
     return "\n".join(map(mask_controls, text.split("\n")))
 
 

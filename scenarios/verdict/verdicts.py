@@ -11,7 +11,8 @@ The first matching case applies:
 Invariants:
 - The verdict comes from the files alone, reread from the start. The runner adds only what no file shows, such as its
   own failure.
-- `verdict.json` holds the SHA-256 of every record file. This detects truncation, which a hash chain cannot.
+- `verdict.json` holds the SHA-256 of every record file. This detects a truncated file, which the hash chain inside a
+  ledger cannot.
 """
 
 from __future__ import annotations
@@ -140,7 +141,7 @@ def _read_verdict_file(run_dir: Path) -> VerdictFile:
 def verify(run_dir: Path, slug: str = "") -> Outcome:
     """Recompute a finished run's verdict. Return ERROR, with the location, if a file or the result has changed.
 
-    Modified records are not passed to the oracle, since its findings would say nothing about the original run.
+    Modified records are not passed to the oracle, because its result would say nothing about the original run.
     Raise `UsageError` if the incident is unavailable, or if `slug` is given and the run is of another incident.
     """
     with in_use(run_dir):

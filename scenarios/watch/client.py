@@ -1,7 +1,7 @@
 """The client side of an incident run: starts a runner process, attaches to it and receives its updates.
 
 Invariants:
-- The runner is a separate process, so a slow repaint in the UI never delays a SIGCONT.
+- The runner is a separate process, so a slow repaint in the UI never affects the timing of faults.
 - A slow UI applies backpressure: the backlog stays in the runner's record files, not in this process.
 - Closing the session ends the run and waits until the runner has exited.
 """

@@ -7,7 +7,7 @@ column's `bad` and `good` tests rank each value as bad, neutral or good. `compar
 1. Keep the decisive columns: those in which some row ranks higher in the fixed run, and no row ranks lower. If such a
    column must equal another one (`same_as`), show that one too, so that the reader sees the expected value.
 2. Keep the rows that improved. If some of them are bad in the broken run, keep only those.
-3. Merge similar rows: those whose values have the same ranks and the same numbers. Their words may differ.
+3. Merge similar rows: those whose values have the same ranks and the same counts. Other text may differ.
 
 Two kinds of bad value are not attributed to the settings:
 - A value that is bad in both runs is attributed to the fault (`bad_in_both_runs`).
@@ -142,7 +142,7 @@ def _sufficient_settings(settings: Mapping[str, object], fixed: RunView, minimal
 
 
 def _with_reference_columns(columns: Sequence[Column], decisive_indexes: Sequence[int]) -> list[int]:
-    """Insert each column's `same_as` column before it."""
+    """Return `decisive_indexes`, with each index preceded by that of the column named in its `same_as`, if any."""
     titles = [column.title for column in columns]
     shown = []
     for i in decisive_indexes:
@@ -182,9 +182,10 @@ def _neutralize_fixed_value(runs: tuple[RunView, RunView], broken: Value, fixed:
 
 
 def _similarity_key(change: Change) -> tuple[object, ...]:
-    """Return a key that is equal for similar changes: each value's rank, and its text if empty or a positive integer.
+    """Return a key that is equal for changes whose rows can be merged.
 
-    Any other text, including 0, negative numbers and decimals, is compared by rank alone.
+    The key always includes the ranks of both values. It includes the text of a value only if that text is empty or a
+    positive integer.
     """
     values = change.broken, change.fixed
     return tuple((side.rank, side.text if side.text == "" or _parse_count(side.text) else "word") for side in values)
@@ -252,9 +253,9 @@ def _compare_totals(runs: tuple[RunView, RunView]) -> dict[str, Change]:
 
 
 def _should_omit_counter(column: Column, broken: Cell, fixed: Cell) -> bool:
-    """Return whether to omit a counter from the comparison.
+    """Return whether to omit a counter that shows a state (`Column.stage`) from the comparison.
 
-    Only a counter that shows a state (`Column.stage`) is omitted: if one run has no state, or the fixed run's is worse.
+    The counter is omitted if it is empty in either run, or if it ranks lower in the fixed run.
     """
     if not (format_cell(broken.value) and format_cell(fixed.value)):
         return True

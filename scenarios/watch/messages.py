@@ -23,7 +23,8 @@ LINES_MAX = 500  # record lines per message
 GO = "go"  # start a workload that is waiting
 FREEZE = "stand"  # stop all processes and the run's clock
 RESUME = "go on"  # end the freeze
-# Answers to the prompt of a manual run: inject the planned fault, or none. Run directories store these values.
+# A manual run freezes before each planned fault and asks the operator what to inject. These are the answers for the
+# planned fault and for no fault. Run directories store these values.
 AS_PLANNED = "as it happened"
 NO_FAULT = "nothing"
 
@@ -70,7 +71,7 @@ class RunDescription(msgspec.Struct, frozen=True, array_like=True, tag="opened")
         planned_faults: The faults in the incident spec.
         live_settings: The settings that can change during the run, with their allowed values.
         rows: The IDs of the rows of the UI's table that are known before their first record, such as order IDs.
-        failpoints: The failpoints that an operator may arm, such as "pay.before_charge@w1".
+        failpoints: The places in the code at which an operator may inject a fault, such as "pay.before_charge@w1".
         uses_full_duration: Whether the workload runs until the time limit, rather than doing a fixed amount of work.
     """
 

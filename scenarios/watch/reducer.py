@@ -112,7 +112,8 @@ def _apply_each_line(
 def _apply_phase(run: run_view.RunView, line: dict[str, Any]) -> run_view.RunView:
     """Apply a line of `phases.jsonl`.
 
-    A manual run stores the phase "stands" when it freezes to prompt the operator, and "goes on" with the answer.
+    A manual run freezes before each planned fault and asks the operator what to inject. It logs the phase "stands" when
+    it freezes. When it resumes, it logs the phase "goes on" together with the operator's answer.
     """
     phase = str(line.get("phase", ""))
     if phase == "stands":
@@ -353,8 +354,8 @@ def _is_timeline_event(
     """Return whether this record gets a mark on the timeline. The rule depends on what its column shows:
 
     - An aggregate, such as a count or sum: every record is marked.
-    - A stage or the newest value: the record is marked if its row or text differs from the previous record's.
-    - A newest value that is a number or an object: no record is marked.
+    - A stage, or a field's newest value: the record is marked if its row or text differs from the previous record's.
+      As an exception, a record whose field holds a number or an object is never marked.
 
     This function stores the record's row and text in `previous_values[key]` for the next call.
     """
@@ -393,7 +394,7 @@ def _aggregate_cell(column: Column, previous: run_view.Cell | None, line: dict[s
 def _clear_if_retracted(
     column: Column, previous: run_view.Cell | None, line: dict[str, Any], at_ns: int
 ) -> run_view.Cell:
-    """Clear the cell if it holds the value that the record retracts. Keep any other value."""
+    """Apply a record from one of the `Column.until` sources: clear the cell if it shows the value in the record."""
     if previous is None or previous.value == field(line, parse_show(column)[1]):
         return run_view.Cell(None, at_ns)
     return previous
@@ -444,7 +445,10 @@ def _format_fields(line: dict[str, Any]) -> str:
 
 
 def _record_window_times(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
-    """Add the times at which the batch's records open or close the vulnerable window."""
+    """Add the times at which the batch's records open or close the vulnerable window.
+
+    The vulnerable window is the period in which a fault causes violations (the spec's `[window]`).
+    """
     window = run.description.window if run.description is not None else None
     if window is None:
         return run

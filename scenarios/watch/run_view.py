@@ -87,7 +87,7 @@ class ObservedFault(msgspec.Struct, frozen=True):
         trigger: A failpoint or trace event as in the spec, "time", or "hand" for a manual fault.
         started_ns: When it took effect.
         ended_ns: 0 while the fault is active.
-        hits: How often an armed fault has been triggered.
+        hits: For a fault that applies repeatedly, such as dropping responses, how often it has applied so far.
         affected: The affected processes, if `target` is a role.
     """
 
@@ -235,7 +235,10 @@ def windows_of(run: RunView) -> list[tuple[int, int]]:
 
 
 def is_window_open(run: RunView) -> bool:
-    """Return whether the window is open. Ignore one that just opened: its closing record may not have been read yet."""
+    """Return whether the vulnerable window has been open for at least `WINDOW_OPEN_MIN_NS`.
+
+    A window that opened more recently may already be closed by a record that has not been read yet.
+    """
     windows = windows_of(run)
     return bool(windows) and not windows[-1][1] and run.now_ns - windows[-1][0] >= WINDOW_OPEN_MIN_NS
 

@@ -50,7 +50,8 @@ if TYPE_CHECKING:
 # Textual paints changes on its next tick and reads the tick rate at import. Frames are rare, so a high rate is cheap;
 # it makes the average wait half of an 8 ms tick.
 os.environ.setdefault("TEXTUAL_FPS", "120")
-# Input and output have their own threads. With the default of 5 ms, each would wait that long for a busy main thread.
+# Input and output have their own threads. With Python's default switch interval, each would wait 5 ms for a busy main
+# thread.
 THREAD_SWITCH_INTERVAL_S = 0.0005
 # Garbage collection stays off for this long: startup creates no garbage, and the first frame is drawn by then.
 GC_START_DELAY_S = 1.0
@@ -238,7 +239,7 @@ async def _show_user_supplied_lab(
 
 
 def _collect_trace(app: FaultlineApp) -> None:
-    """Collect the lab's trace from now on, so that the timeline can explain events from before it was opened."""
+    """Start collecting the nodes' messages now, so that the timeline tab has a history when the user opens it."""
     from tui.modes.debugger.mode import DebuggerMode
 
     app.context.controller(DebuggerMode).collect_trace()

@@ -230,7 +230,7 @@ def _require_commands(commands: tuple[str, ...]) -> tuple[str, ...]:
 
 
 def _build_lab_spec(seed: str, nodes: int, bugs: tuple[str, ...], tuning: tuple[TuningChange, ...]) -> LabSpec:
-    """Build the spec that `faultline live` would use, with step reporting enabled from the start."""
+    """Build the spec that `faultline live` would use, with message tracing enabled from the start."""
     from cluster.supervisor.profiles import check_spec
 
     if seed and not (seed.isascii() and seed.isdigit() and int(seed) <= SEED_MAX):

@@ -36,7 +36,8 @@ def run_live_commands(
 ) -> int:
     """Start a lab, run the debugger commands in `commands` against it, and return the exit code.
 
-    `run_limit_us` is the time limit of the `to` and `continue` commands. `help_text` is the prompt's help.
+    `run_limit_us` limits how long the debugger commands `to` and `continue` let the lab run. `help_text` is the help of
+    the interactive prompt.
     """
     with _run_lab_in_thread(spec, write_file, run_limit_us) as debugger:
         code = run_and_report(debugger, commands, "live", help_text, as_json=as_json)

@@ -80,7 +80,10 @@ async def _debug_live_lab(
 async def _run_debugger_screen(
     run: DebuggedRun, source: str, share: ShareSettings | None, own_lab: LabOpened | None = None
 ) -> None:
-    """Show `run` without a session. `own_lab` describes the lab of a run of user-supplied nodes."""
+    """Show `run` in a dashboard that has only the debugger screen.
+
+    If the run's nodes are the user's own programs (`faultline own`), `own_lab` is the event that describes their lab.
+    """
     from cluster.session.idle import IdleSession
     from cluster.telemetry.view import ClusterView
     from tui.app import DashboardOptions, FaultlineApp

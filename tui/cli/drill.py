@@ -326,7 +326,10 @@ def _normalize_name(name: str) -> str:
 
 
 def _check_resumed_slug(checkpoint: ClaimedCheckpoint, requested_slug: str) -> str:
-    """Return the slug of a resumed drill. Raise `UsageError` unless it is built in, configured or `requested_slug`."""
+    """Return the slug of the incident in a resumed drill.
+
+    Raise `UsageError` if the incident cannot be found, or if `requested_slug` names a different incident.
+    """
     from scenarios.catalog import find_entry
 
     slug = checkpoint.log.plan.slug

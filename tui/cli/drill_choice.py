@@ -1,6 +1,6 @@
 """Selects the incident for a drill from the command-line options.
 
-An explicit seed selects the same drill for every user, regardless of practice history and installed packs.
+An explicit seed selects the same drill for every user, regardless of their practice history and custom incidents.
 """
 
 from __future__ import annotations

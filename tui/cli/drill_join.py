@@ -63,8 +63,9 @@ def _describe_terminal(pid: int) -> str:
 def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
     """Invite a trainee to a drill of the incident `slug`, wait for the drill to start, and join as the instructor.
 
-    The invitation does not name the incident. It holds a seed that selects it, searched for from `first_seed` upwards.
-    `batches` is the drill's length in workload runs, or 0 for the default of the difficulty `level`.
+    The invitation does not name the incident. Instead it holds a seed that selects the incident. The search for such a
+    seed starts at `first_seed`. `batches` is the drill's length in workload runs, or 0 for the default of the
+    difficulty `level`.
     """
     if pack_directory(slug) is not None:  # no seed selects it
         raise UsageError(

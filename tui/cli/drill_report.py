@@ -1,7 +1,8 @@
 """Formats the result of a finished on-call drill as text and as JSON, for `faultline drill` and `drills`.
 
-A *change* is a mitigation that the trainee applied. If the incident's effects were measured, the report also rates
-each change by its effect on its own, and shows the *minimal fix*: the fewest changes that fix the incident.
+A *change* is a mitigation that the trainee applied. An incident's *effects* are the results of separate runs that each
+tested one change (`faultline matrix --save`). If they are available, the report also rates each change, and shows the
+*minimal fix*: the fewest changes that fix the incident.
 """
 
 from __future__ import annotations
@@ -161,7 +162,7 @@ def build_drill_json(drill: SavedDrill) -> dict[str, Any]:
 
 
 def with_effects(drill: SavedDrill) -> SavedDrill:
-    """Return the drill with its saved effects, or else with those that this installation has for the incident."""
+    """Return the drill with its incident's effects. If the drill has none saved, load them from this machine."""
     slug = drill.log.plan.slug
     if drill.effects is not None or slug == LAB or find_spec(replace(drill, spec=None)) is None:
         return drill

@@ -131,7 +131,7 @@ class HostPrompt:
             self._write(str(error))
 
     def request_quit(self) -> None:
-        """Stop the server. While the drill is running, only the second request in a row does."""
+        """Stop the server. If the drill is still running, warn instead, and stop only if the request is repeated."""
         if self._shared.has_started and self._shared.view.in_progress and not self._is_quit_pending:
             self._is_quit_pending = True
             self._write("The drill is still running. Quit again to end it for everyone without a score.")
@@ -139,7 +139,10 @@ class HostPrompt:
             self.stopped.set()
 
     def continue_unattended(self) -> None:
-        """Stop the server after the drill without a `quit` command, because no further input can arrive."""
+        """Handle the end of the host's input, after which no `quit` command can arrive.
+
+        The server will stop once the drill has ended and no browser has been connected for `UNATTENDED_STOP_DELAY_S`.
+        """
         self._is_unattended = True
         self._on_change()
 

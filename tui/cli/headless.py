@@ -1,6 +1,6 @@
 """`faultline live --headless`: run a fault script on a lab without the dashboard, and print a report.
 
-After the script, all faults are healed. The *final check* then verifies that no acknowledged write was lost.
+After the script, all faults are healed. The *final checks* then verify that no acknowledged write was lost.
 
 Invariants:
 - All faults are healed and the acknowledged writes are verified before the lab stops.
@@ -41,7 +41,7 @@ UNEXPECTED_EXITS_SHOWN_MAX = 20  # on standard error
 def run_headless(spec: LabSpec, steps: Steps, duration_us: Micros, *, as_json: bool, lines: bool = False) -> int:
     """Start a lab, run the script `steps`, print the report and return the exit code.
 
-    The final check starts no earlier than `duration_us` after the cluster is ready. With `lines`, also print events as
+    The final checks start no earlier than `duration_us` after the cluster is ready. With `lines`, also print events as
     they occur, and format the text report for screen readers.
     """
     run, interrupted = asyncio.run(_run_lab(spec, steps, duration_us, lines))

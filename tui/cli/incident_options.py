@@ -133,8 +133,8 @@ def probe_backends(
 ) -> tuple[dict[str, tuple[str, ...]], float]:
     """Parse `--backend` values and probe the servers that runs with these settings will use.
 
-    Return the URLs by backend and the time scale. The scale defaults to what this machine's load requires, and is
-    raised if an external etcd cannot support it.
+    Return the URLs by backend, and the time scale to use. If `scale` is None, it is chosen from this machine's load. It
+    is increased if the incident's leases would be shorter than the minimum TTL of an external etcd.
     """
     from scenarios.run.external_servers import probe_external_servers
 

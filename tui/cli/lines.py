@@ -325,7 +325,10 @@ class LineClient:
         )
 
     def suspend(self) -> None:
-        """Handle Ctrl-Z: pause the event stream and suspend. The lab keeps running; `fg` resyncs to its state."""
+        """Handle Ctrl-Z: suspend this client while the lab keeps running.
+
+        When the client is resumed, it skips the missed events and loads the lab's current state.
+        """
         if not has_job_control():
             print_line("Cannot suspend: there is no parent shell with job control.")
             return

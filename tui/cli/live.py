@@ -32,7 +32,7 @@ _NO_BREAK = "\0"  # placeholder for a non-breaking space
 
 
 def _format_command_list() -> str:
-    """List the script commands by group: the first form of each, and every form of `every` and `expect`."""
+    """List the script commands by group, each with its first syntax. `every` and `expect` list all of theirs."""
     groups: dict[str, list[str]] = {}
     for verb in VERBS:
         forms = verb.usage.split(" · ")
@@ -278,9 +278,9 @@ def _repair_damaged_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
 
 
 def _warn_about_missing_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
-    """Warn about nodes without a log, which may vote twice in one term.
+    """Warn about each node that has no log. Such a node has forgotten its votes, and may vote twice in one term.
 
-    If no node has a log, either the lab is new or the checkers will report the loss.
+    There is no warning if no node has a log: either the lab is new, or the checkers will report the data loss.
     """
     from cluster.node.segments import has_log
 
@@ -290,7 +290,7 @@ def _warn_about_missing_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
 
 
 def headless_duration_us(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:
-    """Return the length of a headless run. Raises `UsageError` if `--for` ends it before some line has a result."""
+    """Return the length of a headless run. Raise `UsageError` if `--for` is too short for the script `steps`."""
     from cluster.telemetry.script.schedule import default_run_length_us, first_result_due_us
 
     if for_us is None:

@@ -31,7 +31,7 @@ def identify_state(view: ClusterView) -> Hashable:
 
 
 def describe_state(view: ClusterView) -> str:
-    """Return the dashboard's current narration as plain text."""
+    """Return the narration, the dashboard's one-sentence description of the lab's state, as plain text."""
     return spell_out_symbols(with_full_stop((narrate_servers(view) if view.servers else narrate(view)).text))
 
 

@@ -1,7 +1,7 @@
 """`faultline demo --rehearse`: run and record the demo's incidents without the UI.
 
-Each incident runs twice: as the broken variant, and then as the fixed variant. As in
-the demo, a run's processes start in advance. The run is *ready* once only its workload remains to be started.
+Each incident runs twice: as the broken variant, and then as the fixed variant. As in the demo, a run's processes start
+in advance. The run is *ready* when they are up and waiting for the workload to start.
 
 A rehearsal checks the verdicts, and measures the two delays that the audience would notice:
 
@@ -36,7 +36,7 @@ class RehearsalResult(msgspec.Struct, frozen=True):
         succeeded: Whether the broken run failed and the fixed run passed.
         verdicts: The verdict of each variant, with its violation count.
         startup_s: The time until the broken run was ready to start.
-        gap_s: The time from the broken run's verdict until the fixed run was ready.
+        between_runs_s: The time from the broken run's verdict until the fixed run was ready.
         duration_s: The duration of the whole rehearsal.
         problem: What went wrong, or "".
         crashed: Whether a run ended in ERROR or without a verdict.
@@ -130,7 +130,7 @@ def _format_verdict(outcome: Outcome | None) -> str:
 
 
 def format_rehearsal(result: RehearsalResult, runs_dir: Path) -> str:
-    """Format a result for the presenter: whether the incident is ready, and the fallback if it is not."""
+    """Format a result for the presenter: whether the incident can be shown live, and the fallback if not."""
     verdicts = ", ".join(f"{variant_name(side)} {verdict}" for side, verdict in result.verdicts.items())
     headline = (
         f"{result.slug:<26} {verdicts}  {result.duration_s:.0f} s  {'ready' if result.succeeded else 'NOT READY'}"

@@ -30,7 +30,7 @@ _UNFINISHED_OUTCOMES = (CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE, Comm
 def is_cluster_ready(view: ClusterView) -> bool:
     """Return whether every node runs and has reported its state, and one of them leads.
 
-    User-supplied nodes are ready once all have acknowledged `init`.
+    User-supplied nodes are ready once all have acknowledged the `init` message of the Maelstrom protocol.
     """
     if view.is_own:
         return bool(view.traffic.started_us)

@@ -338,7 +338,7 @@ def _describe_gossip_checks(seeds_by_invariant: Mapping[str, int]) -> list[str]:
 
 
 def _is_minimized(violation: Mapping[str, Any]) -> bool:
-    """Return whether the repro differs from the seed's run. Only the first failure of each check is minimized."""
+    """Return whether minimization changed the faults or the step count of the violation's repro."""
     return (violation["repro_faults"], violation["repro_steps"]) != (violation["faults"], violation["at_step"])
 
 

@@ -123,9 +123,9 @@ def format_operations(ops: Mapping[str, int]) -> str:
 
 
 def _tuning_rows(report: dict[str, Any]) -> list[Row]:
-    """Return the settings, false suspicions and detections of each period between `tune` commands, one row each.
+    """Return three rows for each period between `tune` commands, or none if the run kept the default settings.
 
-    Return no rows if the run kept the default settings throughout.
+    The rows show the period's settings, and the failure detector's false and correct suspicions in that period.
     """
     periods = report["tunings"]
     if len(periods) < 2 and not report.get("set"):

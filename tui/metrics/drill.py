@@ -89,7 +89,11 @@ def _sample_response(session: DrillSession, epoch: Hashable) -> Iterator[Sample]
 
 
 def _sample_events(batches: Sequence[ObservedBatch], epoch: Hashable) -> Iterator[Sample]:
-    """Yield each event's count over all batches. A lab drill's counts also hold measurements, which are gauges."""
+    """Yield each event's total count over all batches.
+
+    In a lab drill, `observation.counts` also holds measurements such as disk latency. These are not events, so they are
+    skipped.
+    """
     totals = Counter[str]()
     for batch in batches:
         totals.update(batch.observation.counts)

@@ -1,5 +1,8 @@
 """Metric definitions and samples, and the store that turns successive samples into time series.
 
+A counter's raw value can restart from zero, for example when a process restarts. An *epoch* identifies one period
+between such resets.
+
 Invariants:
 - A counter never decreases, and its series never disappears, even if the process that it counts restarts.
 - A metric has at most `SERIES_MAX` series, and a label value has at most `LABEL_CHARS_MAX` characters.

@@ -15,8 +15,8 @@ Violations, by their stored rule names:
 - word: the outcome reported to a customer differs from the ledgers.
 - strange: a change matches no request, or was applied twice.
 
-Transfers that had been open for less than two seconds when the run ended are exempt. These are the transfers that were
-opened after `cutoff_ns`, two seconds before the end.
+`cutoff_ns` is the time two seconds before the end of the run. A transfer that was opened after it is allowed to be
+unfinished.
 
 Coverage (required for a conclusive run): five transfers (or one, with `kill_point=one_in_doubt`) were open when the
 coordinator crashed, and transfers resumed after its restart.
@@ -213,7 +213,11 @@ def _find_non_atomic_transfers(parts_by_bank: dict[str, PartsByTransfer]) -> Ite
 
 
 def _find_first_wrong_total(bank_records: list[Line], cutoff_ns: float) -> Iterator[Violation]:
-    """Yield a violation for the first wrong total while no transfer is open, or else at the end of the run."""
+    """Yield at most one violation, for the first time that the total balance differs from the initial total.
+
+    The total is checked whenever no transfer is open. It is also checked after the last record, unless a transfer that
+    was opened after `cutoff_ns` is still open.
+    """
     total = sum(sum(line["accounts"].values()) for line in bank_records if line["kind"] == "opened")
     change = 0
     open_transfers: OpenParts = {}

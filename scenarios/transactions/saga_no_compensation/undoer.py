@@ -3,9 +3,9 @@
 Runs as the process `comp` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
 flight is never refunded.
 
-This process is stateless, so it forwards a repeated request again. Broken variant (choreography): it subscribes to room
-rejections and ignores them while `compensation` is off. Fixed variant: the orchestrator calls it until the compensation
-is confirmed.
+This process is stateless, so it does not deduplicate requests. Broken variant (choreography): it subscribes to room
+rejections and ignores them while the `compensation` setting is off. Fixed variant: the orchestrator calls it until the
+compensation is confirmed.
 """
 
 from __future__ import annotations

@@ -7,7 +7,8 @@ The screen shows a run (a simulation, a recording or a live cluster) in three pa
   this pane is "reasons", and one of its entries is a `Reason`.
 
 A *branch* is an alternative continuation of a simulated run; action names call it a "future". A *notice* is a message
-below the diagram. The screen's name is "time".
+below the diagram. The screen's name is "time". The *timeline tab* is the same screen inside the dashboard of a lab or a
+replay, where it shows the messages that the nodes report.
 
 Invariants:
 - Every change to a run is submitted as a `faultline debug --do` command. Navigation needs no command.
@@ -138,7 +139,7 @@ class DebuggerController(Controller):
                 self.run_command("why violation")
 
     def attach(self, run: DebuggedRun) -> None:
-        """Show `run`. The timeline tab attaches its run when it is first opened."""
+        """Show `run`. The timeline tab calls this when it is first opened."""
         self._attached = run
         run.on_change = self._on_view_changed
         self._store.publish(run.view)
@@ -195,7 +196,10 @@ class DebuggerController(Controller):
         self.run_command(line, focus_output=True)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
-        """Clear the filter on entering or leaving the timeline, the only screen that reads it as a search pattern."""
+        """Clear `ui.filter` when the user enters or leaves the debugger screen.
+
+        This screen reads the filter as a search pattern, whereas the other screens read it as plain text.
+        """
         if ui.filter and ui.screen != before.screen and "time" in (before.screen, ui.screen):
             return replace(ui, filter="")
         return ui
@@ -247,7 +251,7 @@ class DebuggerController(Controller):
         return selection.visible_rows(self._view, self._store.ui)
 
     def _update_selection(self, **fields: object) -> None:
-        """Set `fields` of the `DebuggerState`. Reset the search position, the notice and, unless given, `step`."""
+        """Set `fields` of the `DebuggerState`. Reset `match_number`, `notice` and `step` unless they are given."""
         self._search.cancel_queued_jumps()
         self._store.dispatch(
             r.StateChanged(
@@ -466,7 +470,7 @@ class DebuggerController(Controller):
         self._dashboard.run_in_background(self._run_command(line, focus_output=focus_output), COMMAND_TASK_NAME)
 
     async def _run_command(self, line: str, *, focus_output: bool) -> None:
-        """Run a command, select its destination, and run the new branch if the command switched branches."""
+        """Run a command and select the position that it returns. If it switched branches, simulate the new one."""
         previous_branch = self._view.current_name
         answer = self._view.output_lines
         try:

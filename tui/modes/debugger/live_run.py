@@ -62,7 +62,7 @@ class LiveDebugRun:
         )
 
     def _build_branch(self) -> Branch:
-        """Build the branch view, with a new diagram if the trace has discarded its oldest steps."""
+        """Build the `Branch` that the screen draws. Start a new diagram if the run has discarded its oldest steps."""
         with self._drawing:
             run = self._debugger.run
             if self._diagram.trace is not run.trace:

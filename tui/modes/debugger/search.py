@@ -136,7 +136,7 @@ class SearchController:
         return False
 
     def _find_elections_and_faults(self) -> list[tuple[int, int]]:
-        """Return the step and message number of every leader election and fault."""
+        """Return the step and message ID of every leader election and fault."""
         targets = []
         for row in self._store.get(DebugView).branch.rows:
             elections = [

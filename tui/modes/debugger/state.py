@@ -13,7 +13,7 @@ class DebuggerState(ModeState, frozen=True):
 
     Attributes:
         row: Index of the selected row among the visible rows.
-        message: Id of the selected message in that row. With 0, the message with the largest effect on its receiver
+        message: ID of the selected message in that row. With 0, the message with the largest effect on its receiver
             is selected: a role change first, then a log truncation, then any other effect.
         expanded_folds: The expanded folds (rows of collapsed routine messages), each identified by its first step.
         reason: Index of the selected entry in the WHY pane, which lists causes or command output.

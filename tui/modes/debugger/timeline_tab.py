@@ -117,7 +117,9 @@ class TimelineTab:
         self._dashboard.run_in_background(self._run_command_when_shown(question, self._store.view), "timeline")
 
     async def _run_command_when_shown(self, question: str, view: ClusterView) -> None:
-        """Run `question` once the timeline is shown and has every detector's state, or after `FIRST_STEPS_WAIT_S`.
+        """Run `question` once the timeline is shown.
+
+        First wait up to `FIRST_STEPS_WAIT_S` for the trace to include the state of every node's failure detector.
 
         `view` is the cluster view from when the user asked, because a replay keeps playing while its timeline loads.
         """
@@ -133,7 +135,7 @@ class TimelineTab:
         self._debugger.run_command_at(self._replay_step(view), question)
 
     def _has_detector_states(self) -> bool:
-        """Check whether the timeline's newest step shows the failure detector of every running node."""
+        """Return whether the trace includes the state of every running node's failure detector."""
         branch = self._store.get(DebugView).branch
         running = (node.node for node in self._store.view.nodes.values() if node.process == "up")
         return all(detector_at(branch.trace, node, branch.step_count) is not None for node in running)
@@ -260,8 +262,9 @@ class TimelineTab:
     def _selection_after(self, new_view: DebugView) -> DebuggerState:
         """Return the selection for the redrawn view `new_view`.
 
-        If the newest row was selected, select the new newest row. Otherwise keep the selected step. A zoomed pane, a
-        command or a selected search match also keeps the selected step.
+        If the last row was selected, the selection moves to the last row of `new_view`. It stays on its step instead
+        while a pane is zoomed, a command is running or its output is shown, or a search match is selected. Any other
+        selection also stays on its step.
         """
         old = self._store.get(DebugView)
         ui = self._store.ui

@@ -118,7 +118,7 @@ class DemoController(Controller):
             self.replace_failing_run()
 
     def replace_failing_run(self) -> None:
-        """Fall back to a recording if the current run is slow, late or has an unexpected verdict."""
+        """Switch to a recording if the current run would take too long, fails to start or has the wrong verdict."""
         reason = self._find_fallback_reason()
         if reason and self._recorded_request != self._latest_switch_id:
             self._recorded_request = self._latest_switch_id

@@ -122,7 +122,8 @@ def _effects_of_single_settings(log: DrillLog, measured: Effects | None) -> tupl
 def _explain_served(measured: Effects, effect: Measurement) -> str:
     """Describe how a setting changed the share of requests served, such as "71% served, 41% without it".
 
-    If the setting is rated worse despite fewer violations, name the unserved requests as the reason.
+    A setting can reduce the violations and still be rated as making the incident worse, because fewer requests are
+    served. The text then says so.
     """
     shares = measured.describe_served(effect)
     if measured.classify(effect) is Rating.WORSENS and effect.violations < measured.unmitigated.violations:

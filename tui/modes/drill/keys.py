@@ -48,7 +48,8 @@ ENTER_LABELS = {
     "service": "Close",
     "pins": "Show in log",
 }
-# The scopes that only some dialogs have. In the others, these keys close the dialog and act on the console.
+# Dialog -> its additional scopes (sets of keys that are active together). A key that is not active in the open dialog
+# closes the dialog and acts on the console.
 _DIALOG_SCOPES = {
     "diagnose": {"rows", "diagnosis"},
     "mitigate": {"rows", "mitigation"},

@@ -55,7 +55,10 @@ class LogControls:
             self._console.update_state(selected_line=entries[index].reference)
 
     def show_other_batch(self, offset: int) -> None:
-        """Show the previous or next batch, and load its log. A search is narrowed to that batch."""
+        """Show the log of the previous (`offset` = -1) or next (1) batch.
+
+        If a search of all batches was active, its text now filters only that batch.
+        """
         numbers = [*dict.fromkeys(batch.number for batch in self._console.view.batches)]
         shown = self._console.view.shown_batch(self._console.state.batch)
         if shown is None:

@@ -60,9 +60,10 @@ def clear_stale_selection(before: UiState, ui: UiState) -> UiState:
 
 
 def anchor_selection(ui: UiState, drill: DrillView) -> UiState:
-    """Keep a copy of the selected log line, so that the selection survives changes of the list.
+    """Copy the selected log line into the UI state, so that it stays selected when the list of lines changes.
 
-    A search does not follow new lines: its newest match is selected as soon as the search text is confirmed.
+    If no line is selected after the user has confirmed a search of all batches, select the newest match. The selection
+    then stays on that line when newer matches arrive.
     """
     state = ui.of(DrillState)
     if state.selected_entry is not None and state.selected_entry.reference == state.selected_line:

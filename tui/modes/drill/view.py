@@ -5,6 +5,8 @@ Before the debrief, a view must not reveal the incident's name, title or faults.
 Terms:
 - A *pin* is a log line, or a whole log file, that the trainee has attached as evidence.
 - The *detail question* asks for a fact that only the logs show, such as the affected order.
+- A *page* is an alert that is sent to the trainee.
+- A setting's *measured effect* is the result of a separate run in which only that setting was changed.
 - A *release* is a simulated deployment that changes a setting.
 - The *scoring clock* measures response times. An instructor can stop it.
 """
@@ -162,7 +164,7 @@ class Debrief(msgspec.Struct, frozen=True):
         action_items: The action items for the post-mortem.
         setting_effects: The measured effect of each setting on its own.
         unmitigated_violations: The measured violation count without any mitigation.
-        minimal_fix: The minimal fix; empty if it was not measured.
+        minimal_fix: The fewest setting changes that fix the incident; empty if it was not measured.
         measured_locally: Whether the effects were measured on this host.
         measurable: Whether the effects can be measured. False for the drill on the Raft lab, where the right
             mitigation depends on the fault.
@@ -173,7 +175,7 @@ class Debrief(msgspec.Struct, frozen=True):
         detail: The trainee's answer to the detail question; None if no detail was scored.
         command_argument: The slug or path that names the incident on the command line.
         warnings: Why a file of measured effects could not be used.
-        impact_unit: What the impact of a batch counts, in the plural.
+        impact_unit: The unit of a batch's customer impact, as a plural noun such as "violations".
         severity: The severity that the trainee set last.
         expected_severity: The correct severity for the incident.
     """
@@ -221,7 +223,7 @@ class DrillView(ModeView, frozen=True):
         level: The difficulty, from 1 (easiest) to 3.
         batch_interval_s: Interval between batch starts.
         next_batch_in_s: Time until the next batch, while none is running.
-        impact_unit: What the impact of a batch counts, in the plural.
+        impact_unit: The unit of a batch's customer impact, as a plural noun such as "violations".
         older_batch: The older batch whose log has been loaded.
         pages: The pages, oldest first.
         alerts: The present state of each alert that has paged.
@@ -242,7 +244,9 @@ class DrillView(ModeView, frozen=True):
         search: The latest search of the completed batches.
         release_ids: The ID of each release, keyed by the text of its entry in `changes`.
         changes: The service's change log: releases and the trainee's own changes.
-        resolve_requested: Whether the trainee has resolved the incident. The drill ends once `recovered` is also true.
+        recovered: Whether enough consecutive batches have run without customer impact.
+        resolve_requested: Whether the trainee has declared the incident resolved. The drill ends once `recovered` is
+            also true.
         needs_comparison: Whether an extra batch will run at the end without mitigations, for comparison.
         is_comparing: Whether that comparison batch is running.
         commander: In a team drill, the name of the incident commander, unless that is the user of this console.

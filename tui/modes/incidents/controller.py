@@ -197,7 +197,7 @@ class IncidentController(Controller):
         await self.runs.load_stored_runs(self._state.slug)
 
     def back(self) -> bool:
-        """Go from a run to the catalog, or from the catalog to the lab if any. Return whether the screen changed."""
+        """Go from a run to the catalog, or from the catalog to a running lab. Return whether the screen changed."""
         if self._store.ui.zoom:
             return False
         if self._store.ui.screen == "run":

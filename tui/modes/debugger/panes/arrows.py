@@ -37,8 +37,8 @@ class LineBuffer:
     ) -> None:
         """Draw an arrow between two lifelines, with the first of `labels` that fits next to the sender.
 
-        `lifelines_between` holds the x positions of the lifelines that the arrow passes. `crossings` holds those of
-        them that are not involved in the row. `stroke` is the character for the arrow's shaft.
+        `lifelines_between` holds the x positions of the lifelines that the arrow passes. `crossings` is the subset at
+        which to draw `┼`; the other lifelines are left unchanged. `stroke` is the character for the arrow's shaft.
         """
         step = 1 if end_x > start_x else -1
         for left, right in pairwise(sorted((start_x, end_x, *lifelines_between))):

@@ -34,7 +34,10 @@ def causal_chain(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
 
 
 def why_entries(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
-    """Return the entries of the WHY pane: the steps in the last command's output, else the selected row's causes."""
+    """Return the entries of the WHY pane: the steps that a command's output lists, or the selected row's causes.
+
+    The causes are returned only while no command output is shown.
+    """
     return view.reasons or (causal_chain(view, ui) if not view.command else ())
 
 
@@ -55,10 +58,10 @@ def _chain_of_row(branch: Branch, row: DiagramRow, message: int) -> tuple[Reason
 
 
 def find_cause_inside_fold(view: DebugView, ui: UiState) -> Reason | None:
-    """Return the message inside the selected fold that caused a later row, as an entry of that row's causal chain.
+    """Find a message inside the selected fold that caused a later row, or return None.
 
-    Use the first of the next `_EFFECT_SEARCH_ROWS_MAX` rows that has a cause in the fold, and its latest such cause.
-    Return None if there is no such row.
+    Search the causal chains of the next `_EFFECT_SEARCH_ROWS_MAX` rows in order. From the first chain that includes
+    messages of the fold, return the entry for the latest of those messages.
     """
     fold = selection.selected_row(view, ui)
     fold_index = selection.selected_index(view, ui)
@@ -78,7 +81,10 @@ def find_cause_inside_fold(view: DebugView, ui: UiState) -> Reason | None:
 
 
 def find_direct_cause(view: DebugView, ui: UiState) -> Reason | None:
-    """Return the direct cause of the selection. For a vote this is its request, even if WHY lists other votes first."""
+    """Return the direct cause of the selection, or None.
+
+    The direct cause of a vote is the vote request, even if the WHY pane lists other votes first.
+    """
     row = selection.selected_row(view, ui)
     turn = (
         None
@@ -112,7 +118,10 @@ def cause_row_indexes(view: DebugView, ui: UiState) -> frozenset[int]:
 
 
 def _request_for_vote(trace: RunTrace, message: int) -> int:
-    """Return the number of a vote's request, which the causal chain omits, or 0 if `message` is not a vote."""
+    """Return the ID of the request that the vote `message` answers, or 0 if `message` is not a vote.
+
+    The causal chain of a vote does not include that request.
+    """
     turn = trace.handling_turn(message) if message else None
     if turn is None or turn.input_kind not in (VOTE_RESPONSE, PRE_VOTE_RESPONSE):
         return 0

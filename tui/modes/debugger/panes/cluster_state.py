@@ -50,7 +50,10 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def render_violation(branch: Branch, step: int) -> list[Span]:
-    """Describe the latest violation up to `step`, else the step of the first one."""
+    """Describe the latest invariant violation at or before `step`.
+
+    If all violations come later, name the step of the first one. Return [] if the branch has no violation.
+    """
     violations = list_violations(branch.trace)
     if so_far := [check for at, check in violations if at <= step]:
         return [(f"✖ {format_violation(so_far[-1].check_name, so_far[-1].evidence)}", "bad")]

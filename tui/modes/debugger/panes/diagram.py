@@ -4,8 +4,9 @@ A message is drawn in the row of its delivery, as an arrow between two lifelines
 selected row (`▸`), its causes (`↑`) and its effects (`↓`) are marked with glyphs, so that the diagram is readable
 without colour.
 
-The pane draws one `Branch` of the run from its trace. A `Turn` is one node's handling of one input, such as a message
-or a timer. `row.events` are external events such as faults. The main kinds of row are:
+The pane draws one `Branch`: the run, or an alternative continuation of it. A comparison shows two side by side.
+A `Turn` is one node's handling of one input, such as a message or a timer. `row.events` are external events such as
+faults. The main kinds of row are:
 - FAULT: faults, process changes and invariant violations.
 - FOLD: routine messages, collapsed into one row.
 - NOTE: a state change that no message triggered.
@@ -37,7 +38,7 @@ _TIMESTAMP_WIDTH = 7  # in cells
 _MARK_X = 8  # x position of the selection, cause or effect mark
 _GUTTER_WIDTH = 10  # cells left of the diagram, for the timestamp and the mark
 HEADING_INTERVAL_ROWS = 40  # rows between repeated headings in an export
-_COMPARISON_CONTEXT_ROWS = 3  # rows above the selection in a comparison, where the differences follow it
+_COMPARISON_CONTEXT_ROWS = 3  # rows shown above the selection when two branches are compared
 _MARKS = {"here": ("▸", "marked"), "cause": ("↑", "accent"), "effect": ("↓", "good")}
 _PRE_VOTE_LABEL = "starts a pre-vote"  # short label, without the term
 
@@ -163,7 +164,7 @@ def _draw_row(
     return tuple([(text, f"{style or 'text'}+cursor") for text, style in spans]) if mark == "here" else spans
 
 
-@lru_cache(maxsize=512)  # a key changes only the marks; past events never change, even in a live cluster
+@lru_cache(maxsize=512)  # past events never change, even in a live cluster
 def _draw_events(trace: RunTrace, row: DiagramRow, layout: ColumnLayout, width: int, selected_message: int) -> Row:
     """Draw a row without its timestamp and mark."""
     line = LineBuffer(width)
@@ -323,7 +324,7 @@ def _draw_message(
 
 
 def find_late_votes(row: DiagramRow) -> frozenset[int]:
-    """Return the numbers of the votes that arrived after the election was decided."""
+    """Return the message IDs of the votes that arrived after the election was decided."""
     decided = next((index for index, turn in enumerate(row.turns) if turn.change("role") is not None), len(row.turns))
     return frozenset(row.messages[decided + 1 :]) if row.kind == GATHER else frozenset()
 

@@ -67,7 +67,7 @@ def first_fitting(texts: Iterable[str], max_width: int) -> str:
 
 
 def arrow_labels(sent: SentMessage, *, is_late: bool = False) -> tuple[str, ...]:
-    """Return labels for a message's arrow, longest first. `is_late` marks a vote that arrived after the decision."""
+    """Return labels for a message's arrow, longest first. `is_late` marks a vote after the election ended."""
     kind = sent.kind
     short = _SHORT_LABELS.get(sent.kind, sent.kind)
     match sent.message:
@@ -201,7 +201,7 @@ def state_change_labels(turn: Turn) -> tuple[str, ...]:
 
 
 def describe_role_change_reason(turn: Turn) -> str:
-    """Describe why a node changed its role or leader in a step, or return "" if it did not."""
+    """Describe why a node changed its role or leader in `turn`, or return "" if it did not."""
     reports = [report for report in turn.reports if isinstance(report, RoleChanged)]
     return "; ".join([report.why if report.cause is None else describe_role_change(report.cause) for report in reports])
 

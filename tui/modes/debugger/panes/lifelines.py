@@ -27,7 +27,11 @@ _NARROW_PANE_WIDTH = 90  # a narrower pane uses the narrow right margin
 
 
 class NodeAtStep(msgspec.Struct, frozen=True):
-    """A node's term and display state at one step. The state is a role, or "stale", "paused", "dead" or "starting"."""
+    """A node's term and display state at one step.
+
+    `state` is a Raft role, "paused", "dead", "starting", or "stale" for a leader that a later term's leader has
+    replaced. It is "observer" for a column that is not a node, such as the clients.
+    """
 
     state: str
     term: int

@@ -1,4 +1,8 @@
-"""Finds the matches of the debugger's search in one branch of a run. Patterns have the syntax of the `find` command."""
+"""Finds the matches of the debugger's search in one branch of a run. Patterns have the syntax of the `find` command.
+
+Each match is a `Hit`. A branch is the original run or an alternative continuation of it, and its trace is its list of
+events.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +33,10 @@ def find_matches(branch: Branch, pattern_text: str) -> tuple[Hit, ...]:
 
 @dataclass
 class _SearchProgress:
-    """The matches found so far. Message bodies are slow to search, so a live trace is searched incrementally."""
+    """The matches in the first `steps_searched` steps of a trace, so that the next search can continue from there.
+
+    Only traces of user-supplied nodes are searched this way, because their message bodies are slow to search.
+    """
 
     steps_searched: int = 0
     hits: list[Hit] = field(default_factory=list)

@@ -116,7 +116,7 @@ def _render_receiver_changes(turn: Turn, width: int) -> Iterator[Row]:
 
 
 def _render_unchanged_fields(trace: RunTrace, turn: Turn) -> Iterator[Row]:
-    """Yield the fields that the step did not change. They usually fit only in the zoomed pane."""
+    """Yield the node's state fields that `turn` did not change. They usually fit only in the zoomed pane."""
     yield ()
     for field in FIELDS:
         if turn.change(field) is None and not field.endswith("_us"):

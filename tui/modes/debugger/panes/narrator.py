@@ -92,7 +92,10 @@ def explain_row(trace: RunTrace, row: DiagramRow) -> str:
 
 @lru_cache(maxsize=64)
 def _describe_votes_still_needed(trace: RunTrace, row: DiagramRow, sent: SentMessage) -> str:
-    """Describe the candidate's vote count without a lost vote. Return "" for any other message."""
+    """Say how many votes the candidate has and needs, given that the granted vote `sent` was lost.
+
+    Return "" if `sent` is not a granted vote, or if the cluster is in a joint configuration.
+    """
     if not isinstance(sent.message, RequestVoteResponse) or not sent.message.granted:
         return ""
     configuration = current_configuration(trace, sent.receiver, row.last_step)

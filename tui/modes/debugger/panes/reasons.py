@@ -14,7 +14,7 @@ _STEP_COLUMN_WIDTH = 8  # in cells
 _CAUSE_LINES_MAX = 2  # for a cause
 _OUTPUT_LINES_MAX = 4  # for a line of command output
 _SELECTED_LINES_MAX = 12  # for the selected entry
-_OVERFLOW_COUNT_HEIGHT_MIN = 4  # in a shorter pane, the overflow count could cover the selected line
+_OVERFLOW_COUNT_HEIGHT_MIN = 4  # in a shorter pane, "… 3 more lines" could hide the selected line
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:

@@ -2,7 +2,8 @@
 
 A fold is a row that collapses routine messages; it is identified by its first step. Jumping into a fold expands it.
 
-A *step* is one numbered event of the run. A `Branch` is the run, or an alternative continuation of it.
+A *step* is one numbered event of the run. A `Branch` is the run, or an alternative continuation of it. A `Turn` is one
+node's handling of one input within a step.
 """
 
 from __future__ import annotations
@@ -49,7 +50,10 @@ def expand_folds(branch: Branch, expanded_folds: ExpandedFolds) -> tuple[Diagram
 
 @lru_cache(maxsize=8)
 def index_rows(branch: Branch, expanded_folds: ExpandedFolds) -> RowIndex:
-    """Index the visible rows. Skip the contents of folds, because a live cluster keeps extending the last one."""
+    """Index the visible rows.
+
+    The rows inside collapsed folds are not indexed, because a live cluster keeps adding rows to the last fold.
+    """
     row_index = RowIndex({}, {}, {})
     for index, row in enumerate(expand_folds(branch, expanded_folds)):
         if row.kind == FOLD:
@@ -84,7 +88,8 @@ def row_index_of_step(branch: Branch, expanded_folds: ExpandedFolds, step: int) 
 def _index_of_fold(row_index: RowIndex, step: int, is_wanted: Callable[[DiagramRow], bool]) -> int | None:
     """Return the index of the fold that contains a row for which `is_wanted` is true, or None.
 
-    A row starts shortly before the steps that it shows, so only the rows just before `step` are tested.
+    `step` is a step that the wanted row shows. A row spans only a short time, so `is_wanted` is called only for the
+    rows that start shortly before `step`.
     """
     for index, fold in row_index.fold_by_row.items():
         begun = fold.folded_rows[: bisect_right(fold.folded_rows, step, key=attrgetter("step"))]
@@ -114,7 +119,10 @@ def selected_row(view: DebugView, ui: UiState) -> DiagramRow | None:
 
 
 def main_turn(diagram_row: DiagramRow, message: int) -> Turn | None:
-    """Return the turn (one node's handling of one input) that received `message`, else the row's most important one."""
+    """Return the turn in which the message with the ID `message` was received.
+
+    If the row has no such turn, return its most important turn, or None if it has no turns.
+    """
     if message in diagram_row.messages and diagram_row.turns:
         return diagram_row.turns[diagram_row.messages.index(message)]
     return max(diagram_row.turns, key=_importance_of_turn, default=None)
@@ -129,7 +137,7 @@ def _importance_of_turn(turn: Turn) -> int:
 
 
 def selected_message(view: DebugView, ui: UiState) -> int:
-    """Return the number of the selected message, or 0 if the row has no visible messages."""
+    """Return the ID of the selected message, or 0 if the row has no visible messages."""
     diagram_row = selected_row(view, ui)
     if diagram_row is None or not diagram_row.messages:
         return 0

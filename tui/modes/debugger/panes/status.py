@@ -9,7 +9,7 @@ from tui.widgets.drawing.spans import fit, width_of
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render the line. If it is too long, omit the search unless a match is selected."""
+    """Render the status line. If it is too long, omit the search pattern unless one of its matches is selected."""
     row = selection.selected_row(view, ui)
     number = selection.selected_message(view, ui)
     message_record = view.branch.trace.find_message(number)

@@ -113,7 +113,7 @@ def _describe_run_progress(view: IncidentView, side: str) -> Span:
 
 
 def describe_queued_start(view: IncidentView, *, brief: bool = False) -> str:
-    """Describe when a run that is queued behind the broken run will start."""
+    """Describe when a run that is queued behind the broken run will start. `brief` selects a shorter wording."""
     if (broken := view.runs.get("broken")) is not None and broken.is_over and "broken" not in view.queued_sides:
         return "in a moment" if brief else "in a moment, after the broken run's servers stop"
     remaining_s = view.remaining_s("broken")

@@ -1,7 +1,8 @@
 """Draws a drill's signals as time series, each with its current value and its baseline.
 
 All charts share one time axis, which gives every batch the same number of columns and skips the idle time between
-batches. A column shows the highest one-second sample in its period, or the batch's value if a batch has few columns.
+batches. A column shows the highest one-second sample in its period. If there are too few columns per batch, each shows
+the value of the whole batch instead.
 
 A *batch* is one run of the service's workload. A *signal* is a service-level metric of one batch, such as its traffic,
 and a *trend* is that signal over all batches. The *baseline* is its mean in the healthy batches before the incident.
@@ -24,7 +25,7 @@ from tui.widgets.drawing.spans import pad
 
 VALUE_WIDTH = 10
 CHART_WIDTH_MIN = 16
-BATCH_SLOTS_MIN = 4  # the first batches do not stretch over the whole chart
+BATCH_SLOTS_MIN = 4  # the axis has room for at least this many batches, even if fewer have run
 SAMPLED_BATCH_WIDTH_MIN = 3  # a narrower batch shows a single value and has no gap after it
 _NAME_INDENT = 3
 _BAR_HEIGHTS_PER_ROW = len(BARS) - 1
@@ -94,7 +95,12 @@ def _build_columns(trend: SignalTrend, axis: _TimeAxis) -> list[_Column]:
 
 
 def _resample(signal: Signal | None, longest_s: int, width: int) -> list[float | None]:
-    """Spread a batch over `width` columns, on a scale on which a batch of `longest_s` seconds leaves one free."""
+    """Return one value per column for a batch's signal, with None for an empty column.
+
+    The first `width - 1` columns cover `longest_s` seconds, the length of the longest batch. The last column is the gap
+    before the next batch. If `width` is below `SAMPLED_BATCH_WIDTH_MIN`, every column holds the value of the whole
+    batch.
+    """
     if signal is None:
         return [None] * width
     if width < SAMPLED_BATCH_WIDTH_MIN:

@@ -25,7 +25,7 @@ from tui.widgets.drawing.spans import fit, width_of, window_around
 
 ID_FREQUENCY_MAX = 0.3  # a value in a larger share of a batch's lines is not an ID
 ALIGNED_WIDTH_MIN = 100  # a narrower pane has no room to align the messages in a column
-ALIGNED_LINES = 200  # the newest lines decide the width of the origin column, so that it does not move on scrolling
+ALIGNED_LINES = 200  # this many of the newest lines set the width of the origin column, so scrolling does not change it
 NARROW_INDENT = 10
 CACHED_FILTERS_MAX = 24
 LEVEL_STYLES = {"DEBUG": "faint", "INFO": "dim", "WARN": "warn", "ERROR": "bad"}
@@ -36,7 +36,8 @@ _FIRST_FIELD = re.compile(r"\S+=|\Z")
 class _MatchCache:
     """Remembers the last result of each filter, which several panes need in every frame and on every key.
 
-    The consoles of a team drill share the cache. A result stays valid for as long as its sources are the same objects.
+    The consoles of a team drill share the cache. A result is reused until the batches or the background search result
+    from which it was computed are replaced.
     """
 
     def __init__(self) -> None:
@@ -64,7 +65,10 @@ find_matches = _MatchCache().get  # (view, ui) -> the lines that pass the curren
 
 
 def matching_entries(view: DrillView, ui: UiState) -> tuple[LogEntry, ...]:
-    """Return the log lines that match the filters. The selected line is kept even if newer lines replaced it."""
+    """Return the log lines that match the filters.
+
+    The selected line is always included, even if newer matches or a rerun of its batch have displaced it.
+    """
     found = find_matches(view, ui).entries
     selected = ui.of(DrillState).selected_entry
     if selected is None:
@@ -129,8 +133,8 @@ def selected_entry(view: DrillView, ui: UiState) -> LogEntry | None:
 def find_correlation_id(view: DrillView, ui: UiState) -> str:
     """Return an ID from the selected line that other processes also logged, such as an order or a key, or "".
 
-    The current filter is skipped, as are values so common that they identify a peer rather than a request. Among the
-    remaining values, prefer in this order:
+    A value is skipped if the log is already filtered by it, or if it is so common that it identifies a peer rather than
+    a request. Among the remaining values, prefer in this order:
     1. Values that contain a letter.
     2. Values that are not process names.
     3. The value that occurs in the most lines.

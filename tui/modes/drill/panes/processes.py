@@ -75,7 +75,7 @@ def _process_row(view: DrillView, process: ObservedProcess, *, is_running: bool,
 
 
 def _baseline_gap_s(view: DrillView, name: str) -> float | None:
-    """Return the process's longest log gap in the first clean batch, or None if unknown."""
+    """Return the process's longest log gap in the first healthy batch, or None if unknown."""
     first = next((batch for batch in view.completed_batches if batch.state == BatchState.CLEAN), None)
     if first is None:
         return None

@@ -18,7 +18,11 @@ BATCH_GLYPHS = {
 
 
 def batch_status(batch: Batch | DebriefedBatch) -> Span:
-    """Return a batch's status: `✓` clean, `✖10` its impact, `↓40%` low throughput only, or `?` not scored."""
+    """Return a batch's status label.
+
+    The label is `✓` if no customer was affected, and `✖10` for a customer impact of 10. `↓40%` means no violations, but
+    only 40% of the requests served. `?` means that the batch was not scored.
+    """
     glyph, style = BATCH_GLYPHS[batch.state]
     if batch.state == BatchState.IMPACTED and not batch.violations:
         return f"↓{batch.served:.0%}", style
@@ -53,7 +57,7 @@ def visible_rows(ui: UiState, pane: str, lines: Sequence[Row], height: int) -> l
 
 
 def older_batch_number(view: DrillView, ui: UiState) -> int:
-    """Return the number of the batch that the user has selected if a newer batch exists, else 0."""
+    """Return the number of the selected batch, or 0 if it is the newest batch."""
     state = ui.of(DrillState)
     shown = view.shown_batch(state.batch) if state.batch else None
     return shown.number if shown is not None and shown.number != view.batches[-1].number else 0

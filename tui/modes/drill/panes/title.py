@@ -1,4 +1,8 @@
-"""The drill's title bar: the page, severity, last update, batch and level. Only the debrief names the incident."""
+"""The drill's title bar. It names the incident only in the debrief.
+
+It shows the state of the page (the alert sent to the trainee), the declared severity, the age of the last status
+update, the number of the batch (one run of the workload) and the difficulty level.
+"""
 
 from __future__ import annotations
 
