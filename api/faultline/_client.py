@@ -28,7 +28,8 @@ __tracebackhide__ = is_deliberate
 
 _EXIT_TIMEOUT_S = 6.0
 _CHECKER_TIMEOUT_S = 10.0
-# The live checker holds an operation back for 100 ms, to sort the histories of all clients.
+# How long to wait for the live checker to catch up. It delays each operation by 100 ms, so that it can sort the
+# operations of all clients by time.
 _CHECKER_LAG_US: Micros = 150 * MS
 
 
@@ -131,6 +132,7 @@ class LabClient(LabDriver):
         return response
 
     def forget(self, request: int) -> None:
+        """Stop keeping the response to `request`."""
         del self._responses[request]
 
     def are_faults_applied(self) -> bool:
@@ -179,7 +181,10 @@ class LabClient(LabDriver):
             await self.wait_until(lambda: self._has_checked_history(checked_by_us), _CHECKER_TIMEOUT_S)
 
     async def _complete_short_workload(self) -> None:
-        """Heal all faults and let the workload continue, if it is on and has done too little for a verdict."""
+        """If too few operations have succeeded for a verdict, heal all faults and wait for more.
+
+        Stop waiting if the workload is turned off.
+        """
         from cluster.supervisor.own.checkers import SUCCESSES_MIN
 
         began_us = now_us()

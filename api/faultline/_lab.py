@@ -298,7 +298,8 @@ class Lab:
         """Inject a fault, such as "isolate leader", for the duration of an `async with` block.
 
         The fault is in effect when the block starts. Leaving the block, for any reason, heals this fault and no other.
-        A crashed node then restarts in the background. The fault expires after ten minutes, or as the command says.
+        A crashed node then restarts in the background. The fault also expires by itself: after the duration in
+        the command, such as "for 3s", or else after a default of at most ten minutes.
         """
         client = self._running()
         parsed = parse(command, client.view.dialect)
@@ -320,7 +321,10 @@ class Lab:
             await self._heal(client, request)
 
     async def _heal(self, client: LabClient, request: int) -> None:
-        """End the fault that `request` started, if any. After a cancellation, its response may not have arrived yet."""
+        """End the fault that the command numbered `request` started, if any.
+
+        If the caller was cancelled, the command's response may not have arrived yet.
+        """
         if client.is_stopping or client.has_ended:
             return
         fault_id = (await client.wait_for_response(request)).fault
@@ -336,7 +340,7 @@ class Lab:
         return (await self._run_exactly(model.Get(key))).value
 
     async def _run_exactly(self, command: model.Put | model.Get) -> CommandResult:
-        """Run a client operation, unless the command grammar would change its key or value."""
+        """Run a put or a get. Reject it if parsing its command text would change the key or the value."""
         text = command.canonical()
         try:
             is_exact = parse(text, self._running().view.dialect) == command

@@ -39,7 +39,7 @@ class Report(BaseReport):
 
     Attributes:
         linearizable: Whether the workload's history is linearizable. None if that was not checked or not decided.
-        witness: The operations that prove a violation of a program or of servers, as lines of text.
+        witness: In a lab that runs a user's program or servers, the operations that prove a violation, as text.
         leaders: The node of each leader election, in order.
     """
 

@@ -51,7 +51,8 @@ class GroupSpec(msgspec.Struct, frozen=True):
         names: One process name per server.
         ports: Ports on 127.0.0.1. `ports[i]` is the main port of `names[i]`; any additional ports follow those.
         folder: A directory reserved for this backend.
-        options: Options from the incident spec, with settings resolved. The backend applies `scale` to the timers.
+        options: Options from the incident spec, with references to the incident's settings replaced by their values.
+        scale: The run's time scale. The backend multiplies the timers in `options` by it.
         registry: The URLs of another backend in which these servers look up a node to join (ring store only).
         clock: The path of the run's shared clock (see `run_clock`) if the run can be frozen, or else "".
     """

@@ -33,9 +33,9 @@ from cluster.text.escaping import escape_controls
 ChromeEvent = dict[str, Any]
 _SLICE_SEPARATION_US: Final = 0.001  # separates two inputs of one node in the same microsecond
 _SLICE_MAX_US: Final = 100.0
-_PROCESS_ID: Final = 1_000  # not a node number: a track with the id of its process would be labelled as the main thread
+_PROCESS_ID: Final = 1_000  # differs from every track id, or Perfetto would label that track as the main thread
 _FIRST_FAULT_TRACK: Final = _PROCESS_ID + 1  # the id of the first fault track
-_N0_TRACK: Final = _PROCESS_ID - 1  # Perfetto reserves the thread id 0
+_N0_TRACK: Final = _PROCESS_ID - 1  # the track of node n0, which cannot be 0 because Perfetto reserves that id
 # The order of events with the same timestamp, by Chrome's phase code: slice, arrow start, arrow end, marker.
 _PHASE_ORDER: Final = ("X", "s", "f", "i")
 
@@ -156,7 +156,7 @@ def _leader_term_events(turns: list[Turn], slices: list[_SliceBounds], trace: Ru
 
 
 def _term_as_leader(trace: RunTrace, turn: Turn) -> int:
-    """Return the term that the node leads after this step, or 0 if it is not the leader."""
+    """Return the term that the node leads after `turn`, or 0 if it is not the leader."""
     term = trace.value(turn.node, "term", turn.step) if trace.value(turn.node, "role", turn.step) == "leader" else 0
     assert isinstance(term, int)
     return term

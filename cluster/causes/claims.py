@@ -4,7 +4,8 @@ A step is one numbered event of the run, and a turn is one node's handling of on
 referred to by id: an integer field named `message`, `messages` or `fault` holds ids.
 
 Invariants:
-- Every claim has a `step` that the debugger can go to. Unless a field says otherwise, it describes that step's end.
+- Every claim has a `step` that the debugger can go to. A claim describes the state after that step, unless it has a
+  field that names another step.
 - A claim states only what the trace shows. Where data is missing, the answer has a `TraceIncomplete` claim instead.
 - The tests in `tests/cluster/causes` verify every subclass of `Claim` against the simulator's state.
 
@@ -173,7 +174,10 @@ class WriteSubmitted(Claim, frozen=True):
 
 
 class MessagesSent(Claim, frozen=True):
-    """One node sent messages of the same kind and content. `after_write`: it did so when a disk write completed."""
+    """One node sent messages of the same kind and content.
+
+    `after_write` is true if the node sent them when a disk write completed.
+    """
 
     messages: tuple[MessageSummary, ...]
     after_write: bool
@@ -207,7 +211,10 @@ class MessagePending(Claim, frozen=True):
 
 
 class TrafficLost(Claim, frozen=True):
-    """Messages from `node` to `peer` were lost, the first at this step. Without a peer: messages from or to `node`."""
+    """Messages from `node` to `peer` were lost, the first at this step.
+
+    If `peer` is None, the claim covers messages in both directions between `node` and any other node.
+    """
 
     node: NodeId
     peer: NodeId | None
@@ -298,7 +305,7 @@ class TraceIncomplete(Claim, frozen=True):
 
 
 class ChainCutOff(Claim, frozen=True):
-    """A long causal chain continues with the turn at this step."""
+    """The answer stops here because the causal chain is too long. The next cause is the turn at this step."""
 
 
 class Omitted(Claim, frozen=True):

@@ -106,7 +106,10 @@ class LabCommand(msgspec.Struct, frozen=True):
 
 
 class Continue(msgspec.Struct, frozen=True):
-    """Run for a duration. With 0, run to the end or, in a live cluster, until a breakpoint or the time limit."""
+    """Run for `duration_us`.
+
+    A duration of 0 means until the end of the run or, in a live cluster, until a breakpoint or the time limit.
+    """
 
     duration_us: Micros = 0
 

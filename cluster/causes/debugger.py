@@ -1,7 +1,8 @@
 """The read-only debugger, which navigates, searches, explains and exports a run. Other debuggers extend it.
 
-A step is one numbered event of the run, and a pattern is a search expression (see `patterns`). A branch is an
-alternative continuation of a simulated run, for example with one message dropped.
+A step is one numbered event of the run. A pattern is a search expression (see `patterns`), and a `Hit` is one match of
+a pattern. A branch is an alternative continuation of a simulated run, for example with one message dropped. A claim is
+one checkable statement in the answer to a `why` question.
 
 Invariants:
 - No command here changes the run.
@@ -57,7 +58,7 @@ class NotReached(UsageError):
 
 
 class Answer(msgspec.Struct, frozen=True, kw_only=True):
-    """The result of one command: the new position and the output lines.
+    """The result of one command: the new position and the output lines (`text`).
 
     `branch` is the name of the current branch. `reasons` (the causes) and `hits` (the search matches) repeat parts of
     `text` as structured data.
@@ -69,7 +70,8 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
     text: tuple[str, ...]
     reasons: tuple[Reason, ...] = ()
     hits: tuple[Hit, ...] = ()
-    summary_line: int = 0  # the lines of `text` before this one repeat what the diagram shows
+    # The index in `text` at which the summary starts. The UI omits the earlier lines, because its diagram shows them.
+    summary_line: int = 0
 
 
 class ViolationEvidence(Protocol):
@@ -346,7 +348,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         return self._answer_with(*(f"{reason.step:>{width}}  {reason.text}" for reason in reasons), reasons=reasons)
 
     def explain(self, command: debug_commands.Why) -> list[Claim]:
-        """Answer a `why` question as claims. Return nothing if its subject is not in the run."""
+        """Answer a `why` question as claims. Return an empty list if the run lacks the event that it asks about."""
         trace = self.run.trace
         if command.violation:
             return self._explain_violation()

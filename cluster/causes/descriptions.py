@@ -20,7 +20,7 @@ from cluster.causes.trace import RunTrace
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.turns import RECORD, ExternalEvent, LostMessage, SentMessage, Turn
 
-_EVENTS_DESCRIBED_MAX: Final = 2  # of one turn
+_EVENTS_DESCRIBED_MAX: Final = 2  # the most protocol events that the description of one turn includes
 
 
 def format_seconds(at_us: Micros) -> str:
@@ -57,7 +57,10 @@ def describe_effects(protocols: ProtocolSet, turn: Turn) -> str:
 
 
 def describe_turn(trace: RunTrace, turn: Turn, subjects: Collection[NodeId] = ()) -> str:
-    """Describe the input, the effects and the protocol events of a turn. `subjects` selects events by node."""
+    """Describe the input, the effects and the protocol events of a turn.
+
+    If `subjects` is not empty, describe only the protocol events about those nodes, such as a suspicion of one of them.
+    """
     protocols = trace.protocols
     if turn.input_kind == RECORD:
         return describe_input(protocols, turn)

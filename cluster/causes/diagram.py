@@ -408,9 +408,9 @@ class _FoldBuilder:
         self._lost += len(row.messages) * (row.kind == LOSS)
 
     def _flush(self, *, is_lull: bool) -> None:
-        """Collapse the waiting rows into a fold, or emit the routine ones singly if they have too few messages.
+        """Collapse the queued rows into a fold. If they have too few messages, show the routine rows individually.
 
-        If only background rows are waiting, they are collapsed only if `is_lull` is set, and otherwise keep waiting.
+        If all queued rows are background rows, they stay in the queue unless `is_lull` is set.
 
         Args:
             is_lull: Whether the trace ends here, or the rows were queued during a lull: the rows that stay visible

@@ -36,8 +36,8 @@ class Prominence(Enum):
 
     NOTABLE = auto()  # always has its own row in the diagram
     ROUTINE = auto()  # collapsed in the diagram
-    PERIODIC = auto()  # also only counted in a Mermaid export
-    BACKGROUND = auto()  # also left out of the other exports, and of the messages that a step lists
+    PERIODIC = auto()  # like ROUTINE, and a Mermaid export shows only their count
+    BACKGROUND = auto()  # like PERIODIC, and omitted from the other exports and from a step's list of messages
 
 
 class MessageKind(msgspec.Struct, frozen=True):
@@ -45,7 +45,8 @@ class MessageKind(msgspec.Struct, frozen=True):
 
     Attributes:
         alias: Another name that patterns accept.
-        is_response: Whether similar messages to one node share a row in the diagram. Otherwise, broadcasts do.
+        is_response: Whether this kind is a response. In the diagram, similar responses to one node share a row. For
+            other kinds, the messages of one broadcast share a row.
         awaited_by: The role in which a node waits for this message. In any other role, the message is routine.
     """
 
@@ -89,7 +90,11 @@ class EventType(msgspec.Struct, frozen=True):
 
 
 class Causes(msgspec.Struct, frozen=True):
-    """The causes of a turn, and the earlier turn or gap with which the causal chain continues, if any."""
+    """The causes of a turn.
+
+    `continues_at` is where the causal chain continues, if anywhere: an earlier turn, or a gap (a period that is missing
+    from the trace).
+    """
 
     claims: Sequence[Claim]
     continues_at: Turn | Gap | None = None
@@ -127,7 +132,8 @@ class Explainer:
         message_fields: The payload fields that a pattern can compare, as in `with term > 1`.
         fields: The node fields whose changes are traced, with their initial values.
         notable_fields: The fields whose change gives a message its own row in the diagram.
-        durable_fields: The fields that a process can start with only if it has run before.
+        durable_fields: The fields that survive a restart. If a process starts with a non-initial value in one of them,
+            the node must have run before.
         state_parts: The parts of a node's state that `show NODE PART` can list, such as "log".
         invariants: The invariants that `explain_violation` handles.
     """

@@ -1,6 +1,7 @@
 """Exports a trace as a Mermaid sequence diagram, which GitHub renders in Markdown files.
 
-- Heartbeats, their responses and gossip are omitted unless they change a node. A note counts the omitted messages.
+- Heartbeats, their responses and gossip are omitted unless they change a node's role or leader, or truncate its log.
+  A note counts the omitted messages.
 - GitHub renders at most `CHARACTERS_MAX` characters, so a longer diagram is truncated and ends with a note.
 - A page scales a diagram down to its own width, so arrow labels are wrapped into short lines.
 """
@@ -26,9 +27,9 @@ from cluster.telemetry.turns import ExternalEvent, SentMessage, Turn
 from cluster.text.escaping import escape_identifier, escape_mermaid
 
 CHARACTERS_MAX: Final = 50_000
-_OMITTED_PER_NOTE_MIN: Final = 20  # with fewer, the notes would fill half the diagram
+_OMITTED_PER_NOTE_MIN: Final = 20  # the fewest omitted messages that get a note, so that notes stay rare
 _LABEL_LINE_LENGTH: Final = 32
-_NODE_NAMES_MAX: Final = 9  # a note names up to this many nodes, and only counts more
+_NODE_NAMES_MAX: Final = 9  # a note about more nodes than this gives their count instead of their names
 
 
 def export_mermaid(trace: RunTrace, first_step: int, last_step: int) -> Export:

@@ -52,8 +52,8 @@ def sent_claims(protocols: ProtocolSet, turn: Turn) -> list[claims.MessagesSent]
 def responsible_fault_id(trace: RunTrace, lost: LostMessage) -> int:
     """Return the id of the fault that caused a loss, or 0 if the trace does not identify it.
 
-    On a link with several faults, the loss record names the fault that is most likely to drop messages. If a throttled
-    link overflowed, that id is used only if it belongs to a throttle fault.
+    If a link has several faults, `lost.fault` is only the one that is most likely to drop messages. A loss to
+    throttling is therefore attributed to `lost.fault` only if that is a throttle fault.
     """
     if lost.cause != "throttle":
         return lost.fault
@@ -116,7 +116,10 @@ def describe_handled(trace: RunTrace, turn: Turn) -> Handled:
 
 
 def _earlier_copy(trace: RunTrace, turn: Turn, sent: SentMessage) -> int:
-    """Return the id of an identical message from the same turn that the node had already received, or 0."""
+    """Return the id of a duplicate of `sent` that the node received before `turn`, or 0 if there is none.
+
+    A duplicate has the same content and receiver, and was sent in the same turn of the sender.
+    """
     sender = trace.sending_turn(sent.number)
     assert sender is not None, "a traced message has a sender"
     for copy in sender.sent:
@@ -128,7 +131,10 @@ def _earlier_copy(trace: RunTrace, turn: Turn, sent: SentMessage) -> int:
 
 
 def claim_of_turn(trace: RunTrace, turn: Turn) -> Claim:
-    """Return the claim for a turn. A RECORD turn (tracing starts) has no input, so report the gap before it."""
+    """Return the claim for a turn.
+
+    A RECORD turn marks the start of tracing and has no input, so its claim reports the gap before it.
+    """
     if turn.input_kind != RECORD:
         return describe_handled(trace, turn)
     return gap_claim(trace.gap_before(turn), turn.step)

@@ -1,7 +1,7 @@
 """Defines the debugger's search patterns and finds their matches in a trace, for `to`, `find` and `why`.
 
 Example patterns: `RequestVote from n4`, `role leader`, `commit 21 of n1`, `crash`. `pattern_parser` has the syntax.
-A step is one numbered event of the run, and a turn is one node's handling of one input.
+A step is one numbered event of the run, and a turn is one node's handling of one input. A `Hit` is one match.
 
 The debugger stops:
 - Before an input (a received message, timer, disk write or request): `to RequestVote` leaves the message unread.
@@ -66,7 +66,8 @@ class Pattern(msgspec.Struct, frozen=True, kw_only=True):
         kinds: The message kinds to match, such as "RequestVote"; empty for any.
         lost: Whether to match lost messages instead of received ones.
         conditions: The comparisons that a message must satisfy, such as `term > 1`.
-        body_terms: The words or values that an observed message's body must contain. Lost messages then match too.
+        body_terms: For user-supplied nodes, the words or values that a message's body must contain. If there are any,
+            the pattern matches both received and lost messages.
         value: The event's argument, such as a role, an index or a key; "" for any.
         at_nodes: The nodes at which the event occurs; empty for any.
         subjects: The nodes that the event is about, such as the suspected ones; empty for any.
@@ -152,7 +153,7 @@ def find_hits(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hi
 
 
 def matching_turn(trace: RunTrace, pattern: Pattern, hit: Hit) -> Turn | None:
-    """Return the turn behind a hit, or None for a fault or a process change. A step can contain several turns."""
+    """Return the turn that matched, among the turns of the hit's step. Return None for a fault or a process change."""
     if hit.message:
         return trace.handling_turn(hit.message)
     if pattern.event in ("fault", *_PROCESS_STATE_OF_EVENT):

@@ -35,7 +35,7 @@ def explain_newest_match(trace: RunTrace, pattern: Pattern, nodes: Sequence[Node
 
 
 def _describe_node_condition(trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Iterator[Claim]:
-    """Describe what affects a node at `step`: each protocol's findings, then the active faults."""
+    """Describe what affects a node at `step`: anything unusual in each protocol, then the active faults."""
     for explainer in trace.protocols.explainers:
         yield from explainer.diagnose_node(trace, node, nodes, step)
     for began_step, fault in faults_on(trace, (node,), step, step):
@@ -59,7 +59,7 @@ def _explain_newest_hit(trace: RunTrace, pattern: Pattern, step: int) -> list[Cl
 
 
 def explain_hit(trace: RunTrace, hit: Hit) -> list[Claim]:
-    """Explain a search result."""
+    """Explain one match of a pattern."""
     return explain_message(trace, hit.message) if hit.message else explain_step(trace, hit.step)
 
 

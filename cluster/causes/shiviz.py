@@ -1,9 +1,10 @@
 """Exports a trace as a ShiViz log: two lines per event, its text and its vector clock (Beschastnikh et al. 2016).
 
 - ShiViz requires each host to count its own events from 1 without gaps, and to learn other counts only from messages.
-  The clocks therefore count only exported events. Gossip does not propagate them, because it would add arrows.
+  The clocks therefore count only exported events. Gossip messages carry no clock, or ShiViz would draw them as arrows.
 - A lost message is described in the event of its sender.
-- An uploaded file starts with the regular expression that parses it, then a delimiter between runs, empty here.
+- ShiViz expects two header lines: the regular expression that parses the events, and the delimiter between runs. The
+  delimiter is empty, because the file has only one run.
 """
 
 from __future__ import annotations

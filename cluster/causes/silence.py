@@ -132,7 +132,10 @@ def faults_on(
 
 
 def _released_targets(event: object) -> list[tuple[str, NodeId]]:
-    """Return the (fault kind, node) pairs that an event ends. A fault may continue for its other targets."""
+    """Return the (fault kind, node) pairs for which `event` ends the effect of a fault on one node.
+
+    For example, a process that comes up is no longer crashed or paused. The fault may still affect its other targets.
+    """
     if isinstance(event, ProcessChanged) and event.state == "up":
         return [("crash", event.node), ("pause", event.node)]
     if isinstance(event, FaultBegan) and event.kind == "crash":

@@ -114,7 +114,11 @@ class RunTrace:
             )
 
     def _close_gap(self, turn: Turn) -> None:
-        """End the node's gap at a START or RECORD turn, which can itself reveal that earlier records are missing."""
+        """End the node's open gap, if any, at a START or RECORD turn.
+
+        The turn may show that earlier turns are missing, as when the node's first traced start has state from an
+        earlier process. That gap is then recorded too.
+        """
         node = turn.node
         is_first = node not in self._turns_of_node
         if turn.input_kind == RECORD or (is_first and any(map(turn.change, self.protocols.durable_fields))):
@@ -214,7 +218,7 @@ class RunTrace:
         return states[position - 1][1] if position else "starting"
 
     def turn_index(self, turn: Turn) -> int:
-        """Return a turn's index among those of its node. A node that resumes handles several in one step."""
+        """Return a turn's index among the turns of its node. This orders turns that have the same step."""
         turns = self._turns_of_node[turn.node]
         position = bisect_left(turns, turn.step, key=_step)
         while turns[position] is not turn:
@@ -263,7 +267,10 @@ class RunTrace:
         )
 
     def message_outcome(self, message: TracedMessage, until_step: int) -> Turn | LostMessage | Gap | None:
-        """Return a message's fate by step `until_step`: its reception, its loss, a gap that hides it, or None."""
+        """Return what happened to a message up to step `until_step`.
+
+        The result is the turn that received it, its loss, a gap that hides its outcome, or None if it is in flight.
+        """
         sent = message.sent
         if message.received is not None:
             return message.received if message.received.step <= until_step else None
@@ -289,7 +296,7 @@ class RunTrace:
         return None if found is None else found[1]
 
     def cause_of(self, turn: Turn) -> Turn | None:
-        """Return the turn that sent the message, or submitted the write, that `turn` handled.
+        """Return the turn that produced the input of `turn`, by sending the message or submitting the disk write.
 
         Return None if the input came from a timer, a client, an operator or a fault.
         """

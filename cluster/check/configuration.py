@@ -3,7 +3,8 @@
 A *configuration* is one way in which a register's history so far can be linearized: `(state, done, maybe_hidden)`.
 - `state` is the register's value.
 - `done` marks the pending operations that are already linearized.
-- `maybe_hidden` marks those that may have taken effect just before the last write, which overwrote their effect.
+- `maybe_hidden` marks the pending operations that may have taken effect just before the last write, which
+  overwrote their effect.
 Both masks have one bit per pending operation.
 
 One configuration *dominates* another if it allows every continuation of the history that the other allows.
@@ -14,9 +15,11 @@ from __future__ import annotations
 Value = str | None  # the register's value, or None if it is absent
 Config = tuple[Value, int, int]  # a configuration: (state, done, maybe_hidden)
 Configs = dict[Config, None]  # an ordered set, so that the search is deterministic
-# A configuration, prepared for fast dominance tests. It dominates another configuration with the same state if the
-# other's `done` has every bit of the first mask and no bit of the second, and the other's `maybe_hidden` has no bit of
-# the third.
+# Three masks that are derived from a configuration A, for fast dominance tests. A dominates a configuration B with the
+# same state if all of the following hold:
+# - B's `done` has every bit of the first mask.
+# - B's `done` has no bit of the second mask.
+# - B's `maybe_hidden` has no bit of the third mask.
 DominanceMasks = tuple[int, int, int]
 
 

@@ -17,7 +17,7 @@ from itertools import pairwise
 from cluster.check.models import State
 from cluster.check.operations import NEVER, Operation
 
-# For a set of operations: the positions of the first completion and of the last invocation.
+# The span of a set of operations: the positions in the history of its first completion and of its last invocation.
 Span = tuple[int, int]
 _EMPTY_SPAN = (NEVER, -1)
 _INITIAL_VALUE_SPAN = (-1, -1)  # the initial value precedes every operation
@@ -77,7 +77,10 @@ def _spans_of_reads(operations: Iterable[Operation]) -> dict[State, Span]:
 def _operations_with_effect(
     writers: Mapping[State, Operation], read_values: Iterable[State], initial_value: State
 ) -> list[Operation] | None:
-    """Return the mutations that succeeded or whose value was observed; None if an observed value was never written."""
+    """Return the writes and compare-and-sets that succeeded, or whose value another operation observed.
+
+    Return None if an observed value was never written.
+    """
     effective = [o for o in writers.values() if o.outcome == "ok"]
     observed_values = [*read_values, *(o.expect for o in effective if o.f == "cas")]
     added: set[State] = set()

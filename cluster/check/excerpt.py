@@ -6,6 +6,9 @@ An *excerpt* is the last part of a history, together with the mutations that wer
 assumes nothing about what came before: the key may start with any value, and those pending mutations become
 *indeterminate* (they may take effect at any time, or never).
 
+A *mutation* is a write, a compare-and-set (CAS) or an append. A read *observes* the value that it returns, and a CAS
+the value that it expects.
+
 Invariants:
 - If an excerpt is not linearizable, neither is the whole history. A linearizable excerpt proves nothing.
 - A check that runs out of search steps returns None, never a guess.
@@ -29,7 +32,7 @@ from cluster.check.violation import OK, UNKNOWN
 _BUDGET_STEPS = 60_000  # the search steps that all checks of one `BudgetedChecker` share, by default
 _STEPS_PER_CHECK_MAX = 2_000  # the most of that budget that one depth-first search may use
 _PRECEDING_OPERATIONS_KEPT = 200  # the operations before an excerpt that `drop_older_operations` keeps
-# How many of the latest mutations are examined as the one that a stale read missed.
+# `prove_stale_read` looks for a mutation that a read missed. It tries at most this many, newest first.
 _MISSED_MUTATIONS_MAX = 8
 _INDETERMINATE_MAX = 8  # with more indeterminate operations, an excerpt is checked by depth-first search
 
@@ -183,9 +186,10 @@ class BudgetedChecker:
 def prove_stale_read(
     history: Sequence[Operation], read_index: int, initial_values: tuple[State, ...] | None
 ) -> Excerpt | None:
-    """Try to prove the most common violation: `history[at]` missed a mutation that completed before it started.
+    """Try to prove the most common violation, a stale read.
 
-    Return a non-linearizable excerpt as the proof, or None if none was found.
+    The read `history[read_index]` is stale if it missed a mutation that completed before the read was invoked. Return a
+    non-linearizable excerpt as the proof, or None if none was found.
     """
     culprit = history[read_index]
     for mutation_index in _find_earlier_mutations(history, read_index):

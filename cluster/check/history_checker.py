@@ -3,7 +3,7 @@
 Each key goes through up to three algorithms:
 1. `distinct_values` accepts a register without repeated writes in a single pass.
 2. `register_checker` tracks all possible linearizations of a register, which is fast at moderate concurrency.
-3. `linearizations` searches depth-first. It handles appends, and registers that are too hard for step 2.
+3. `linearizations` searches depth-first. It handles appends, and registers that are too hard for `register_checker`.
 
 A *step* is one unit of search work, and a *position* is the index of a record in the history.
 Without a stated initial value, a key is violated only if no candidate from `initial_values` makes it linearizable.
@@ -96,7 +96,8 @@ class KeyChecker:
         state: "" while undecided, then "ok", "violated" (which sets `position`) or "unknown" (which sets `reason`).
         initial_values: The candidate initial values.
         valid_initial_values: The initial values from which the history was found linearizable.
-        inconclusive_reason: If set, the reason why a violation would be inconclusive.
+        inconclusive_reason: Set if there were too many candidate initial values to try. A failed search then proves
+            nothing, and the result is "unknown" with this reason.
         uses_search: Whether the depth-first search is in use, whose steps consume memory.
     """
 
@@ -231,8 +232,9 @@ class KeyChecker:
     def _find_first_violation(self, reached_position: int) -> int:
         """Return the position that ends the shortest non-linearizable prefix.
 
-        The search of the whole history got as far as `reached_position`. A prefix may get further, because operations
-        that complete after it are still pending there.
+        The search of the whole history could not get past `reached_position`. The prefix that ends there may still be
+        linearizable, because operations that complete later count as pending in it. Longer prefixes are therefore tried
+        too.
         """
         ends = {o.returned_at for o in self.operations if o.outcome in ("ok", "fail")}
         positions = sorted(

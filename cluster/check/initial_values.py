@@ -1,7 +1,7 @@
 """Determines the value that a key held before its history began: parses a stated value, or infers candidates.
 
 `history_checker` needs this for histories that were recorded on a store that was not empty. If the user states no
-initial value, each value that an early read or CAS observed is a *candidate*, and so is absent. The key is linearizable
+initial value, the *candidates* are "absent" and each value that an early read or CAS observed. The key is linearizable
 if it is linearizable from any one candidate.
 
 Invariants:
@@ -75,9 +75,10 @@ def infer_initial_values(operations: Sequence[Operation], is_excerpt: bool = Fal
 
 
 def _early_observations(operations: Sequence[Operation]) -> Iterable[Operation]:
-    """Return one operation per observed value that may be (or extend) the initial value, in completion order.
+    """Return the reads and CAS operations that may have observed the initial value, in completion order.
 
-    Mutations that eventually failed are considered, because they could have taken effect while they were pending.
+    The result has one operation per observed value. With appends, that value may be the initial value plus a suffix. A
+    write that later failed still counts as a possible overwrite while it is pending.
     """
     overwrites = [o for o in operations if o.f not in ("read", "append")]
     first_invoked_at = min((o.invoked_at for o in overwrites), default=NEVER)

@@ -10,7 +10,7 @@ A *witness* is the list of operations that is shown as proof of a violation. A *
 only the value is kept.
 
 Invariants:
-- A violation names the first completion that cannot be linearized, with the shortest prefix of its key as the witness.
+- A violation names the first completion that cannot be linearized. Its witness is the key's history up to that point.
 - Reaching a limit makes that key unknown, never a guess. Other keys are unaffected.
 - Memory is bounded per key and in the number of keys. History is dropped whenever a single configuration remains.
 - Records are buffered until the reads pending before them return, because `register` needs a read's result at its
@@ -130,7 +130,10 @@ class KeyHistory:
             self.configurations.forget(process)
 
     def is_equivalent(self, other: KeyHistory) -> bool:
-        """Return whether this key and `other` accept the same future records. Both must have had the same input."""
+        """Return whether this state and `other` would accept the same future records.
+
+        Both must have checked the same records so far, possibly from different initial values.
+        """
         return not (self.in_burst or other.in_burst) and self.configurations.is_equivalent(other.configurations)
 
     def advance(self, now: Micros, is_final: bool = False) -> Violation | None:
@@ -225,7 +228,11 @@ class KeyHistory:
         return self._record_violation(events[at][1])
 
     def _is_value_certain(self) -> bool:
-        """Return whether the last operation succeeded in isolation and no indeterminate write can change its value."""
+        """Return whether the key's value is known after the buffered records.
+
+        It is known if the last operation succeeded, no other record came between its invocation and its completion, and
+        no write or CAS has an unknown outcome.
+        """
         events = self.buffered
         if len(events) < 2 or events[-1][0] != "ok" or events[-2] != ("invoke", events[-1][1]):
             return False

@@ -42,11 +42,12 @@ SearchNode = tuple[State, int, int, int]
 # Limit on the pairs of overlapping operations. Concurrency 150 over 10,000 operations gives 1.5 million pairs;
 # concurrency 10 over a million gives 10 million, which take 80 MB.
 OVERLAPS_MAX = 12_000_000
-# Limit on the upcoming observations examined before each step. Below it, the current concurrency is used.
+# Before each step, the search *looks ahead*: it tests whether the next observations can still be explained. It tests as
+# many observations as there are concurrent operations, but no more than this.
 LOOK_AHEAD_MAX = 64
-# The number of look-ahead candidates that count as one step.
+# For the step limit, examining this many mutations during look-ahead counts as one search step.
 LOOK_AHEAD_CANDIDATES_PER_STEP = 50
-# Steps between two checks of the budget.
+# The search steps between two checks of the step limit.
 _SLICE_STEPS = 50
 
 
@@ -219,7 +220,10 @@ class LinearizationGraph:
     def _indeterminate_successors(
         self, state: State, first: int, done_indeterminate: int
     ) -> list[tuple[int, tuple[State]]]:
-        """Return the indeterminate operations that would change the state. Of identical ones, only the oldest."""
+        """Return (index, new state) for each eligible indeterminate operation that would change the state.
+
+        If several operations are identical, only the oldest is included.
+        """
         free = ((1 << self._indeterminate_invoked[first]) - 1) & ~done_indeterminate
         found: list[tuple[int, tuple[State]]] = []
         if not free:
@@ -242,7 +246,10 @@ class LinearizationGraph:
         return [(bits, of_kind[kind]) for kind, bits in found.items()]
 
     def _state_after(self, state: State, operation: Operation) -> tuple[State] | None:
-        """Return the state after the operation, or None if it cannot apply. The tuple allows an absent state."""
+        """Return the state after the operation in a 1-tuple, or None if the operation cannot apply.
+
+        The tuple distinguishes that result from the state None, which means that the key is absent.
+        """
         try:
             return (step(state, operation.f, operation.value, operation.expect),)
         except Impossible:

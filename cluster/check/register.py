@@ -14,11 +14,13 @@ Algorithm (just-in-time linearization: Lowe 2017, §4):
   buffers a read until it returns.
 - A write hides whatever took effect just before it: any pending write, and reads of that write's value. `maybe_hidden`
   defers this choice, which avoids enumerating the 2ⁿ subsets of n concurrent writes.
-- An indeterminate operation stays pending forever, and is linearized only where it is needed.
+- An *indeterminate* operation (one with an unknown outcome) stays pending forever, and
+  is linearized only where it is needed.
 - Identical indeterminate operations are interchangeable, so the lowest bit is always used first. Otherwise each of
   them would double the number of configurations.
-- With `approximate`, a large set drops the configurations that use more indeterminate operations than others, and sets
-  `is_incomplete`. Success is then still a proof, but failure is not. This keeps long histories over few values fast.
+- With `approximate`, if there are many configurations, those that use more indeterminate operations than others are
+  dropped, and `is_incomplete` is set. "Linearizable" is then still a proof, but "not linearizable" is not. This keeps
+  the check fast for a long history with few distinct values.
 
 Invariants:
 - `SearchLimitExceeded` leaves the configurations unchanged.
@@ -49,7 +51,7 @@ PENDING_MAX = 1_024  # the most pending operations on one register
 CONFIGS_MAX = 1_024
 STEPS_MAX = 4_000
 HIGH_CONCURRENCY = 32
-# The number of reached configurations that a new one is tested against for dominance.
+# The most configurations with the same state that a new configuration is compared with, to see if one dominates it.
 DOMINANCE_CANDIDATES_MAX = 32
 HIGH_CONCURRENCY_CONFIGS_MAX = 64
 HIGH_CONCURRENCY_STEPS_MAX = 500
@@ -325,7 +327,10 @@ class Configurations:
         return found
 
     def _is_dominated_by_reached(self, config: Config, reached: dict[Value, list[DominanceMasks]]) -> bool:
-        """Return whether a configuration in `reached` dominates `config`. If not, add `config` while there is room."""
+        """Return whether a configuration in `reached` dominates `config`.
+
+        If none does, add `config` to `reached`, unless its state already has `DOMINANCE_CANDIDATES_MAX` entries.
+        """
         others = reached.setdefault(config[0], [])
         if is_dominated(config, others):
             return True
@@ -366,7 +371,10 @@ class Configurations:
                 yield self._apply_write(config, bit, value)
 
     def _useful_cas_mask(self, completing_op: Op) -> int:
-        """Return the mask of CAS operations to try: those not indeterminate, and those whose new value is needed."""
+        """Return the mask of the pending CAS operations that are worth linearizing before `completing_op`.
+
+        An indeterminate CAS is included only if another operation needs the value that it writes.
+        """
         pending_cas = self._masks["cas"] & ~completing_op.bit
         if not pending_cas:
             return 0

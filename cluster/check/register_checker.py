@@ -82,7 +82,10 @@ class RegisterChecker:
             self.advance(_SLICE_STEPS)
 
     def _advance_single_run(self, steps: int) -> int:
-        """Fast path for the usual case of one run. Return the unused steps if the history is exhausted, else 0."""
+        """Like `advance`, but faster, for the usual case that only one run remains.
+
+        Return how many of `steps` are left if the end of the history was reached, and otherwise 0.
+        """
         history = self._runs[0].history
         begins = self._invocations
         returns = self._returns
@@ -183,7 +186,7 @@ class _CandidateRun(NamedTuple):
 def _find_last_observations(operations: Sequence[Operation]) -> dict[State, int]:
     """Map each value to the position of its last observation.
 
-    The expected value of a CAS that did not succeed stays relevant for as long as its new value does.
+    A failed or indeterminate CAS counts as observing its expected value until the last observation of its new value.
     """
     last: dict[State, int] = {}
     cas_candidates: list[Operation] = []

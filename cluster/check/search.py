@@ -22,7 +22,7 @@ class SearchLimitExceeded(Exception):
 
 
 class StepCounter:
-    """A machine-independent measure of work: nodes expanded plus configurations compared."""
+    """A machine-independent measure of work: search nodes expanded, plus linearizations compared in `register`."""
 
     __slots__ = ("steps",)
 

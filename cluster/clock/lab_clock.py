@@ -5,7 +5,8 @@ All processes of a lab read it from one memory-mapped page. Nodes and clients me
 the machine's monotonic clock, which never stops. Without a page, lab time equals machine time.
 
 Invariants:
-- Lab time never decreases, even if a reader is stopped midway: readers read the machine clock first, then the page.
+- Lab time never decreases. A reader reads the machine clock first and the page second, so this holds even if the reader
+  is paused between the two reads.
 - Only the supervisor writes the page. It stops the clock before it stops any process, and restarts the clock before
   it resumes them.
 """
@@ -65,7 +66,11 @@ class LabClock:
         return self._lab_time_at(_entry_offset(number), machine_us)
 
     def to_machine_duration_us(self, duration_us: Micros) -> Micros:
-        """Convert a lab duration to machine time. A stopped clock counts as real time, so waiters must check again."""
+        """Convert a duration in lab time to machine time, at the current speed.
+
+        If the clock is stopped, return the duration unchanged. A caller that waits must therefore read the clock again
+        afterwards.
+        """
         if self._words[0] == self._real_time_entry[0]:
             return duration_us
         speed = self._words[_entry_offset(self._words[0]) + 2]

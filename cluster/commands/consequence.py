@@ -89,12 +89,15 @@ def _warning_for_remove(targets: tuple[NodeId, ...], roster: Roster) -> str | No
 
 
 def _largest_connected_group_size(roster: Roster) -> int:
-    """Return the most voters that any running voter reaches in both directions, including itself."""
+    """Return the largest number of voters that one running voter can reach in both directions, counting itself."""
     return max(map(len, _voters_reached(roster)), default=0)
 
 
 def _largest_writable_group_size(roster: Roster) -> int:
-    """Return the most voters with a working disk that any running voter reaches. Its own disk need not work."""
+    """Return the largest number of voters with a working disk that one running voter can reach.
+
+    That voter's own disk does not have to work.
+    """
     return max((sum(node not in roster.diskless for node in group) for group in _voters_reached(roster)), default=0)
 
 

@@ -134,7 +134,7 @@ def _split_line(text: str, dialect: Dialect) -> list[Word]:
 
 
 def _verb_name(word: Word) -> str:
-    """Return the stored form of a verb, or the normalized word if it is not a lab verb."""
+    """Return the canonical name of the verb `word`, which may be an alias. Return any other word normalized."""
     name = word.key.replace("_", "-")
     return BY_SPELLING[name].verb if name in BY_SPELLING else name
 
@@ -157,7 +157,10 @@ def _suggest_verb(verb: str, dialect: Dialect) -> str:
 
 
 def _take_duration_at_end(line: Line) -> None:
-    """Move a trailing `for 3s` into `line.for_us`. A bare duration counts too, unless the verb takes one itself."""
+    """Move a trailing `for 3s` into `line.for_us`.
+
+    The `for` may be omitted, except with the verbs that have a duration argument of their own, such as `skew`.
+    """
     words = line.words
     for word in words:
         if word.text == "-" or "—" in word.text:  # checked first, so that the text after it is not misparsed

@@ -153,7 +153,10 @@ def _resolve_leader_offset(offset: int, roster: Roster) -> NodeId:
 
 
 def _resolve_minority(roster: Roster) -> tuple[NodeId, ...]:
-    """Return the most voters that can fail without losing quorum, starting with the leader as the most instructive."""
+    """Return the largest set of voters that can fail without losing quorum.
+
+    The set starts with the leader, because the leader's failure is the most interesting case.
+    """
     first = roster.voters.index(roster.leader) if roster.leader in roster.voters else 0
     ring = roster.voters[first:] + roster.voters[:first]
     return ring[: len(roster.voters) - roster.quorum]

@@ -5,7 +5,8 @@ at 0. It parses to a single `Every` command; `unrolled` expands it for callers t
 
 Invariants:
 - All invalid lines are reported together, each with its file, line, column and reason. An invalid script does not run.
-- Roles are resolved when a line runs, but a node that the lab lacks and no line adds is reported as a script error.
+- Roles are resolved when a line runs, but node names are checked in advance. A node must exist in the lab or be added
+  by a line of the script.
 """
 
 from __future__ import annotations
@@ -106,7 +107,7 @@ def _shorten_error(message: str) -> str:
 
 
 def reject_bad_lines(errors: list[str]) -> None:
-    """Raise `UsageError` with the first of these errors, one per line, if there are any."""
+    """If there are errors, raise a `UsageError` that lists up to `_ERRORS_SHOWN_MAX` of them, one per line."""
     if errors:
         hidden = len(errors) - _ERRORS_SHOWN_MAX
         more = [f"… and {hidden} more invalid {'line' if hidden == 1 else 'lines'}"] if hidden > 0 else []
@@ -124,7 +125,10 @@ def unrolled(steps: Sequence[tuple[Micros, Command]], until_us: Micros) -> Itera
 
 
 def repetition_times(steps: Sequence[tuple[Micros, Command]], until_us: Micros) -> list[Sequence[Micros]]:
-    """Return the times at which each script command runs. As in a lab, a bare `heal` or a `reset` ends an `every`."""
+    """Return the times at which each script command runs.
+
+    As in a lab, an `every` command stops repeating at the next `reset`, or at the next `heal` without arguments.
+    """
     ends = [at_us for at_us, command in steps if command == Heal() or isinstance(command, Reset)]
     times: list[Sequence[Micros]] = []
     for at_us, command in steps:

@@ -7,7 +7,7 @@ module, only their process names (`kv1`, `kv2`, ...) are used.
 Invariants:
 - The backend is up once a linearizable read through each node has succeeded, which needs a leader and a majority.
 - A role such as `leader` is resolved when it is used, from what the running nodes last reported.
-- A link fault is active once every running node has confirmed the new fault plan.
+- A link fault is active once every running node has confirmed the new *fault plan*, the list of all link faults.
 """
 
 from __future__ import annotations

@@ -115,7 +115,10 @@ class EtcdKv:
         return kv
 
     async def _wait_until_serving(self, failures: list[rpc.AioRpcError]) -> None:
-        """Retry a read until it succeeds, keeping the last error in `failures`. Raise `Refused` on a permanent one."""
+        """Retry a read until it succeeds. Raise `Refused` if etcd rejects it.
+
+        The list `failures` is updated to hold the latest error, which the caller can report after a timeout.
+        """
         while True:
             try:
                 await self._members.call("kv", "Range", rpc.RangeRequest(key=KEY_PREFIX.encode()))
@@ -168,7 +171,7 @@ class EtcdKv:
         return (await self.grant_with_ttl(ttl_ms))[0]
 
     async def grant_with_ttl(self, ttl_ms: float) -> tuple[int, int]:
-        """Grant a lease, and return `(lease ID, TTL in seconds)`. etcd raises a TTL that is below its minimum."""
+        """Grant a lease, and return `(lease ID, TTL in seconds)`. etcd increases a TTL below its minimum."""
         lease = await self._write("lease", "LeaseGrant", rpc.LeaseGrantRequest(TTL=math.ceil(ttl_ms / 1_000)))
         return lease.ID, lease.TTL
 

@@ -36,9 +36,9 @@ PORTS_PER_SERVER = 2
 _MEMBER_ENTRY_POINT = "cluster.backends.etcd.local:serve"
 _RETRY_INTERVAL_S = 0.02
 _STATUS_POLL_INTERVAL_S = 0.2
-_HEARTBEAT_MS = 100  # same as the built-in group at scale 1
+_HEARTBEAT_MS = 100  # the same as in the built-in Raft group, before the run's time scale is applied
 _HEARTBEATS_PER_ELECTION_TIMEOUT = 5  # the minimum that etcd accepts
-# etcd's minimum lease TTL in election timeouts, which it rounds up to whole seconds.
+# etcd's minimum lease TTL is this many election timeouts, rounded up to whole seconds.
 _ELECTION_TIMEOUTS_PER_MIN_LEASE = 1.5
 _HEALTH_REQUEST = b"GET /health HTTP/1.0\r\n\r\n"
 _STATUS_REQUEST = b"POST /v3/maintenance/status HTTP/1.0\r\nContent-Length: 2\r\n\r\n{}"
@@ -183,9 +183,10 @@ class EtcdGroup(Group):
 
 
 def heartbeat_interval_ms(spec: GroupSpec) -> int:
-    """Return the scaled heartbeat interval in milliseconds.
+    """Return the heartbeat interval in milliseconds, multiplied by the run's time scale.
 
-    etcd derives its minimum lease TTL from this interval, so it is lowered if the incident needs shorter leases.
+    etcd derives its minimum lease TTL from this interval, so the interval is shortened if the incident needs shorter
+    leases.
     """
     interval_ms = _HEARTBEAT_MS * spec.scale
     if lease := lease_ms(spec.options) * spec.scale:

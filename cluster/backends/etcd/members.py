@@ -56,7 +56,10 @@ class Member:
         self.token: tuple[tuple[str, str], ...] = ()
 
     async def wait_connected(self) -> bool:
-        """Return whether the channel connects within `CONNECT_TIMEOUT_S`. A powered-off host never responds."""
+        """Return whether the channel connects within `CONNECT_TIMEOUT_S`.
+
+        The timeout is needed because a powered-off host never responds.
+        """
         try:
             async with asyncio.timeout(CONNECT_TIMEOUT_S):
                 while (state := self.channel.get_state(try_to_connect=True)) not in _FINAL_CONNECTION_STATES:
@@ -115,7 +118,10 @@ class Members:
         raise AssertionError("an empty response stream raises an error")
 
     async def _pick_member(self) -> Member:
-        """Return the first connected member. If there is none, return the next one, whose error will explain why."""
+        """Return the first member that connects.
+
+        If none does, return one anyway, so that the failed call reports the cause.
+        """
         for _ in tuple(self._members):
             member = self._members[0]
             if await member.wait_connected():

@@ -106,7 +106,10 @@ class PersistentBroker(Broker):
     async def _handle_disconnect(
         self, client_session: Session, handler: BrokerProtocolHandler, disconnect_waiter: Any
     ) -> None:
-        """End the session's connection unless a newer one replaced it. Skips will messages and plugin events."""
+        """Mark the session as disconnected, unless a newer connection has replaced this one.
+
+        Unlike amqtt's method, this one does not publish the client's last-will message or notify plugins.
+        """
         await self._stop_handler(handler)
         if self._get_handler(client_session) is handler:
             client_session.transitions.disconnect()

@@ -92,7 +92,10 @@ class MqttClient:
 
 
 async def check(url: str) -> int:
-    """Verify that a run can publish and subscribe at `url`, or raise `EnvironmentFailed`. Return 0: no minimum TTL."""
+    """Verify that a run can publish and subscribe at `url`, or raise `EnvironmentFailed`.
+
+    Every backend's `check` returns the server's minimum lease TTL. MQTT has no leases, so this one returns 0.
+    """
     name = f"{TOPIC_PREFIX}check:{secrets.token_hex(8)}"
     async with MqttClient(url, name) as client:
         await client.subscribe(name, 1)

@@ -101,7 +101,10 @@ class RedisClient:
 
 
 async def check(url: str) -> int:
-    """Verify that a run can write keys at `url`, or raise `EnvironmentFailed`. Return 0: there is no minimum TTL."""
+    """Verify that a run can write keys at `url`, or raise `EnvironmentFailed`.
+
+    Every backend's `check` returns the server's minimum lease TTL. Redis has no minimum, so this one returns 0.
+    """
     client = RedisClient(url)
     try:
         if await client.is_cluster_node():

@@ -44,7 +44,8 @@ class Server(msgspec.Struct, frozen=True):
     primary: str = ""
 
 
-# The server's clock cannot be stopped, so a freeze removes all TTLs and restores them afterwards.
+# No key may expire while the run is frozen, but the server's clock cannot be stopped. These scripts therefore remove
+# all TTLs before a freeze, and restore them afterwards.
 _REMOVE_TTLS_SCRIPT = """
 local ttls = {}
 for _, key in ipairs(redis.call('KEYS', '*')) do

@@ -1,7 +1,7 @@
 """Manages the nodes of a ring store (`db1`, `db2`, …) for the incident runner. The nodes inject link faults themselves.
 
 Node IDs equal process names, so that logs match the UI. The fault plan is the versioned list of active link faults. A
-seed is a node through which a starting node joins the ring, and the registry is a key-value store that names it.
+seed is a node through which a starting node joins the ring, and the registry is a key-value store that names the seed.
 
 Invariants:
 - At first start, a node is ready once a read at consistency level ALL succeeds through it, which shows that it can
@@ -106,7 +106,10 @@ class StoreGroup(Group):
             connection.abort()
 
     def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
-        """Return the request to start a node. The first start bootstraps from the full ring, and needs no seeds."""
+        """Return the request to start a node.
+
+        At its first start, a node is given the complete ring, so it needs no seed. After a restart, it may need one.
+        """
         layout = self._layout
         self._start_counts[name] += 1
         is_restart = self._start_counts[name] > 1

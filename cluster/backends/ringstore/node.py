@@ -96,7 +96,10 @@ class LiveNode:
         self.wake()
 
     def apply(self, plan: FaultPlan) -> None:
-        """Apply a fault plan unless a newer one is active, and confirm the active version to the runner."""
+        """Apply a fault plan (the versioned list of link faults to inject), unless a newer one is active.
+
+        In either case, confirm the active version to the runner.
+        """
         self._shim.apply(plan, now_us())
         self._send_to_runner(PlanApplied(self._spec.node, self._shim.version))
         self.wake()

@@ -1,6 +1,7 @@
 """The wire messages and codecs between ring store nodes, their clients and the incident runner.
 
-A *seed* is a node that a starting node contacts to join the ring.
+A *seed* is a node that a starting node contacts to join the ring. A *fault plan* is the versioned list of the link
+faults that the nodes must inject.
 """
 
 from __future__ import annotations
@@ -72,7 +73,10 @@ class ClientReply(msgspec.Struct, frozen=True, array_like=True, tag="a"):
 
 
 class PlanApplied(msgspec.Struct, frozen=True, array_like=True, tag="plan"):
-    """Confirms the fault plan version that is active at a node. The first one also signals that the node listens."""
+    """Confirms the fault plan version that is active at a node.
+
+    A node's first `PlanApplied` also signals that the node accepts connections.
+    """
 
     node: NodeId
     version: int

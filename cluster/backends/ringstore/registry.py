@@ -25,7 +25,11 @@ _POLLS_PER_TTL = 8
 async def follow_seed_registry(
     registry: Registry, node: NodeId, start_count: int, rng: Rng, on_seed: Callable[[NodeId], None]
 ) -> None:
-    """Compete for the seed entry until cancelled, and call `on_seed` with the seed whenever the entry changes."""
+    """Keep trying to register `node` as the seed, until cancelled.
+
+    Whenever the registry's entry changes, call `on_seed` with the node that it names. `start_count` is the number of
+    times that `node` has started, which identifies its incarnation.
+    """
     incarnation = f"{node}.{start_count}"
     last_entry = ""
     lock = None

@@ -37,9 +37,9 @@ class PhiReading(_PairClaim, frozen=True):
     Attributes:
         detector: The detector algorithm in effect at that time.
         phi: None before the first heartbeat.
-        silence_us: The silence that counts against the subject.
+        silence_us: The time without a heartbeat from the subject, as the detector counts it.
         limit_us: The silence at which φ reaches `threshold`.
-        suspended_us: How much longer the observer suspects nobody, because it was paused itself.
+        suspended_us: The remaining time in which the observer starts no suspicion, because it was recently paused.
         grace_us: What remains of the startup grace period.
     """
 
@@ -57,7 +57,7 @@ class ArrivalStatistics(_PairClaim, frozen=True):
     """The window of heartbeat intervals from which φ is computed.
 
     Attributes:
-        samples: The intervals in the window, including its two initial estimates.
+        samples: The number of intervals in the window, including the two estimates with which the window starts.
         effective_std_us: The deviation that φ uses: `std_us`, or the configured minimum if that is larger.
     """
 

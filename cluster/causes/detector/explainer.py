@@ -151,7 +151,10 @@ class DetectorExplainer(Explainer):
 
 
 def _explain_newest_recovery(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
-    """Explain the newest end of a suspicion that matches `pattern`. Its turn may end other suspicions too."""
+    """Explain the most recent end of a suspicion that matches `pattern`.
+
+    Other suspicions that ended in the same turn (the node's handling of one input) are not explained.
+    """
     hits = [hit for hit in find_hits(trace, pattern, 0) if hit.step <= step]
     turn = matching_turn(trace, pattern, hits[-1]) if hits else None
     if turn is None:

@@ -47,7 +47,7 @@ class _Suspicion(msgspec.Struct, frozen=True):
 
 
 def verdict_claims(turn: Turn, subject: NodeId = "") -> list[Claim]:
-    """List the suspicions that a turn started or ended, only those of `subject` unless it is empty."""
+    """List the suspicions that a turn started or ended. If `subject` is given, list only suspicions of that node."""
     return [
         (SuspicionStarted if verdict.convicted else SuspicionEnded)(
             turn.step, turn.node, verdict.subject, verdict.silence_us
@@ -111,20 +111,26 @@ def explain_suspected(
 
 
 def _is_faulty(trace: RunTrace, subject: NodeId, step: int) -> bool:
-    """Check whether the subject is stopped or isolated, so that the question is why it is not suspected yet."""
+    """Check whether the subject is down, paused or affected by a partition, so that a suspicion is expected."""
     is_cut_off = any(fault.kind in ("cut", "isolate") for _, fault in faults_on(trace, (subject,), step, step))
     return is_cut_off or process_state(trace, subject, step) != "up"
 
 
 def _first_observer_of_newest_outage(suspicions: Sequence[_Suspicion]) -> NodeId:
-    """Return the observer whose suspicion began first, among those that lasted until the newest one began."""
+    """Return the observer that was the first to suspect the subject in its newest outage.
+
+    A suspicion belongs to that outage if it is the newest one, or if it ended no earlier than the newest one began.
+    """
     newest = max([suspicion.started.step for suspicion in suspicions])
     concurrent = [each.started for each in suspicions if (each.ended or each.started).step >= newest]
     return min(concurrent, key=lambda turn: turn.step).node
 
 
 def _silence_fraction(trace: RunTrace, observer: NodeId, subject: NodeId, step: int) -> float:
-    """Return the fraction of its silence limit that `observer` has counted, or -1 if that is unknown."""
+    """Return how close `observer` is to suspecting `subject`, or -1 if that is unknown.
+
+    The result is the subject's silence so far, divided by the silence at which the observer would suspect it.
+    """
     view = detector_at(trace, observer, step)
     if view is None or subject not in view.subjects:
         return -1
@@ -217,7 +223,10 @@ def explain_recovery(trace: RunTrace, turn: Turn, subject: NodeId) -> list[Claim
 
 
 def _explain_silence(trace: RunTrace, turn: Turn, subject: NodeId, until_step: int) -> list[Claim]:
-    """List the last heartbeat that a node had counted by `turn`, its relay path, and why no newer one arrived."""
+    """Explain the silence of `subject` at the node that handled `turn`.
+
+    List the last heartbeat that the node had counted, the nodes that relayed it, and why no newer one arrived.
+    """
     observer = turn.node
     pauses: list[Claim] = []
     for arrival in turns_of_process_back_from(trace, turn):
@@ -242,7 +251,11 @@ def _counts_heartbeat(turn: Turn, subject: NodeId) -> bool:
 
 
 def _heartbeat_origin(trace: RunTrace, arrival: Turn, subject: NodeId) -> list[Claim]:
-    """List the relay path of the heartbeat that a turn counted. If it was stale, follow the last real one."""
+    """List the nodes that relayed the heartbeat that the detector counted in the turn `arrival`.
+
+    If that heartbeat was stale (not newer than the previous one), report that, and list the relays of the last new
+    heartbeat instead.
+    """
     if new_heartbeat_in(arrival, subject) is not None:
         return list(trace_relay_path(trace, arrival, subject))
     stale = StaleHeartbeatCounted(

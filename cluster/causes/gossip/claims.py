@@ -129,7 +129,11 @@ class KeyChanged(Claim, frozen=True):
 
 
 class DeletionSkipped(_Reception, frozen=True):
-    """The message advanced the state of `subject` to `version`, past the deletion of `key`, but the key stayed."""
+    """`node` missed the deletion of `key`, a key of `subject`.
+
+    The message advanced the node's copy of the subject's state to `version`, which is after the deletion, but the copy
+    still has the key.
+    """
 
     subject: NodeId
     key: str
@@ -155,7 +159,10 @@ class RumourLearned(Claim, frozen=True):
 
 
 class RumourRelayed(_Reception, frozen=True):
-    """The message brought the rumor to `node`, `waited_us` after `sender` had it (None if that is not traced)."""
+    """The message brought the rumor to `node`.
+
+    `waited_us` is the time since `sender` had learned the rumor, or None if the trace does not show that.
+    """
 
     text: str
     waited_us: Micros | None
@@ -172,7 +179,10 @@ class RumourSpread(Claim, frozen=True):
 
 
 class RumourArrival(Claim, frozen=True):
-    """`node` learned the rumor `delay_us` after the rumor began. If not `has_arrived`, it still lacked it then."""
+    """Whether `node` had the rumor `delay_us` after the rumor began.
+
+    If `has_arrived`, the node learned the rumor at that moment. Otherwise, it had not learned it yet.
+    """
 
     node: NodeId
     text: str

@@ -63,7 +63,7 @@ def _infects(turn: Turn, rumour: RumourReceived) -> bool:
 
 
 def matching_rumours(turn: Turn, text: str) -> list[RumourReceived]:
-    """Return the rumors that a turn started or learned, only those with `text` unless it is empty."""
+    """Return the rumors that a turn started or learned. If `text` is given, return only those with that text."""
     wanted = text.casefold().split()
     return [report for report in reports_of(turn, RumourReceived) if wanted in ([], report.text.casefold().split())]
 
@@ -114,7 +114,10 @@ def _earliest_relevant_step(rumour: _Rumour) -> int:
 
 
 def _was_targeted_by_fault(trace: RunTrace, rumour: _Rumour, node: NodeId) -> bool:
-    """Check whether a fault that spared the origin targeted `node` before it was infected."""
+    """Check whether a fault targeted `node` between the start of the rumor and the node's first infection.
+
+    A fault that also targeted the rumor's origin counts only if it is a partition.
+    """
     faults = faults_on(trace, (node,), rumour.first_step, rumour.infections[node][0].step)
     return any(rumour.origin not in fault.targets or fault.kind == "cut" for _, fault in faults)
 
@@ -165,7 +168,10 @@ def _infection_path(trace: RunTrace, rumour: _Rumour, infection: Turn) -> list[C
 
 
 def _infection_of_sender(trace: RunTrace, rumour: _Rumour, turn: Turn) -> Turn | None:
-    """Find the turn in which the sender of the received message had itself been infected, unless a gap may hide it."""
+    """Find the turn that infected the sender of the message that `turn` received.
+
+    Return None if the trace does not have that turn, or if a missing part of the trace may hide it.
+    """
     sending = trace.sending_turn(turn.trigger)
     if sending is None:
         return None

@@ -41,7 +41,7 @@ def explain_gossip_violation(trace: RunTrace, violation: ViolationSubject) -> li
 
 
 def _describe_copy(trace: RunTrace, node: NodeId, subject: NodeId, step: int) -> list[Claim]:
-    """Describe what `node` knows about `subject`, or the gap that hides it."""
+    """Describe the copy of the subject's state at `node`, or report that this part of the trace is missing."""
     endpoints = endpoints_at(trace, node, step)
     if not endpoints:
         return gap_claims(trace, (node,), 0, step)
@@ -49,7 +49,11 @@ def _describe_copy(trace: RunTrace, node: NodeId, subject: NodeId, step: int) ->
 
 
 def _describe_last_restart(trace: RunTrace, node: NodeId, step: int) -> Iterator[Claim]:
-    """Describe a node's last restart: its generations, its state before, and the newest copy that a peer holds."""
+    """Describe the last restart of `node`.
+
+    List the node's generation (the number that identifies one start of its process) before and after the restart, its
+    state before the restart, and the newest copy of its state that any peer holds.
+    """
     starts = [turn for turn in trace.turns_of(node, step) if turn.input_kind == START][-2:]
     for start in reversed(starts):
         if (version := new_heartbeat_in(start, node)) is not None:
@@ -88,7 +92,10 @@ def _key_state_and_version(endpoint: EndpointSnapshot, key: str) -> tuple[KeySta
 
 
 def _key_changes(trace: RunTrace, node: NodeId, subject: NodeId, key: str, until_step: int) -> list[KeyChanged]:
-    """List the changes of one key at `node`, oldest first, except those whose step a gap makes uncertain."""
+    """List the changes of one key at `node`, oldest first.
+
+    Omit a change that may have happened during a period that is missing from the trace.
+    """
     changes = []
     state = (KeyState.ABSENT, 0)
     known_step = 0

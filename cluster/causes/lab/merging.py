@@ -109,7 +109,8 @@ class TraceMerger:
 
         `dropped_count` is the number of reports that were dropped before this batch.
 
-        The supervisor adds its own drops to the next batch of any node, so a drop interrupts the trace of every node.
+        That count can include reports of other nodes that the supervisor dropped, so a nonzero count starts a gap in
+        the trace of every node.
         """
         self._drops += bool(dropped_count)
         for report in decode_turn_reports(body):
@@ -188,7 +189,7 @@ class TraceMerger:
             self._stale.add(node)
 
     def _on_turn(self, node: NodeId, report: TurnReport) -> None:
-        """Add a node's turn. After a gap, the first report with `fields` (role, term, etc.) also restores its state."""
+        """Add a node's turn. After a gap, the first report that has `raft_state` also restores the node's state."""
         if report.input == RECORD and node in self._fields:
             self._stale.add(node)  # tracing was off
         if node not in self._stale or not report.raft_state:
@@ -310,7 +311,10 @@ class TraceMerger:
             self._lose_in_flight(event.node, step, now)
 
     def _add_pauses_hidden_by_freeze(self, event: Event) -> None:
-        """Mark the targets of a pause fault as paused if the lab is frozen: their processes do not change state."""
+        """If a pause fault begins while the lab is frozen, record its targets as paused.
+
+        The freeze has already stopped their processes, so no process event reports the pause.
+        """
         if isinstance(event, FaultBegan) and event.kind == "pause" and self._frozen_since_us:
             for node in event.targets:
                 if self._processes.get(node, "up") == "up":

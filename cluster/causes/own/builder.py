@@ -42,7 +42,7 @@ ROLE_INPUT_KIND: Final = "(role)"
 # The names traced for a message without a type, and for all new types once there are `TYPES_MAX` of them.
 NO_TYPE: Final = "(no type)"
 OTHER_TYPES: Final = "(other)"
-# A type is routine once each node sends it this often, on average, within the window.
+# A message type is routine once the nodes send it this many times each, on average, within `ROUTINE_WINDOW_US`.
 ROUTINE_MESSAGES_PER_NODE: Final = 3
 ROUTINE_WINDOW_US: Final[Micros] = 3 * SECOND
 

@@ -10,14 +10,20 @@ from cluster.core.types import NodeId
 
 
 class RawSummary(MessageSummary, frozen=True, omit_defaults=True):
-    """A message with the start of its body. `is_manual`: an operator held, edited, duplicated or sent it."""
+    """A message summary. `body` is the beginning of the message's body.
+
+    `is_manual` is true if an operator held, edited, duplicated or sent the message.
+    """
 
     body: str = ""
     is_manual: bool = False
 
 
 class Origin(Input, frozen=True):
-    """Why `sender` sent a message. The trace records sending as a turn of its own, and this is that turn's input.
+    """Why `sender` sent a message.
+
+    The trace consists of turns, in each of which a node handles one input. For user-supplied nodes, sending a message
+    is a separate turn, and an `Origin` serves as its input.
 
     Attributes:
         message: The id of the message that was sent.

@@ -2,6 +2,8 @@
 
 A response is caused by its request. Any other message is attributed to its sender's preceding input or, if there was
 none shortly before, to a timer.
+
+A *turn* is one entry of the trace, in which a node receives a message, sends messages or changes its role.
 """
 
 from __future__ import annotations
@@ -150,7 +152,7 @@ class ObservedExplainer(Explainer):
         return (NodeObserved(step, node, process, leadership),)
 
     def list_state(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
-        """List the last stderr lines before the next step."""
+        """List the last lines that `node` wrote to stderr before the first turn after `step`."""
         later = trace.turns_after(step)
         lines = self.stderr.between(node, 0, later[0].at_us if later else 1 << 62)[-_STDERR_LINES_SHOWN:]
         return StateListing([f"  {format_seconds(line.at_us)}  {mask_controls(line.text)}" for line in lines])
@@ -161,7 +163,11 @@ def _is_leader(trace: RunTrace, node: NodeId, step: int) -> bool:
 
 
 def _find_first_leader_output(trace: RunTrace, role_turn: Turn) -> Turn | None:
-    """Find the first of the messages from which a node's leadership was inferred. They are its latest output."""
+    """Find the turn in which a node first acted as leader, shortly before the router reported it in `role_turn`.
+
+    The router inferred the role from the last type of message that the node sent. The result is the first turn within
+    `_LEADER_BURST_US` before `role_turn` that sent this type.
+    """
     recent = takewhile(lambda turn: role_turn.at_us - turn.at_us <= _LEADER_BURST_US, trace.turns_before(role_turn))
     outputs = [turn for turn in recent if turn.sent]
     return next((turn for turn in reversed(outputs) if turn.sent[0].kind == outputs[0].sent[0].kind), None)

@@ -212,7 +212,10 @@ class TimerReset(Claim, frozen=True):
 
 
 class TimerExpiredBefore(Claim, frozen=True):
-    """From this step on, the election timer of `node` expired `count` times in a row, then again at step `until`."""
+    """The election timer of `node` expired `count` times in a row before the timeout at step `until`.
+
+    The first of these expirations was at this step.
+    """
 
     node: NodeId
     count: int
@@ -247,7 +250,7 @@ class CommitNotTraced(_EntryClaim, frozen=True):
 
 
 class EntryNotCommitted(_EntryClaim, frozen=True):
-    """`node` holds the entry, but its commit index is only `commit`. `quorum` counts the voters that hold it synced."""
+    """`node` holds the entry, but its commit index is only `commit`. `quorum` counts the voters that synced it."""
 
     commit: int
     quorum: Quorum | None
@@ -280,7 +283,10 @@ class EntryReplicated(_EntryClaim, frozen=True):
 
 
 class EntryRejected(_EntryClaim, frozen=True):
-    """`node` rejected `message`, which carried the entry after entry `prev_index`."""
+    """`node` rejected `message`, an AppendEntries that carried the entry.
+
+    `prev_index` is the message's prevLogIndex: the index just before the entries that it carried.
+    """
 
     message: int
     rejection: Rejection

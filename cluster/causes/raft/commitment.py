@@ -50,7 +50,10 @@ from cluster.telemetry.turns import RECORD, START, Turn
 
 
 def explain_commit(trace: RunTrace, node: NodeId, index: int, step: int) -> list[Claim]:
-    """Explain why entry `index` is or is not committed at `node` after `step`. Return nothing if it never had one."""
+    """Explain why entry `index` is or is not committed at `node` after `step`.
+
+    Return an empty list if the node never had an entry at that index.
+    """
     commit_turn = _first_commit(trace, node, index, step)
     answer = [] if commit_turn is None else list(_explain_commit_advance(trace, commit_turn, index))
     gap = trace.gap_at(node, step)

@@ -65,7 +65,10 @@ def _last_process_change(trace: RunTrace, node: NodeId, step: int) -> ExternalEv
 
 
 def _relevant_requests(trace: RunTrace, detail: ViolationDetail, step: int) -> Iterator[Claim]:
-    """List the newest write of each value and the newest read at each node that the violation names, newest first."""
+    """List the client requests on the violation's key that explain the violation, newest first.
+
+    These are the newest write of each value in `detail.values`, and the newest read at each node in `detail.nodes`.
+    """
     values = set(detail.values)
     readers = set(detail.nodes)
     for turn in reversed([turn for turn in trace.turns if turn.input_kind == REQUEST and turn.step <= step]):

@@ -29,7 +29,10 @@ _OPERATIONS: Final[dict[str, type[Get | Put | Cas]]] = {"get": Get, "put": Put, 
 
 
 def _has_request(turn: Turn, kind: type[Get | Put | Cas], key: str) -> bool:
-    """Check whether a turn handled a `kind` request for `key`. Workload keys have prefixes, so a suffix matches."""
+    """Check whether the node handled a client request of type `kind` for `key` (empty: any key) in `turn`.
+
+    The workload's keys have a prefix that ends with a slash. `key` matches with or without that prefix.
+    """
     operations = [operation_of(request) for request in requests_of(turn)]
     return any(
         isinstance(operation, kind) and (not key or f"/{operation.key}".endswith(f"/{key}")) for operation in operations

@@ -11,7 +11,7 @@ value such as `:timed-out` is the error.
 Invariants:
 - In a log, other loggers' lines are skipped and counted, but a line that resembles an operation must parse.
   Undecodable bytes are tolerated in skipped lines and in error text.
-- In a plain list, every line is an operation, an error continuation, a comment or the header.
+- In a plain list (`history.txt`), every line is an operation, an error continuation, a comment or the header.
 """
 
 from __future__ import annotations
@@ -43,15 +43,16 @@ _COLUMNS = (
 )
 # The logger name, and an optional bracketed time, before the message.
 LOGGER = re.compile(rf"\bjepsen\.(?:util|print)(?:[{BLANK}]+-|:)?[{BLANK}]+(?:\[[\d{BLANK}]*\][{BLANK}]*)?")
-# A line from one of these loggers that contains a keyword. It identifies the text as a Jepsen log.
+# A line from `jepsen.util` or `jepsen.print` that contains an EDN keyword. It identifies the text as a Jepsen log.
 _JEPSEN_LOG_LINE = re.compile(rf"""^(?>[^"\n]*?\bjepsen\.(?:util|print)\b)[^"\n]*[{BLANK}]:\w""", re.MULTILINE)
 # The columns of one operation, as the groups `process`, `kind`, `f` and `rest` (the value and the error).
 OPERATION = re.compile(rf"[{BLANK}]*{_COLUMNS}", re.IGNORECASE)
-# A type directly followed by an operation name. This occurs in columns but not in maps (`:type :ok, :f :read`).
+# A record type, such as `:ok`, directly followed by an operation name.
+# This occurs in columns but not in maps (`:type :ok, :f :read`).
 _OPERATION_OF_UNKNOWN_LOGGER = re.compile(
     rf"(?<!:type)(?<![{BLANK}])[{BLANK}]+:(?:invoke|ok|fail|info)[{BLANK}]+:\w", re.IGNORECASE
 )
-# A type anywhere but in a map.
+# A record type that is not the value of `:type` in a map.
 _OPERATION_TYPE = re.compile(r"(?<!:type)(?<!:type )(?<!:type\t):(?:invoke|ok|fail|info)\b", re.IGNORECASE)
 # The start of a logged operation: a process column.
 _OPERATION_START = re.compile(rf":?{_NAME}\t|(?:-?\d+|:{_NAME})[{BLANK}]+:")

@@ -42,7 +42,7 @@ def entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEn
 
 
 def entries_of_recording(lines: Iterable[HistoryLine], skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
-    """Convert the history of a recording to entries, as if it were exported. Line numbers count records."""
+    """Convert the history of a lab recording to entries. The `line` of each entry is its 1-based record number."""
     return _convert_records(
         (
             (_convert_fields(to_json_record(line), number, _LISTS_AND_FLOATS), number)

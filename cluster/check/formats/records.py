@@ -146,7 +146,11 @@ class RecordParser:
         return entry
 
     def _note_read(self, line: int, *, has_value: bool) -> None:
-        """Record a successful read. An unknown field counts as a value, because `MissingValue` reports it by name."""
+        """Record whether a successful read has a result, so that `finish` can reject a history in which none has.
+
+        The caller also sets `has_value` if the record has an unknown field, which may be a misnamed result. That case
+        gets its own error later, which names the field (see `MissingValue`).
+        """
         self.has_read_value = has_value
         self._valueless_read_line = self._valueless_read_line or line
 

@@ -30,7 +30,7 @@ class _Deletion(NamedTuple):
 
 
 class _ProcessRecord:
-    """One node process's latest gossip state, its own deletions, and the highest version that it had of each peer."""
+    """One node process's latest gossip state, its own deletions, and the highest version it has seen of each peer."""
 
     def __init__(self, sample: GossipSample) -> None:
         self.epoch = sample.epoch

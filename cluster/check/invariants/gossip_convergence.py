@@ -16,12 +16,12 @@ from cluster.core.types import NodeId
 from cluster.telemetry.gossip_invariants import CONVERGENCE
 from cluster.telemetry.violations import ViolationDetail
 
-# Peers are chosen at random, so no bound is certain. This is the accepted chance that a correct node exceeds one.
+# Peers are chosen at random, so even a correct node can exceed `stalled_rounds_max`. This is the accepted risk.
 FALSE_ALARM_PROBABILITY = 1e-12
 
 
 def stalled_rounds_max(node_count: int) -> int:
-    """Return the most rounds in which a correct node that lacks some state can receive none of it.
+    """Return how many gossip rounds a correct node may go without receiving any of the state that it lacks.
 
     Let N be `node_count`. In each round, a node contacts any given peer with a probability of at least 1/N, even a peer
     that it suspects. That exchange brings part of what it lacks, however small the MTU. It misses the peer k times with

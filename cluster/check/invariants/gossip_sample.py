@@ -45,7 +45,10 @@ class EndpointView(NamedTuple):
 
     @property
     def key_progress(self) -> tuple[int, int, int]:
-        """The position in the node's key history. A reset lowers the version, but raises `gc_version`."""
+        """A tuple that increases as the copy's keys become more up to date.
+
+        `gc_version` comes before `version`, because a reset lowers `version` but raises `gc_version`.
+        """
         return self.generation, self.gc_version, self.version
 
     @property

@@ -1,7 +1,8 @@
 """Log matching (Raft §5.3): if two logs have an entry with the same index and term, they are identical up to it.
 
-It follows that a term's entries start at the same index, after the same term, in every log, so it is sufficient to
-compare *term runs* (consecutive entries with the same term). `state_machine_safety` checks that the commands are equal.
+A *term run* is a range of consecutive entries with the same term. The property implies that a term's run starts at the
+same index in every log, and that the entry before the run has the same term in every log. This monitor compares only
+those two values. `state_machine_safety` checks that the commands in the entries are equal.
 """
 
 from __future__ import annotations

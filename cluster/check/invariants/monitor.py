@@ -58,7 +58,7 @@ class Monitor:
     def _violated(
         self, at_us: Micros, evidence: str, *observations: Observation, detail: ViolationDetail | None = None
     ) -> Violation:
-        """Record a violation; the status keeps the first one. `detail` defaults to the observed nodes."""
+        """Record a violation; the status keeps the first one. By default, `detail` names the observations' nodes."""
         detail = detail or ViolationDetail(tuple(dict.fromkeys(observation.node for observation in observations)))
         self.violations += 1
         if self._state != VIOLATED:
@@ -71,7 +71,10 @@ class Monitor:
 
 
 def term_at(log: Sequence[TermRun], index: int) -> int:
-    """Return the term of the entry at `index`, or 0 if it precedes the oldest reported run."""
+    """Return the term of the entry at `index`, or 0 if the entry is older than those that `log` describes.
+
+    `log` lists the ranges of consecutive entries that have the same term.
+    """
     term = 0
     for run in log:
         if run.first_index > index:

@@ -24,8 +24,11 @@ from cluster.telemetry.events import ClockGap, TelemetryLost, TuningChanged
 from cluster.telemetry.gossip_invariants import SILENT_SUSPECTED
 from cluster.telemetry.violations import ViolationDetail
 
-# Gossip rounds are normally at least one interval apart. Up to three can come sooner: one that was already due, the one
-# after a late round, and a process's second round, which starts at a random offset.
+# Gossip rounds are normally at least one gossip interval apart. During one measurement, up to three rounds can come
+# sooner:
+# - A round that was already due when the measurement began.
+# - The round that follows a late round.
+# - The second round of a process, which starts at a random offset.
 _EARLY_ROUNDS_MAX = 3
 
 

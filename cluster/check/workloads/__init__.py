@@ -4,6 +4,6 @@
 - `registry` selects a checker by workload name and runs it.
 - `result` defines verdicts and anomalies, and `report` formats them as text and JSON.
 
-Invariant: every checker is sound. It reports an anomaly only if no outcome of the indefinite operations explains the
-history, and returns `unknown` if it cannot decide.
+Invariant: every checker is sound. It reports an anomaly only if the history is invalid whether or not the operations
+with an unknown outcome took effect. It returns `unknown` if it cannot decide.
 """

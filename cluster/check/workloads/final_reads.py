@@ -20,9 +20,9 @@ class FinalReads(NamedTuple):
 
 
 def select_final_reads(reads: Sequence[Operation], writes: Sequence[Operation]) -> FinalReads:
-    """Return each node's last successful read that is marked final and began after every write began.
+    """Return each node's last successful read that is marked final, if it began after the last write was invoked.
 
-    A read does not count if it was retried without success: the node may have converged in the meantime.
+    A read does not count if a later final read on the same node failed, because the node may have converged since.
 
     Reads without a node are grouped by process. If no read is marked, as in Jepsen's text formats, the last successful
     read is final, provided that it also began after every acknowledgement.

@@ -145,7 +145,11 @@ class _LogChecker:
             self._log.add(f"{prefix}poll-skip", source, *polls, **details)
 
     def _check_lost_writes(self) -> bool:
-        """Report lost writes. Return whether a poll with an unknown outcome may explain another missing message."""
+        """Report the acknowledged messages that are certainly lost.
+
+        Return True if some other message is missing but not proven lost, because a poll with an unknown outcome may
+        have consumed it.
+        """
         indefinite_polls = (one for one in self._operations if one.f == "poll" and one.outcome == "info")
         certain_until = min((poll.invoked_at for poll in indefinite_polls), default=NEVER)
         highest = _find_highest_offsets(self._polled.values())

@@ -14,7 +14,7 @@ _OPERATIONS_SHOWN_MAX = 2 * _DEPENDENCIES_SHOWN_MAX
 _STEPS_SHOWN_MAX = 8
 _VALUE_CHARS_MAX = 160
 
-# Templates for `Anomaly.details`. `on_key` is empty for a workload without keys.
+# Templates for `Anomaly.details`. `{on_key}` becomes " in key K", or "" for a workload without keys.
 _ANOMALY_TEMPLATES = {
     "wrong-echo": "sent {sent}, received {received}",
     "duplicate-id": "ID {id} was generated twice",

@@ -95,7 +95,8 @@ def _check_origins(first_reads: OperationByElement, adds: Iterable[Operation], l
 def _find_last_misses(known: OperationByElement, reads: Sequence[Operation]) -> OperationByElement:
     """Return, for each element, the last read that lacks it although it was known when that read began.
 
-    Only the elements of one read are carried to the next, so the time is linear in the size of the history.
+    The reads are scanned from last to first, and an element is dropped from the scan at the first read that lacks it.
+    The time is therefore linear in the size of the history.
     """
     misses: OperationByElement = {}
     remaining = list(known)

@@ -37,8 +37,8 @@ _VISITS_PER_VERTEX = 8
 _VISITS_RESERVE = 1_000_000
 
 Pattern = tuple[dict[int, int], ...]  # for each state, the next state by edge kind
-# The transitions of an automaton state, from edge kind to next state. These two lead to state 0 on every kind of edge
-# that G0 or G1c allows.
+# Each of these two tables describes one automaton state, and maps an edge kind to the next state. The first accepts the
+# edge kinds of a G0 cycle, and the second those of a G1c cycle. Both always lead to state 0.
 _G0_TRANSITIONS = dict.fromkeys((WW, PROCESS, REALTIME), 0)
 _G1C_TRANSITIONS = {**_G0_TRANSITIONS, WR: 0}
 _G0: Pattern = (_G0_TRANSITIONS,)
@@ -113,7 +113,10 @@ class _CycleSearch:
         return product
 
     def _find_shortest_cycle(self, product: Successors, pattern: Pattern) -> list[CycleEdge]:
-        """Search from one transaction after another, until the work limit. Only `_G_SINGLE` can have no result."""
+        """Return the shortest cycle matching `pattern` that is found within the work limit.
+
+        The search starts from each transaction in turn. The result can be empty only for the pattern `_G_SINGLE`.
+        """
         starts = deque(vertex for vertex in product if vertex % 2 == 0 and vertex // 2 < self._first_junction)
         tried: set[int] = set()
         best: list[CycleEdge] = []
@@ -188,9 +191,11 @@ def _trace_back(parents: dict[int, int], end: int) -> list[int]:
 
 
 def _remove_detour(walk: list[CycleEdge]) -> list[CycleEdge]:
-    """Return a simple cycle from a closed walk, which may reach a transaction once in each state.
+    """Reduce a closed walk to a simple cycle, which visits each transaction once.
 
-    A shortest walk does so first by an rw edge and then by another kind. The loop in between thus matches the pattern.
+    A walk in the product graph can visit a transaction twice, once in each automaton state. In a shortest walk, the
+    first visit arrives by an rw edge and the second by another kind of edge. The loop between the two visits therefore
+    matches the pattern too, and is returned.
     """
     arrivals: dict[int, int] = {}
     for index, (_, _, target) in enumerate(walk):

@@ -19,7 +19,7 @@ from cluster.check.workloads.values import value_of
 
 
 def observed_elements(history: KeyHistory) -> Iterable[Hashable]:
-    """Return the elements of the longest read. Any element beyond those is part of an anomaly."""
+    """Return the elements of the longest read. If another read has other elements, that is an anomaly."""
     return max((read.value for read in history.reads), key=len, default=())
 
 
@@ -142,7 +142,10 @@ def _add_observed_order(
 def _add_unobserved_order(
     history: KeyHistory, longest: Read, readers: list[Transaction], graph: Graph
 ) -> list[Transaction]:
-    """Order the appends that no read returned after the longest read and its `readers`. Return their writers."""
+    """Add the dependencies of the committed appends that the longest read lacks, and return their writers.
+
+    These writers must come after the writer of that read's last element, and after the transactions in `readers`.
+    """
     key = history.key
     observed = set(longest.value)
     writers = [writer for writer in history.committed_writers() if writer.writes[key][-1] not in observed]

@@ -17,7 +17,8 @@ from cluster.check.workloads.txn.transactions import KeyHistory, Read, Transacti
 from cluster.check.workloads.txn.versions import UnorderedWrites, check_final_write, check_lost_update, check_origin
 from cluster.check.workloads.values import value_of
 
-# Keeps the graph linear in size. Omitting an edge can turn `invalid` into `unknown`, but never into `valid`.
+# The most edges that `add_realtime_overwrites` adds from one reader straight to individual writers. The limit keeps the
+# graph linear in size. Omitting an edge can turn the verdict `invalid` into `unknown`, but never into `valid`.
 _DIRECT_EDGES_MAX = 8
 
 
@@ -55,7 +56,11 @@ def analyze_register(history: KeyHistory, graph: Graph, log: AnomalyLog) -> Unor
 
 
 def _external_reads(history: KeyHistory, log: AnomalyLog) -> Iterator[Read]:
-    """Yield the reads that precede their transaction's writes, without immediate repeats. Report contradictions."""
+    """Yield the reads that happened before their own transaction wrote the key.
+
+    Skip a read that returns the same value as the transaction's previous read. Report `non-repeatable-read` if the
+    value differs, and `internal` if a read contradicts the transaction's own writes.
+    """
     key = history.key
     previous: Read | None = None
     for read in history.reads:

@@ -177,7 +177,11 @@ class _Search:
         return index
 
     def _update_reader_counts(self, event: int, sign: int) -> None:
-        """Update the fingerprint and the unread counts for an event that is executed (`sign` 1) or undone (-1)."""
+        """Update the search state for an event that is executed (`sign` is 1) or undone (`sign` is -1).
+
+        This updates the hash of the set of executed events and, for each slot, the number of readers of its current
+        version that have not run yet.
+        """
         self._fingerprint ^= int.from_bytes(blake2b(event.to_bytes(8), digest_size=8).digest())
         for slot in self._events.reads.get(event, ()):
             self._unread[slot] -= sign

@@ -17,7 +17,7 @@ class Transaction(msgspec.Struct, eq=False, gc=False):
     Attributes:
         node: The transaction's index in the history, and its node in the dependency graph.
         writes: The values written to each key, in order.
-        is_committed: Whether it was acknowledged, or is indefinite and a successful read proves that it committed.
+        is_committed: Whether it was acknowledged, or its outcome is unknown but a successful read saw its writes.
     """
 
     node: int
