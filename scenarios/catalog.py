@@ -1,7 +1,8 @@
 """Discovers and loads incidents.
 
 An incident is a directory with a spec (`incident.toml`), a workload module (`play.py`) and an oracle (`oracle.py`).
-A built-in incident also has a row in `seed.toml`, the file of original reports (see `scenarios.original_reports`).
+A built-in incident also has a row in `seed.toml`, which holds the report on which each incident is based (see
+`scenarios.original_reports`).
 Any other incident comes from a pack, a directory outside the installation (see `scenarios.packs`). A pack is *named* if
 the user gave its path on the command line, and *configured* if it is in a configured pack directory.
 
@@ -14,7 +15,7 @@ Invariants:
 - Only `resolve_incident` and `register_pack` accept a path. The other functions take a slug, which may come from a
   result file, and find only the packs that the user has named or configured.
 - Packs have no incident number, cannot take the slug of a built-in incident, and are not in `load_specs`. They
-  therefore do not change which incident a number or a drill's seed selects.
+  therefore do not change which incident a number selects, or which one a training drill picks from its seed.
 - Listing incidents runs no pack code.
 """
 
@@ -50,7 +51,7 @@ from scenarios.spec.model import CUSTOM_FAMILY, IncidentSpec, OriginalReport, pa
 from scenarios.spec.parts import suggest_slug
 
 _SCENARIOS_DIR = Path(__file__).parent
-_RESERVED_SLUGS = ("lab",)  # identifies the lab drill
+_RESERVED_SLUGS = ("lab",)  # "lab" selects the training drill that runs on the Raft lab instead of an incident
 _SPEC_CACHE_SIZE = 256
 
 
@@ -59,7 +60,10 @@ class UnknownIncident(UsageError):
 
 
 class WorkloadModule(Protocol):
-    """An incident's `play.py`: its workload, generated from the run's seed, and its metamorphic cases."""
+    """An incident's `play.py`: its workload, generated from the run's seed, and its metamorphic cases.
+
+    A metamorphic case reruns the incident with other settings and predicts the verdict.
+    """
 
     METAMORPHIC: tuple[MetamorphicCase, ...]
 
@@ -115,7 +119,7 @@ class SpecScan(msgspec.Struct, frozen=True):
         specs: The valid specs of the built-in incidents.
         errors: A one-line error for each invalid spec, by directory name.
         packs: The incidents of the named and configured packs, including invalid ones.
-        pack_errors: The errors that belong to no entry of `packs`: missing directories, and slugs that are in use.
+        pack_errors: The errors that belong to no entry of `packs`: missing directories, and duplicate slugs.
     """
 
     specs: tuple[IncidentSpec, ...]

@@ -3,6 +3,9 @@
 Only a dotted name in braces is a placeholder. Other braces, as in JSON or in the regular expression `a{2,3}`, are
 literal, and `{{name}}` stands for the text `{name}`.
 
+A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run. The servers that come from
+one `[server.NAME]` table form a *group*.
+
 Invariant: substituted values are never expanded again.
 """
 
@@ -48,7 +51,10 @@ class _Expander:
                 self._expand_lists(server)
 
     def _expand_lists(self, first: Server) -> None:
-        """Expand the `each` templates of the group that starts with `first`."""
+        """Expand the `each` templates of the group whose first server is `first`.
+
+        Such a template is expanded once per server of the group, and the results are joined into one value.
+        """
         group = [server for server in self._file.servers if server.group == first.group]
         for name, template in first.each.items():
             key = f"each.{name}"

@@ -1,4 +1,7 @@
-"""Typed access to the tables of a server file, with errors that name the file and the key."""
+"""Typed access to the tables of a server file, with errors that name the file and the key.
+
+A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,8 @@
 - `Journal` writes the recording (`--record`): events, client history and the debugger's trace (see `recording_format`).
 - `HistoryFile` writes only the client history, as JSON lines.
 
+A recording is a sequence of length-prefixed *frames*. Each holds events, client history or a part of the trace.
+
 Invariants:
 - A file that is truncated at any point is readable up to its last complete frame.
 - Recording never stops a lab. If a write fails or reaches the size limit, the writer stops and reports a warning.
@@ -60,7 +62,10 @@ class Journal:
             self.flush()
 
     def write_trace_frame(self, frame: bytes) -> None:
-        """Buffer a node's encoded `TraceBatch`, wrapped in an empty history frame so that earlier releases skip it."""
+        """Buffer a node's encoded `TraceBatch`.
+
+        It is wrapped in a history frame that has no lines, so that earlier releases skip it.
+        """
         self._turns.append(wrap_in_history_frame(frame))
 
     def flush(self) -> None:
@@ -146,7 +151,7 @@ class HistoryFile:
 
 
 def _close_without_raising(file: BinaryIO | None) -> str:
-    """Close a file without raising, which a full disk would cause. Return the error message, or "" on success."""
+    """Close a file, which can fail on a full disk. Return the error message instead of raising, or "" on success."""
     try:
         if file is not None:
             file.close()
@@ -182,7 +187,7 @@ def _open_locked_file(path: str) -> BinaryIO:
 
 
 def _lock_empty_file(descriptor: int, path: str, lock: int) -> None:
-    """Lock a regular file, then check that it is empty. In this order, one of two concurrent writers is rejected."""
+    """Lock a regular file, then check that it is empty. Locking first prevents a race between two writers."""
     if not stat.S_ISREG(os.fstat(descriptor).st_mode):
         return
     reason = ""

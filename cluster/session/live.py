@@ -1,9 +1,12 @@
 """A `Session` that is attached to a running lab through the supervisor's Unix socket.
 
+An *operator* is an attached client that may send commands, and an *observer* is one that may not. The *trace* is the
+debugger's record of the inputs that each node handles. Nodes send it in batches.
+
 Invariants:
 - `initial` is the lab's state at the time of attaching, and `events()` continues from it without a gap.
 - A slow reader applies backpressure to the supervisor, so this process's memory stays bounded.
-- If the supervisor dies without announcing it, this client removes its run directory.
+- If the supervisor dies unexpectedly, this client removes the lab's run directory.
 """
 
 from __future__ import annotations
@@ -157,7 +160,11 @@ class LiveSession:
         return self._last_request
 
     async def _limit_command_rate(self) -> None:
-        """Wait if too many commands were sent recently. Call it before sending: the result can arrive at once."""
+        """Wait if too many commands were sent recently.
+
+        Call this before sending a command. If `submit` waited after sending, the command's result could arrive before
+        the caller had its request number.
+        """
         if time.monotonic() - self._interval_began_s >= _RATE_INTERVAL_S:
             self._interval_began_s = time.monotonic()
             self._commands_in_interval = 0
@@ -166,7 +173,7 @@ class LiveSession:
             await asyncio.sleep(_RATE_INTERVAL_S)
 
     def subscribe_to_trace(self, on_trace: Callable[[TraceBatch | BreakpointReached], None]) -> None:
-        """Subscribe to breakpoint hits and to the nodes' trace reports, which `messages on` enables."""
+        """Pass each breakpoint hit and trace batch to `on_trace`. The command `messages on` enables the trace."""
         self._connection.on_trace = on_trace
         self._connection.send(CONTROL, SubscribeTrace())
         buffered, self._buffered_trace = self._buffered_trace, []
@@ -174,7 +181,7 @@ class LiveSession:
             on_trace(report)
 
     def buffer_trace(self) -> None:
-        """Keep the trace reports for the next `subscribe_to_trace`, which must follow soon: there is no size limit."""
+        """Buffer the trace batches until `subscribe_to_trace` is called. Call it soon: the buffer has no limit."""
         self.subscribe_to_trace(lambda report: self._buffered_trace.append(report))
 
     def set_breakpoints(self, patterns: tuple[str, ...]) -> None:
@@ -242,7 +249,10 @@ class LiveSession:
             _remove_stale_run_dirs(self.run_dir)
 
     def _describe_supervisor_exit(self) -> str:
-        """Describe the supervisor's exit, as in " (SIGKILL from outside)". Return "" unless this is its parent."""
+        """Describe how the supervisor exited, as in " (SIGKILL from outside)".
+
+        Return "" if this process did not start the supervisor, or if the supervisor is still running.
+        """
         if self._process is None:
             return ""
         try:
@@ -256,7 +266,7 @@ class LiveSession:
     ) -> None:
         """Wait for the supervisor to exit, and kill it on timeout.
 
-        With `leave_running`, do neither. Unless it `is_responsive`, kill it without waiting.
+        With `leave_running`, neither wait nor kill. If `is_responsive` is false, kill the supervisor without waiting.
         """
         launch.close_pipes(process)
         if leave_running and process.poll() is None:
@@ -376,7 +386,7 @@ def _is_supervisor_alive_after(run_dir: Path, timeout_s: float) -> bool:
 
 
 def _kill_command_hint(run_dir: Path) -> str:
-    """Return a hint on how to kill an unresponsive supervisor, and with it the lab, or "" if its pid is unknown."""
+    """Return a hint on how to kill an unresponsive supervisor and its lab, or "" if its pid is unknown."""
     try:
         return f"; if it stays unresponsive, stop it with kill -9 {int((run_dir / rundir.PID_NAME).read_text())}"
     except (OSError, ValueError):

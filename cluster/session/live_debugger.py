@@ -2,7 +2,8 @@
 
 The lab is frozen between commands. A command that advances it resumes the lab until a breakpoint is hit or a time
 limit passes. Meanwhile the nodes report the inputs that they handle and the messages that they send. These reports
-form the *trace*, which commands such as `why` inspect.
+form the *trace*, which commands such as `why` inspect. A *step* is one entry of the trace, such as the delivery of a
+message.
 
 A *pattern* describes the events to stop at, such as a `VoteResponse` message. A message is *held* while its receiver
 is stopped at a breakpoint just before handling it.
@@ -10,7 +11,8 @@ is stopped at a breakpoint just before handling it.
 Invariants:
 - No time passes while the lab is frozen, so inspecting it causes no election, suspicion or timeout.
 - A live cluster cannot go back or branch. Its past is available only in the trace.
-- A node stops exactly before the matching message. Other nodes run until the freeze reaches them, and are traced.
+- A node stops exactly before the matching message. The other nodes run slightly longer, until the freeze stops them.
+  What they do in that time is also in the trace.
 """
 
 from __future__ import annotations
@@ -243,7 +245,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         return self._describe_stop(start_step, (*self._breakpoints, pattern))
 
     async def _step_forward(self, request: debug_commands.MoveBySteps) -> Answer:
-        """Run the lab to the next message, once for each requested step."""
+        """Run the lab until the next message arrives at a node, and repeat that `request.steps` times."""
         if request.steps < 0:
             raise UsageError(CANNOT_GO_BACK_TEXT)
         answer = self._answer_with("cluster frozen")

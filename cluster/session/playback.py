@@ -105,7 +105,7 @@ class Playback:
 
     @property
     def position(self) -> Position:
-        """The current time and chapter, with the length and outline of the recording."""
+        """The playback time and current chapter, with the recording's length and its outline (list of chapters)."""
         outline = self.recording.outline
         return Position(self.position_us, self.length_us, outline.chapter_at(self._next_event), outline)
 

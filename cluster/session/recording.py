@@ -38,8 +38,8 @@ from cluster.text.input_limits import RECORDING_BYTES_MAX
 
 _SEARCH_CHUNK_BYTES = 1 << 20
 _OVERLAP_BYTES = 8  # the overlap between searched chunks; longer than a match of `FRAME_START_PATTERN`
-# One corrupt timestamp can hide behind a later one, so each scan may find more. Ordinary damage needs two scans; the
-# limit is for files full of garbage.
+# Timestamps are checked against each other, so excluding one corrupt timestamp can reveal another. The file is scanned
+# again until a scan finds none. Ordinary damage needs two scans; the limit is for badly damaged files.
 _SCANS_MAX = 8
 
 
@@ -272,7 +272,7 @@ class Recording:
 
     @cached_property
     def outline(self) -> Outline:
-        """The chapters and the leadership timeline."""
+        """The recording's chapters (see `cluster.telemetry.chapters`), and the periods with and without a leader."""
         return build_outline((number, self.event(number)) for number in self._chapter_events)
 
     def history(self) -> Iterator[HistoryLine]:
@@ -283,11 +283,11 @@ class Recording:
 
     @property
     def has_trace(self) -> bool:
-        """Whether the recording contains trace reports, which the debugger needs."""
+        """Whether the recording contains the debugger's trace: the inputs that the nodes handled."""
         return bool(self._turns)
 
     def trace_batches(self) -> Iterator[TraceBatch]:
-        """Yield the nodes' trace reports."""
+        """Yield the batches of the debugger's trace."""
         for offset in self._turns:
             content = decode_frame(self._read_frame_body(offset))
             if content is not None and content.trace_batch is not None:

@@ -1,16 +1,16 @@
 """The file format of a recording: its header, frame checksums and frame decoding.
 
-After the header, a recording is a sequence of length-prefixed msgpack frames. Each frame holds a batch of events,
-client history lines or debugger trace records.
+After the header, a recording is a sequence of length-prefixed msgpack frames. Each frame is an array that starts with a
+type tag: "heard" for events, "hist" for client history lines, or "turns" for a batch of the debugger's trace.
 
 Compatibility rules:
 - A recording with a newer format version is rejected with an error that names both versions.
 - Within a version, an unknown event or message type is not treated as damage. It is skipped and reported, and the rest
   of its frame is read.
-- A frame ends with a checksum, as an extra array item that earlier releases ignore. Their frames have no checksum, and
-  are accepted unchecked.
-- Trace reports (`TraceBatch`) are stored as an extra item of an empty history frame, so earlier releases skip
-  them silently.
+- A frame ends with a checksum, as an extra array item that earlier releases ignore. A frame that an earlier release
+  wrote has no checksum, and is accepted without that check.
+- A trace batch (`TraceBatch`) is stored as an extra item of a history frame that has no lines, so that earlier releases
+  skip the batch silently.
 """
 
 from __future__ import annotations
@@ -37,7 +37,8 @@ MAGIC: Final = MARK + b"%d\n" % VERSION
 FRAME_START_PATTERN: Final = re.compile(rb"[\x92-\x95](?:\xa5heard|\xa4hist|\xa5turns)")
 _TYPES_WITH_CHECKSUM: Final = (b"\x93\xa5heard", b"\x94\xa4hist", b"\x95\xa4hist", b"\x95\xa5turns")
 _TRACE_FRAME_START: Final = b"\x94\xa5turns"
-# The "turns" tag is omitted, because a reader that resynchronizes after damage would take it for the start of a frame.
+# The start of a history frame that wraps a trace batch. The batch is stored without its "turns" tag. After damage, a
+# reader searches for a tag to find the next frame, and would mistake the wrapped batch for one.
 _WRAPPED_TRACE_START: Final = b"\xa4hist\x90\x90\x93"
 _CHECKSUM_PREFIX: Final = b"\xc4\x04"  # four bytes follow
 _CHECKSUM_BYTES: Final = len(_CHECKSUM_PREFIX) + 4
@@ -152,7 +153,8 @@ def _unknown_type_name(raw: msgspec.Raw, known: frozenset[str]) -> str:
 def differ_in_one_bit(name: str, other: str) -> bool:
     """Check whether two names differ in exactly one bit.
 
-    Such a difference is treated as corruption, so any two real type tags must differ in more than one bit.
+    A tag that is one bit away from a known tag is treated as corrupt, not as a new type. A new type tag must therefore
+    differ from every existing one in more than one bit.
     """
     differing = [a ^ b for a, b in zip(name.encode(), other.encode(), strict=False) if a != b]
     return len(name) == len(other) and len(differing) == 1 and differing[0].bit_count() == 1

@@ -1,8 +1,8 @@
 """Searches the event log of a recording incrementally, because replaying an hour of events takes several seconds.
 
 Invariants:
-- The search applies every event to a view, as playback does, so it finds the same lines as stepping does.
-- Memory is bounded: all matches are counted, but those that are close together share one position.
+- Log lines are not stored. The search derives them from the events as playback does, so both see the same lines.
+- Memory is bounded: all matches are counted, but only one time is stored for matches that are close together.
 """
 
 from __future__ import annotations
@@ -15,12 +15,15 @@ from cluster.telemetry.chapters import SearchMatches
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY, LogLine
 
-POSITIONS_MAX = 2_000  # the limit on stored positions; more than any timeline has columns
+POSITIONS_MAX = 2_000  # the limit on stored match times; it exceeds the width of any timeline
 _EVENTS_PER_DEADLINE_CHECK = 200  # events to apply between two checks of the deadline
 
 
 class Search:
-    """A search in progress. Call `advance` repeatedly, with a short time limit, until `hits.is_complete` is true."""
+    """A search in progress for the log lines for which `matches` returns true.
+
+    `hits` holds the matches so far. Call `advance` repeatedly, with a short time limit, until `hits.is_complete`.
+    """
 
     def __init__(self, recording: Recording, matches: Callable[[LogLine], bool]) -> None:
         self.hits = SearchMatches()

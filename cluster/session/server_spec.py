@@ -1,4 +1,7 @@
-"""Builds the `LabSpec` that runs a server file, for the command line and the Python API."""
+"""Builds the `LabSpec` that runs a server file, for the command line and the Python API.
+
+A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +49,7 @@ def build_server_spec(
         workload: Overrides the file's workload. With `NO_WORKLOAD`, the servers run only for the user's own clients.
         clients: The number of workload clients. 0: two for each server that has a `client`.
         allow_external: Whether servers may listen on addresses other than loopback.
-        options: The options that are shared with message nodes, such as `nemesis` and `log_dir`.
+        options: The options that apply to every lab of user-supplied nodes, such as `nemesis` and `log_dir`.
 
     Raises:
         UsageError: If the file is invalid, or cannot run the workload.
@@ -88,7 +91,10 @@ def dialect_of(spec: LabSpec) -> Dialect:
 
 
 def _select_workload(file: ServerFile, workload: str | None) -> ServerFile:
-    """Return the file with the workload to run. That is "", and no server has a client, if there is none."""
+    """Return a copy of `file` with its `workload` set to the one to run.
+
+    If no workload is to run, the copy's `workload` is "" and its servers have no `client`.
+    """
     has_clients = any(server.client for server in file.servers)
     if workload == NO_WORKLOAD or (workload is None and not has_clients):
         return replace(file, workload="", servers=tuple(replace(server, client=None) for server in file.servers))

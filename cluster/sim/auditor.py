@@ -22,7 +22,8 @@ from cluster.telemetry.events import AckedCounted
 from cluster.telemetry.violations import ViolationDetail
 
 CHECK_NAME = "acked"  # as in a live lab
-# The scan is part of the trace hash, so its limit must stay constant up to this many clients, or old repros diverge.
+# The final scan requests the slots of at least this many clients. Do not change it: the request is part of the run's
+# trace hash, so saved runs would no longer reproduce.
 _SCAN_CLIENTS_MIN = 64
 
 
@@ -52,7 +53,10 @@ class Auditor(Client):
         return f"no node had responded to {self._remaining_reads[0]}" if self._remaining_reads else ""
 
     def _choose_operation(self) -> Operation:
-        """Return the next read, and note the writes that it must see. It may miss one that is acknowledged later."""
+        """Return the next read, and remember the writes that have been acknowledged so far.
+
+        The read must see those writes. It need not see a write that is acknowledged after this call.
+        """
         self._acked_before_read = {
             slot: number for client in self._world.clients for slot, number in client.acked_slots.items()
         }

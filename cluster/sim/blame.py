@@ -1,7 +1,8 @@
 """The `blame` command: bisects a failing run to find the step at which an injected bug causes the violation.
 
-Each probe replays the run and fixes the bug after some step, so the result is observed, not inferred. Other steps may
-cause the violation too. A search takes about 15 runs, each limited to the steps up to the violation plus recovery.
+A *step* is one event of the simulation. Each attempt replays the run, fixes the bug after some step, and checks whether
+the violation still occurs. The bug may also cause the violation at steps other than the one that is found. A search
+takes about 15 runs. Each one stops injecting faults at the step of the violation, and then runs the final checks.
 """
 
 from __future__ import annotations
@@ -19,7 +20,8 @@ class Blame(msgspec.Struct, frozen=True):
     """The result of a bisection.
 
     Attributes:
-        step: The invariant holds if the bug is fixed before this step, and is violated if it is fixed after it.
+        step: The step that causes the violation. Fixing the bug before this step prevents the violation. Fixing the bug
+            after this step does not.
         invariant: The name of the invariant.
         runs: The number of simulations that the search took.
     """

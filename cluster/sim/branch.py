@@ -1,6 +1,7 @@
 """One branch of a simulated run in the debugger, simulated lazily and traced as it advances.
 
-A *branch* is the original run, or a variant of it in which the user changed something at one step.
+A *step* is one event of the simulation. A *branch* is the original run, or a variant of it in which the user changed
+something at one step.
 The trace of every simulated step is kept, so moving back costs nothing. `RECORDED_STEPS_MAX` bounds the memory.
 """
 
@@ -105,7 +106,7 @@ class Branch:
         return step <= self.steps_available
 
     def world_at(self, step: int) -> World:
-        """Replay the run up to `step` and return its world, a separate copy that the caller owns."""
+        """Replay the run up to `step`, and return the simulated cluster. It is a separate copy that the caller owns."""
         simulation = SteppedRun(self.setup)
         simulation.advance(step)
         return simulation.world
@@ -135,7 +136,7 @@ class Branch:
         )
 
     def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
-        """Yield the matches after step `after`, simulating further steps on demand."""
+        """Yield each occurrence of `pattern` after step `after`, simulating further steps on demand."""
         while True:
             known = self.steps_available
             yield from find_hits(self.trace, pattern, after)

@@ -5,10 +5,12 @@ A *slot* has a single writer and an increasing value, which makes a lost write e
 
 Invariants:
 - No value is written twice.
-- A hot key is retired after about 200 operations, because an unknown outcome stays open in the checker forever.
-- An unknown outcome ends the logical process in the history; the client continues under a new process id.
+- A hot key is retired after about 200 operations, because the checker must keep every operation with an unknown outcome
+  for as long as its key is in use.
+- After an operation with an unknown outcome, the client continues under a new process id in the history.
 - A read without a response has failed, since reads have no effect. A write without a response has an unknown outcome.
-- About half of the clients retry such writes within a session, and the history shows all attempts as one operation.
+- About half of the clients retry such writes within a *session*, which lets the store detect duplicates. The history
+  shows all attempts as one operation.
   A definite failure of one attempt says nothing about the earlier attempts.
 """
 
@@ -34,7 +36,7 @@ if TYPE_CHECKING:
 
 SLOTS_PER_CLIENT = 16  # single-writer keys per client
 TIMEOUTS_US: tuple[Micros, ...] = (150 * MS, 400 * MS, 800 * MS)  # each client picks one as its request timeout
-# The chance of switching to a random node before an operation. A client that stays with a stale leader learns nothing.
+# The chance of switching to a random node before an operation, so that a client does not stay with a stale leader.
 NODE_SWITCH_CHANCE = 0.05
 # The pause between operations of `SteadyWriter`, and between retries of a script operation.
 STEADY_INTERVAL_US: Micros = 50 * MS
@@ -42,10 +44,12 @@ _FIRST_USER_CLIENT_NUMBER = 1_000_000  # above the numbers of all workload clien
 ATTEMPTS_MAX = 4  # per operation, for a client that retries
 RETRYING_CLIENTS_SHARE = 0.5
 _NETWORK_LATENCY_US: Micros = 150
-# The percentage of reads. A client that mostly reads is not blocked by a write that a stale leader cannot commit.
+# Each client picks one of these as its percentage of reads. A stale leader cannot commit a write, which blocks the
+# client. A client that mostly reads keeps sending requests to that leader, and so can observe stale reads.
 _READ_PERCENTAGES = (40, 40, 95)
-# The share of reads that use the leader lease, where that is allowed. A client with share 1 sends only lease reads and
-# stays with a leader for as long as it responds: no other operation reveals that the leader has been deposed.
+# Each client picks one of these as its share of lease reads, if the run allows them. A leader serves a lease read
+# without contacting a quorum. A client with share 1 sends only lease reads, and keeps using the same leader for as long
+# as that leader responds, even after it has been deposed.
 _LEASE_SHARES = (0.5, 0.5, 1.0)
 _ONLY_LEASE_READS = 1.0  # the lease read share of a client that sends no other operation
 # The percentages of puts and compare-and-swaps on hot keys among all writes. The remaining writes go to slots.
@@ -96,7 +100,10 @@ class Client:
         return share if self.number > 1 else min(_LEASE_SHARES)
 
     def _retry_policy(self) -> ClientPolicy:
-        """Sample whether this client retries in a session. With `retry_without_session`, all retry without one."""
+        """Decide at random whether this client retries within a session.
+
+        If the bug `retry_without_session` is injected, every client retries without a session instead.
+        """
         policy = self._world.policy.client
         if policy.retry_without_session:
             return policy
@@ -106,7 +113,10 @@ class Client:
     # ---- requests -----------------------------------------------------------------------------------------------
 
     def set_pace(self, *, on: bool, interval_us: Micros) -> None:
-        """Stop, resume or pace this client. An open operation finishes first."""
+        """Turn this client's workload on or off, and set the interval between operations (0: use the think time).
+
+        An operation that is in progress finishes first.
+        """
         self._is_workload_on = on
         self._interval_us = interval_us
         self._pace_epoch = (self._pace_epoch or 0) + 1
@@ -121,8 +131,8 @@ class Client:
     def begin(self, pace_epoch: int | None = None) -> None:
         """Choose an operation and send it.
 
-        `pace_epoch` is the number of `set_pace` calls when this call was scheduled, or None if there were none. The
-        call does nothing if `set_pace` has been called since.
+        Each `set_pace` call increments a counter, which starts as None. `pace_epoch` is the counter's value when this
+        call was scheduled. If the counter has changed since then, the call is outdated and does nothing.
         """
         if self.stopped or not self._is_workload_on or pace_epoch != self._pace_epoch:
             return
@@ -257,7 +267,8 @@ class Client:
     def _should_retry(self, reply: Reply) -> bool:
         """Decide whether to retry after an unknown outcome.
 
-        The injected bug retries without a session, although only the response may have been lost.
+        A correct client retries only within a session. With the injected bug `retry_without_session`, a client retries
+        without one, so a write whose response was lost can be applied twice.
         """
         retries = self._retries
         request = self._session_request

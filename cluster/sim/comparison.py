@@ -69,7 +69,10 @@ def _first_difference(left: Sequence[Record], right: Sequence[Record]) -> int | 
 
 
 def _comparison_key(record: Record | None) -> object:
-    """Return a key that is cheap to compare. Turns with the same input at the same time send the same messages."""
+    """Return a key by which trace records are compared.
+
+    A turn's key omits the messages that it sent, which follow from its input and its time.
+    """
     return (
         (record.step, record.at_us, record.node, record.trigger, record.changed) if isinstance(record, Turn) else record
     )

@@ -13,22 +13,25 @@ class RunCounters(msgspec.Struct):
     pauses: int = 0
     disk_faults: int = 0
     snapshots: int = 0
-    config_changes: int = 0
-    truncations: int = 0
+    config_changes: int = 0  # reports of a committed cluster membership
+    truncations: int = 0  # of conflicting log entries
     leader_changes: int = 0
     # The remaining counters do not appear in every report.
     link_faults: int = 0
     clock_faults: int = 0
-    transfers: int = 0
+    transfers: int = 0  # of leadership
     torn_writes: int = 0
-    acked: int = 0
+    acked: int = 0  # acknowledged writes
     reads: int = 0
     unknown: int = 0  # operations with an unknown outcome
-    retried: int = 0  # retries within a session
+    retried: int = 0  # retries within a client session, which the store deduplicates
 
     @property
     def faults(self) -> int:
-        """The number of injected faults, without membership changes, which every election also reports."""
+        """The number of injected faults.
+
+        `config_changes` is excluded, because every new leader reports the membership and so increments that counter.
+        """
         return (
             self.crashes
             + self.cuts

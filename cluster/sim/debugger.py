@@ -48,7 +48,11 @@ class Debugger(ReadOnlyDebugger[Branch]):
         return self._branches
 
     def _show_part(self, nodes: Sequence[NodeId], part: str) -> Answer:
-        """List a part of each node's state. Raft's parts are read from a replay, which has more than the trace."""
+        """Describe one part of each node's state, such as "log" or "store".
+
+        The trace does not contain the parts in `PART_DESCRIBERS`, so the run is replayed up to the current step to read
+        them.
+        """
         if part not in PART_DESCRIBERS:
             return super()._show_part(nodes, part)
         hosts = self.run.world_at(self.step).hosts
@@ -57,7 +61,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
         )
 
     def _why_with_hint(self, request: debug_commands.Why) -> Answer:
-        """Answer `why`, and suggest `blame` after a violation. The hint is only text: it is not one of the causes."""
+        """Answer `why`. If it explains a violation that `blame` can analyze, append `BLAME_HINT` to the text."""
         answer = self._why(request)
         if request.violation and can_blame(self.run.setup):
             return msgspec.structs.replace(answer, text=(*answer.text, BLAME_HINT))

@@ -1,6 +1,7 @@
 """Records the end of a simulated run, in the format that a live lab records.
 
-A repro stores this recording, so that `debug` and `replay` can still show the failure after the simulator has changed.
+A repro (a file that reproduces a run) stores this recording, so that `debug` and `replay` can still show the failure
+after the simulator has changed.
 Memory and size are bounded: only the newest items are kept, preceded by the state of the cluster where they start.
 An *item* is a lab event, a lost message or a turn (one node's handling of one input).
 """
@@ -37,7 +38,7 @@ from cluster.telemetry.turns import (
     Value,
 )
 
-ITEMS_MAX: Final = 10_000  # events, node steps and lost messages
+ITEMS_MAX: Final = 10_000  # events, turns and lost messages
 RECORDING_BYTES_MAX: Final = 8 * 1024 * 1024  # before compression
 _ITEMS_PER_FRAME: Final = 64
 
@@ -157,7 +158,10 @@ class _FlightRecorder:
             yield from encode_event_frames(tuple(events[start : start + _ITEMS_PER_FRAME]))
 
     def _turn_frames(self) -> Iterator[bytes]:
-        """Yield the frames of the turns and losses in run order, which a reader uses to order simultaneous steps."""
+        """Yield the frames that hold the turns and lost messages, in the order in which they occurred.
+
+        A reader relies on this order for items that have the same timestamp.
+        """
         for node, reports in groupby(self._turn_reports(), key=lambda report: report[0]):
             notes = [note for _, note in reports]
             for start in range(0, len(notes), _ITEMS_PER_FRAME):

@@ -32,7 +32,7 @@ class GossipChecker:
 
     @property
     def is_converged(self) -> bool:
-        """False from `begin_convergence_check` until every node has caught up."""
+        """False from `begin_convergence_check` until every node has received the state of all the others."""
         return self._convergence.is_converged
 
     def exercised(self) -> dict[str, int]:
@@ -40,7 +40,11 @@ class GossipChecker:
         return {monitor.name: monitor.checked for monitor in self._monitors.monitors}
 
     def check_event(self, event: Event | GossipSample) -> None:
-        """Feed an event to the monitors. A violation between steps gets its own step, which the debugger needs."""
+        """Feed an event to the monitors.
+
+        The debugger can show a violation only at a step (one event of the simulation). A violation that is detected
+        between two steps is therefore raised in a new step.
+        """
         violations = self._monitors.feed(event)
         if not violations:
             return

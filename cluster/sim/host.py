@@ -1,9 +1,12 @@
 """A simulated machine: a node process that can crash or pause, and a disk and clock that outlive it.
 
+The *replica* is the node's protocol state machine. It handles one input at a time, such as a message or a timer *tick*,
+and returns *effects*, such as messages to send and data to persist.
+
 Invariants:
 - Effects are performed in the order in which the replica returns them, as in a live node.
-- A paused process handles no input and fires no timer. On resume it handles the clock gap first, then its queued
-  inputs, then a tick.
+- A paused process handles no input and fires no timer. On resume it first learns how long it was paused (the clock
+  gap), then handles its queued inputs, and finally a tick.
 - A crash loses everything except the disk. Clients with open requests get a lost connection.
 """
 
@@ -309,7 +312,10 @@ class Host:
         self._timer_us = self._timer_due_us = NEVER_US
 
     def _arm_timer(self, due_us: Micros) -> None:
-        """Arm the timer for node time `due_us`. It is never postponed: if it fires too early, it is armed again."""
+        """Arm the timer for `due_us` on the node's clock.
+
+        An armed timer is not moved when its deadline becomes later. It fires early instead, and is then armed again.
+        """
         world = self._world
         clock = self._clock
         self._timer_due_us = due_us

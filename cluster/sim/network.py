@@ -66,7 +66,7 @@ class Link:
     # ---- sending ------------------------------------------------------------------------------------------------
 
     def send(self, message: RaftMessage) -> None:
-        """Send a Raft message. Messages keep their order if the seed models links as connections."""
+        """Send a Raft message. Messages keep their order if the run's `SimEnvironment.in_order` is true."""
         # A heartbeat is an empty append. Whatever a follower sends while handling one counts as its response.
         is_heartbeat = self.source.handling_heartbeat or (type(message) is AppendEntries and not message.entries)
         deliver = self._deliver_heartbeat if is_heartbeat else self._deliver

@@ -1,5 +1,7 @@
 """Overrides: debugger actions tied to one step of a run, such as `before 877 drop m906` or `before 700 crash n3`.
 
+A *step* is one event of the simulation. `before 877 drop m906` drops message 906 just before step 877.
+
 Invariants:
 - Up to its step, a run with an override is identical to the run without it.
 - An override that cannot be applied is an error. Skipping it would silently produce a different run.

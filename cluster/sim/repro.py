@@ -1,7 +1,8 @@
 """Repro files: the setup of a simulated run, its expected result, and a recording of how it ended.
 
-The file alone determines the run: no option and no state of the machine takes part. Whether a replay matches is decided
-by the checker's name, the step and the trace hash, never by message text.
+The file alone determines the run, regardless of command-line options or the machine. A replay matches the stored run if
+the same checker reports a violation at the same step, and the trace hash (a hash of all node inputs) is the same. The
+text of the violation is not compared.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ class _FormatField(msgspec.Struct, frozen=True):
 
 
 class _StoredSetup(msgspec.Struct, frozen=True):
-    """The setup as the file has it, without the defaults that later releases may add."""
+    """The setup exactly as it is in the file, without defaults for the fields that later releases added."""
 
     setup: dict[str, Any]
     setup_hash: str = ""

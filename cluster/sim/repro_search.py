@@ -37,10 +37,12 @@ def search_for_violation(repro: Repro, seeds: range) -> SearchResult:
 
 
 def _candidate_setups(stored: Setup, seeds: range) -> Iterator[Setup]:
-    """Yield each seed with the stored faults and, if those were minimized, with random faults.
+    """Yield the setups to try: the stored seed first, and then each of `seeds`.
 
-    Minimizing ended the run at its violation and timed each fault for that one run, so the stored values rarely fit
-    another seed. Overrides refer to the steps and messages of one run, and are dropped.
+    Each seed is tried with the stored faults. If the stored run has an explicit fault schedule and no script, each of
+    `seeds` is also tried with random faults. Such a schedule was minimized for one seed, and rarely fits another.
+
+    The debugger's overrides are removed, because they refer to the step and message numbers of the stored run.
     """
     steps = stored.steps if stored.script else min(max(2 * stored.steps, STEPS_DEFAULT), SEARCH_STEPS_MAX)
     same_faults = replace(stored, steps=min(steps, SEARCH_STEPS_MAX), overrides=(), script_revision=SCRIPT_REVISION)

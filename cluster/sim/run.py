@@ -29,6 +29,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
         gossip: The number of delivered gossip messages.
         virtual_us: The simulated time at the end of the run.
         exercised: The counts of faults, protocol events and client operations.
+        trace_hash: A hash of all node inputs. Equal hashes mean identical runs.
         schedule: The faults applied before the violation, as script lines. Empty if there is no violation.
         violation: The first violation, detected at step `at_step`.
         unchecked_reason: The reason why part of the client history could not be checked, or "".
@@ -50,7 +51,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     unchecked_reason: str = ""
     rejected_lines: tuple[str, ...] = ()  # executions of script lines that were rejected or failed, with the reasons
     lines: tuple[LineResult, ...] = ()  # the result of every script line
-    later_violation: Violation | None = None  # a safety violation that ended the script after a missed expectation
+    later_violation: Violation | None = None  # a safety violation that followed a missed `expect` line
     gossip_cases: dict[str, int] = {}
 
 
@@ -63,10 +64,10 @@ def run(setup: Setup, run_listener: RunListener | None = None) -> Outcome:
 
 
 def run_whole_script(setup: Setup) -> Outcome:
-    """Run one seed like `run`, but continue after a missed expectation so that every script line has a result.
+    """Run one seed like `run`, but continue after a missed `expect` line, so that every script line has a result.
 
-    Only `lines` and `rejected_lines` cover the extra steps. The violation, the counts and the trace hash are those
-    that `run` would return.
+    `lines`, `rejected_lines` and `later_violation` include what happens after that miss. `violation`, the counts and
+    the trace hash are those that `run` would return.
     """
     simulation = SteppedRun(setup)
     while not simulation.is_finished:

@@ -69,7 +69,8 @@ _GOSSIP_MONITOR_EVENTS = frozenset({NodeReady, FaultBegan, ClockGap, SuspicionCh
 _SNAPSHOTS = frozenset({SnapshotTaken, SnapshotInstalled})
 # A sampled node state describes the end of its log as at most this many runs of entries with the same term.
 _TERM_RUNS_MAX = 12
-# Several generations of keys, so that even the slowest operation has finished when its key is dropped.
+# The number of shared keys (*hot keys*) whose history is kept. Clients use only a few at a time, so even the slowest
+# operation has finished before its key is dropped.
 HOT_KEYS_KEPT = 24
 
 
@@ -147,8 +148,8 @@ class RunChecker:
     def check_all_states(self, hosts: Iterable[Host]) -> None:
         """Check the state of all running nodes.
 
-        Non-leaders whose state is unchanged are skipped, except the first node, whose sample advances the monitors'
-        clock.
+        A node is skipped if it is not a leader and its state is unchanged. The first node is always checked, because
+        the monitors take the current time from the states that they receive.
         """
         first = True
         for host in hosts:

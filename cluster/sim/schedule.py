@@ -98,7 +98,7 @@ def _generate_crash(generator: _FaultGenerator) -> FaultSequence:
 
 
 def _generate_crash_or_outage(generator: _FaultGenerator) -> FaultSequence:
-    """Sometimes keep a node down for longer than any detector with the default settings may take to suspect it."""
+    """Generate a crash. Sometimes make it so long that every failure detector must suspect the node."""
     if generator.rng.chance(0.2):
         return [(0, f"crash {generator.pick_node()} for {generator.rng.between(5, 8)}s")]
     return _generate_crash(generator)
@@ -122,7 +122,10 @@ def _generate_partition(generator: _FaultGenerator) -> FaultSequence:
 
 
 def _generate_short_lived_leaders(generator: _FaultGenerator) -> FaultSequence:
-    """Repeatedly partition the leader with few or no followers, then crash it. This leads to Raft's Figure 8."""
+    """Repeatedly partition the leader with few or no followers, then crash it.
+
+    This produces the conflicting, uncommitted log entries of Figure 8 in the Raft paper.
+    """
     rng = generator.rng
     sequence: FaultSequence = []
     for _ in range(rng.between(2, 6)):
@@ -154,9 +157,9 @@ def _generate_latency(generator: _FaultGenerator) -> FaultSequence:
 def _generate_lingering_leader(generator: _FaultGenerator) -> FaultSequence:
     """Delay messages to the leader, then block its outgoing ones, so that it remains leader during an election.
 
-    The delayed responses must arrive within its election timeout. A lease measured from when a broadcast was *sent*
-    expires long before a successor writes; a longer one, or one measured from a response, does not (dissertation
-    §6.4.1).
+    The leader keeps receiving delayed responses to its earlier heartbeats, so it does not step down at once. This
+    exposes a read lease that is too long, or that is measured from a response instead of from the heartbeat: such a
+    lease is still valid when the next leader writes (Raft dissertation, §6.4.1).
     """
     rng = generator.rng
     delay_ms = rng.choice((100, 150, 200))

@@ -1,7 +1,7 @@
 """Backward compatibility: runs a script with its old semantics, for repros whose `Setup.script_revision` is 1.
 
-A repro must reach the same step with the same trace hash, so this keeps every old rule that affects the run, even the
-wrong ones. The differences from `script_run` are:
+A repro (a saved run) must reach the same step with the same trace hash, so this keeps every old rule that affects the
+run, even the wrong ones. The differences from `script_run` are:
 - Commands have no preconditions and no retries.
 - An `every` line is not registered as a fault, so it cannot be healed.
 - A script's own `put` does not count for `expect writes`.
@@ -31,7 +31,11 @@ class _Revision1Check(ExpectationCheck):
     """Evaluates one `expect` line with the rules of revision 1."""
 
     def evaluate(self, view: ClusterView, now_us: Micros) -> CommandResult | None:
-        """Measure a gap in the writes by the newest event, and only while the gap lasts."""
+        """Return the result if it is certain by now.
+
+        Revision 1 notices that writes have stopped only while they are still stopped. It measures the gap from the last
+        write to the newest event, instead of to `now_us`.
+        """
         expect = self.expect
         if expect.condition != "writes" or expect.is_negated != bool(expect.within_us):
             return super().evaluate(view, now_us)

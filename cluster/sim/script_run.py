@@ -4,9 +4,10 @@ A script is a list of timed commands. An *expectation* is an `expect` line: a co
 a period called its window. A *repetition* is an `every` line.
 
 Invariants:
-- As in a live lab, time counts from the first leader, and roles are resolved when a line runs.
+- As in a live lab, time counts from the first leader, and a target such as `leader` is resolved to a node when its line
+  runs.
 - The first missed expectation is the violation of the run.
-- Observing schedules nothing: only a command or the end of an expectation window adds a step to the run.
+- Evaluating an expectation adds no step (simulated event) to the run. Only a command or the end of a window does.
 """
 
 from __future__ import annotations
@@ -252,7 +253,7 @@ class ScriptRun:
     def _client_name_for(self, execution: Execution, roster: Roster) -> str | None:
         """Return the client name under which the command runs, or None if its repetition was healed.
 
-        As in a live lab, a repetition is registered as a fault (a lease) just before its first execution.
+        As in a live lab, a repetition is registered as a fault just before its first execution, so `heal` can end it.
         """
         line = self._lines[execution.index]
         if not isinstance(line.command, model.Every):
@@ -343,7 +344,8 @@ class ScriptRun:
     def _close_expectation(self, check: ExpectationCheck, result: CommandResult, *, raise_now: bool) -> None:
         """Record an expectation's result, and raise a violation if the expectation was missed.
 
-        Unless `raise_now`, the violation is raised in a separate step, so that it cannot interrupt a node's input.
+        If `raise_now` is false, the violation is raised in a separate step, so that it cannot interrupt a node that is
+        handling an input.
         """
         self._record(self._expectations.pop(check), result)
         if result.outcome is not CommandOutcome.MISSED:

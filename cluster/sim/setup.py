@@ -53,9 +53,11 @@ CLOCK_FAULTS = ("skew", "drift")
 STEPS_DEFAULT = 20_000
 STEPS_MAX = 1_000_000_000
 CLIENTS_MAX = 1_000
-# The version of the script semantics. A repro without one was saved with revision 1, and replays only with those rules.
+# The version of the script semantics. A saved run that has no version was written with revision 1, and is replayed with
+# the rules of that revision.
 SCRIPT_REVISION = 2
-# The version of the gossip rules. In revision 1, `rumour` did not select the live rate, and a schedule skipped it.
+# The version of the gossip rules. In revision 1, a `rumour` command did not make the run gossip at a live lab's rate
+# (see `uses_live_gossip_rate`), and a `rumour` in `Setup.schedule` was ignored, as were `tune` and `undo`.
 GOSSIP_REVISION = 2
 _ELECTION_US_MIN: Micros = 3  # the heartbeat interval is a third of this, and must be positive
 _GOSSIP_US: Micros = SECOND
@@ -85,7 +87,8 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
         script: Additional user commands, timed from the election of the first leader.
         overrides: Debugger actions at single steps ("before 877 drop m906").
         tuning: Initial gossip and failure detector settings, from `--set`.
-        gossip_checks: Run the gossip key workload at the live rate, and check convergence. See `runs_gossip_checks`.
+        gossip_checks: Run the gossip key workload at a live lab's gossip rate, and check convergence. See
+            `runs_gossip_checks`.
     """
 
     seed: int
@@ -169,7 +172,10 @@ def check_setup(setup: Setup) -> None:
 
 
 def runs_gossip_checks(setup: Setup) -> bool:
-    """Return whether the run has the key workload and the convergence check. A gossip or detector bug implies both."""
+    """Return whether the run has the gossip key workload and the convergence check.
+
+    Injecting a gossip or failure detector bug enables both, even if `Setup.gossip_checks` is false.
+    """
     return setup.gossip_checks or not _GOSSIP_SETTINGS.isdisjoint(setup.mistakes)
 
 

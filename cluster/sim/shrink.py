@@ -35,7 +35,10 @@ class _Search:
         return self._runs_left <= 0
 
     def keep_if_smaller(self, setup: Setup) -> bool:
-        """Run a candidate, and keep it if it violates the same invariant and is no larger. Return whether it was."""
+        """Run a candidate, and return whether it became the best outcome.
+
+        It does so if it violates the same invariant and is no larger than the best outcome so far.
+        """
         if self.is_finished:
             return False
         self._runs_left -= 1
@@ -78,7 +81,8 @@ def _size(outcome: Outcome) -> tuple[int, int]:
 def _reduce_steps(search: _Search) -> None:
     """Cut `Setup.steps`, the length of the phase with faults, to end at the violation.
 
-    If the violation appears only after that phase, when all faults are healed, halve the phase while it still appears.
+    If the violation occurs only after that phase, when all faults are healed, halve the phase repeatedly for as long as
+    the violation still occurs.
     """
     steps = min(search.best.setup.steps, search.best.at_step)
     if steps < search.best.setup.steps:

@@ -1,12 +1,13 @@
 """A simulation that the caller advances by any number of steps at a time.
 
-A run has three phases: random faults, the rest of the user's script, and recovery. In recovery all faults are healed,
-and the cluster must elect a leader and respond to the final reads, which must find every acknowledged write. In a run
-with gossip checks, the gossip state must then converge.
+A *step* is one event of the simulation. A run has three phases: random faults, the rest of the user's script, and
+recovery. In recovery all faults are healed, and the cluster must elect a leader and respond to the final reads, which
+must find every acknowledged write. In a run with gossip checks, the gossip state must then converge.
 
 Invariants:
 - The sizes of the `advance` calls do not affect the run or the step at which it ends.
-- An override is applied before its step, even if that is the first step of recovery.
+- An override (a debugger action, such as dropping a message) is applied before its step, even if that is the first step
+  of recovery.
 """
 
 from __future__ import annotations
@@ -25,11 +26,11 @@ from cluster.sim.turn_recorder import TurnRecorder
 from cluster.sim.world import World
 from cluster.telemetry.events import CheckStatusChanged, LabClosed
 
-# The limit for a healed cluster to serve again: about half a minute, while an election takes a few hundred ms.
+# A healed cluster must serve requests within this many steps, which is about half a minute of simulated time.
 RECOVERY_STEPS_MAX = 200_000
 # The gc threshold during a run. A run allocates almost no reference cycles, so rare collections make it faster.
 _GC_THRESHOLD = 50_000
-_STEPS_BETWEEN_CHECKS = 20  # for the end of the script, and for the end of recovery
+_STEPS_BETWEEN_CHECKS = 20  # how often to check whether the script or the recovery has finished
 
 
 class SteppedRun:
@@ -154,7 +155,7 @@ class SteppedRun:
 
 
 def _start_recovery(world: World) -> Auditor:
-    """Stop the clients, heal all faults, and start the auditor."""
+    """Stop the clients, heal all faults, and start the auditor, which is the client that sends the final reads."""
     for client in (*world.clients, world.housekeeper):
         client.stopped = True
     world.heal()

@@ -1,7 +1,8 @@
 """Changes the protocol settings (`cluster.core.policy.Policy`) of the nodes while a simulation runs.
 
 A *tuning* is one `tune` command from a user. The *base* policy is the settings without any tuning. The simulator
-changes the base in two cases: to stop the gossip key workload, and to fix the injected bugs for `blame`.
+changes the base in two cases: to make the nodes stop setting and deleting gossip keys, and to fix the injected bugs for
+the debugger's `blame` command.
 
 Invariants:
 - `World.policy` is always the base policy with the remaining tunings applied, so a restarted node keeps them.
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
 class _AppliedTuning(NamedTuple):
     changes: tuple[TuningChange, ...]
     client_name: str
-    newest_fault_id: int  # the id of the newest active fault at the time, or 0; a fault with a higher id is more recent
+    newest_fault_id: int  # the id of the newest fault that was active when the tuning was applied, or 0
 
 
 class Tuner:
@@ -74,7 +75,8 @@ class Tuner:
     def fix_bugs(self) -> None:
         """Fix the injected bugs in all current and future processes.
 
-        Running nodes are changed directly, because a `Retune` input would alter the run that `blame` is bisecting.
+        Running nodes are modified directly. Sending them the usual `Retune` input would add inputs to the run, which
+        `blame` needs to be otherwise unchanged.
         """
         world = self._world
         for name in world.setup.mistakes:

@@ -92,7 +92,10 @@ class TurnRecorder:
         self._now = now
 
     def end_run(self) -> None:
-        """Record a time for the last step if the run ended in the work before it (see `begin_step`)."""
+        """Record the time of the last step if that step never began.
+
+        This happens if the run ends during the work just before a step (see `begin_step`).
+        """
         if self._step == len(self.times):
             self.times.append(self._now)
 

@@ -1,5 +1,8 @@
 """`World`: one simulated cluster, with its event queue and virtual clock, hosts, links, clients and active faults.
 
+A *step* runs one event. A *host* is the simulated machine of one node. The *schedule* is the run's list of timed
+faults.
+
 Invariants:
 - Events run one at a time, ordered by time and then by the order in which they were scheduled.
 - As in a live lab, each fault is a *lease*: it has an owner and an expiry time. The state of each host and link is
@@ -61,7 +64,7 @@ class World:
         event_queue: The scheduled events, as a heap of (time, event id, callback, argument).
         last_event_id: The id of the most recently scheduled event. Increment it before every push. A message has the id
             of the event that delivers it.
-        is_in_step: False between steps, which is when overrides and the final heal are applied.
+        is_in_step: False between steps, which is when the debugger's actions and the final heal are applied.
         trace_hasher: The running hash of all node inputs. The debugger's trace is in `turn_recorder`.
         leases: The active faults. A lease is a fault with an owner and an expiry time.
         script_run: The running user script, if there is one.
@@ -259,7 +262,7 @@ class World:
             self.end_lease(lease.id, "healed")
 
     def _undo(self, client_name: str) -> None:
-        """Revert the client's newest fault or tuning."""
+        """Revert the client's newest fault or `tune` command."""
         if self.tuner.undo(client_name) is not None:
             return
         newest = self.leases.newest_of(client_name)

@@ -10,8 +10,8 @@ Invariants:
 - A segment is marked as `followed` after its successor exists and before the successor is written to. A missing last
   segment can therefore be distinguished from the end of the log.
 
-Earlier releases recorded neither the length nor the mark. Their segments are at least as long as the segment number
-implies, and are marked the next time the log is opened.
+Earlier releases stored neither the length nor the `followed` mark in the header. A segment from such a release must be
+at least as long as `_planned_length` returns for its number. It is marked the next time the log is opened.
 """
 
 from __future__ import annotations
@@ -30,7 +30,8 @@ from cluster.storage import snapshot_files, wal
 from cluster.text.input_files import read_file
 from cluster.text.input_limits import NODE_FILE_BYTES_MAX
 
-# The first segment is small so that fifty nodes start at once; later ones grow fourfold to the last size.
+# The first segment is small, so that fifty nodes can start quickly. Each later one is four times as large as the
+# previous one, up to `SEGMENT_BYTES_MAX`.
 SEGMENT_BYTES_FIRST: Final = 256 * 1024
 SEGMENT_BYTES_MAX: Final = 8 * 1024 * 1024
 _NAME: Final = "wal-{:08d}.log"

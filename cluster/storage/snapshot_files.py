@@ -1,8 +1,10 @@
 """Reads and writes a node's Raft snapshot files, `snap-INDEX.bin`. Only the newest is used. All calls block.
 
-Functions raise `OSError` if I/O fails, `CorruptLog` for damage, and `NewerFormat` for a file from a later release.
+Functions raise `OSError` if I/O fails, `CorruptLog` for damage, and `NewerFormat` for a file from a later release. A
+file is a header followed by the body, a msgpack `Snapshot`. The header's fields are big-endian, with these sizes in
+bytes:
 
-    magic 8 | version 2, 6 zero | body length 8 | CRC-32 of the body 4 | body (msgpack `Snapshot`)        (big-endian)
+    magic 8 | version 2 | zeros 6 | body length 8 | CRC-32 of the body 4
 
 Invariants:
 - A snapshot is synced under a temporary name and then renamed, so a file with the final name is complete.

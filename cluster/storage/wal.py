@@ -10,6 +10,7 @@ Terms:
 - *Commit lag*: the commit index, encoded as its distance from the end of the log.
 - *Hard state*: Raft's term and vote.
 - `Persist`: one write request from Raft, which `wal_writer` encodes as one or more records.
+- `Origin`: the record that starts a later segment. It holds the hard state and the position of the last entry.
 - *Torn write*: a last write that a crash left incomplete.
 - *Salt*: a number that is chosen per log and stored in each segment header.
 
@@ -21,8 +22,8 @@ Invariants:
 - The CRC is seeded with the log's salt, so client data cannot be mistaken for a record.
 - The hard state of a `Persist` is written first. A crash between its records leaves a newer term with an older log,
   which is safe in Raft, and never entries from a term higher than the persisted one.
-- Segments before one that starts with an `Origin` may be deleted once a snapshot covers their entries. A later
-  truncation may reach into the deleted range, which the snapshot also covers.
+- Old segments may be deleted once a snapshot covers their entries, if the next segment starts with an `Origin`. A
+  remaining `Truncation` record may then refer to deleted entries. That is harmless, because the snapshot replaces them.
 - The segment length, the `followed` flag and the commit index use bytes that earlier releases write as zero and
   ignore. Zero means unknown.
 """
@@ -274,7 +275,10 @@ class Replay:
         return offset
 
     def _apply_first_record(self, number: int, body: Body, path: str) -> None:
-        """Apply the first record of a segment after segment 1. In the oldest remaining one it must be an `Origin`."""
+        """Apply the first record of any segment other than segment 1.
+
+        If all earlier segments have been deleted, this record must be an `Origin`.
+        """
         if not isinstance(body, Origin):
             if number == self.oldest:
                 raise CorruptLog(path, SEGMENT_HEADER_BYTES, "the oldest segment has no origin record")

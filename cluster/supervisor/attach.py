@@ -8,7 +8,7 @@ Invariants:
 - A client that is too slow even for the other events is disconnected, so memory stays bounded.
 - Observers receive every event and cannot run commands.
 - A client that has paused its events stays attached and receives only `LabClosed`.
-- A burst of commands from one client does not delay the others. A client with too many queued is disconnected.
+- A burst of commands from one client does not delay the others. A client with too many queued commands is disconnected.
 """
 
 from __future__ import annotations
@@ -58,16 +58,17 @@ from cluster.telemetry.view import ClusterView
 ATTACHED_CLIENTS_MAX = 16
 _NAME_CHARS_MAX = 40
 _PENDING_EVENTS_MAX = 20_000
-# This many links of a fault plan count as one more event. A plan that splits 50 nodes in half takes as much memory
-# as 50 other events.
+# An event that lists faulty links can be large: a partition of 50 nodes takes as much memory as 50 other events. For
+# the queue limit, this many links therefore count as one additional event.
 _LINKS_PER_EVENT = 25
 _QUEUED_COMMANDS_MAX = (
     2_000  # a script may schedule many commands for one instant; `LiveSession.submit` spreads them out
 )
 _TIME_SLICE_S = 0.005  # for one client's commands, before the other clients get a turn
 _BATCH_EVENTS_MAX = 500
-# Leading-edge batching: a single event is sent at once and a burst is sent together. Events that are not urgent wait
-# for half a dashboard frame: 50 nodes send 200 states per second, and waking the UI process costs more than a state.
+# The minimum time between two batches. An event after a quiet period is sent at once, and a burst is sent together.
+# `_DELAYABLE_EVENTS` use the longer delay, half a dashboard frame, because waking the UI process for each of up to 200
+# node states per second is expensive.
 _BATCH_DELAY_S = 0.005
 _SLOW_BATCH_DELAY_S = 0.04
 _DELAYABLE_EVENTS = (NodeState, OpsCounted, Heartbeat, DigestReported, LeaderCommit, FaultPlanApplied, ShadowSuspicion)
@@ -116,10 +117,10 @@ class PendingEvents:
 
 
 def _encode_welcome(name: str, view: ClusterView) -> bytes:
-    """Encode a client's first view.
+    """Encode the `Welcome` message, which gives a client its name and the lab's current state.
 
-    If it exceeds the frame limit, omit the heartbeat reports and all but the newest stderr lines and traced messages.
-    Later events replace them.
+    If the message exceeds the frame size limit, omit the heartbeat history, and keep only the newest stderr lines and
+    messages of user-supplied nodes. The client rebuilds these from later events.
     """
     try:
         return CONTROL.encode(Welcome(name, view))
@@ -179,7 +180,10 @@ class AttachedClient:
             self._schedule_flush(self._flushed_at + delay_s)
 
     def queue_trace_batch(self, batch: TraceBatch, frame: bytes) -> None:
-        """Queue a node's trace batch for a debugger. If the connection is busy, drop it and report that in the next."""
+        """Queue a batch of a node's trace for an attached debugger. `frame` is `batch`, already encoded.
+
+        If the connection is busy, drop the batch. The `missed` count of the next batch then reports the loss.
+        """
         if not self._wants_trace or self._events_paused:
             return
         if self._connection.busy:

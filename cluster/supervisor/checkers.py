@@ -36,11 +36,12 @@ from cluster.telemetry.events import AckedCounted, CheckStatusChanged, Event, Op
 from cluster.telemetry.hot_keys import hot_key_unused_from
 from cluster.telemetry.violations import ViolationDetail
 
-# A client writes its `invoke` line to the kernel before it sends the operation, so everything that precedes a
-# completion is in some socket by then. Lines wait this long, and until every socket has been read once.
+# History lines are held for this long, and until every client's socket has been read, before they are checked. A client
+# writes an invocation to its socket before it sends the operation. When a completion is checked, the invocations of all
+# earlier operations have therefore arrived.
 _HOLD_BACK_US: Micros = 100 * MS
 _QUEUED_LINES_MAX = 200_000
-# Clients retire hot keys after a while. A key that has been unused for this long only costs memory.
+# The history of a key is discarded after the key has been unused for this long.
 _KEY_IDLE_US: Micros = 60 * SECOND
 _LATENCIES_MAX = 20_000
 

@@ -1,8 +1,9 @@
 """Manages a persistent data directory (`--data`): its lock, and `group.json`, which lists nodes and initial voters.
 
 Invariants:
-- The initial voters never change. They precede the first log entry, so no node stores them. With different initial
-  voters the same logs would have a different quorum, which allows two leaders and the loss of acknowledged writes.
+- The initial voters (the voters with which the cluster first started) never change. No log entry records them, so they
+  are stored here. With different initial voters the same logs would have a different quorum, which allows two leaders
+  and the loss of acknowledged writes.
 - A directory without `group.json` comes from an older release. Its nodes are inferred from the subdirectories, and
   its initial voters from their logs.
 """

@@ -1,6 +1,7 @@
 """Connects the debugger, which runs in a UI process, to the nodes. This traffic bypasses the lab's event bus.
 
-Invariant: the supervisor forwards trace batches (the steps that a node has executed) without decoding their contents.
+Invariant: the supervisor forwards trace batches (records of the inputs that a node has handled) without decoding their
+contents.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 Invariants:
 - All listeners see events in the same order. An event that a listener emits is delivered after the current one.
-- Ground-truth events are timestamped in the supervisor, so they all use one clock.
+- Events that originate in the supervisor, such as faults, are timestamped there, so they all use one clock.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class EventHub:
         self._listeners.append(listener)
 
     def emit(self, *events: Event) -> None:
-        """Deliver events to the listeners, in the order in which those were registered."""
+        """Deliver the events to each listener, in the order of the listeners' registration."""
         self._waiting_events.extend(events)
         if self._is_dispatching:  # called from a listener: the outer call delivers them
             return

@@ -138,7 +138,8 @@ class CommandExecutor:
     ) -> CommandResult:
         """Pause or crash the targets that have a process. Reject the command if all of them are down.
 
-        A target that still awaits its first start is started now. Otherwise it would soon start despite the fault.
+        A lab starts its nodes in stages. A target that has not been started yet is started now, so that the fault
+        applies to it. Otherwise a later stage would start it in spite of the fault.
         """
         fleet = self._lab.fleet
         unstarted = [node for node in fault.targets if fleet.never_started(node)]
@@ -165,7 +166,7 @@ class CommandExecutor:
         return describe_ended(leases)
 
     def _undo(self, _undo: model.Undo, issuer: str) -> str:
-        """Revert the issuer's newest active fault or newest tuning, whichever came later."""
+        """Revert the issuer's newest active fault or newest `tune` command, whichever came later."""
         lease = self._lab.leases.newest_of(issuer)
         tuned_us = self._lab.tuner.last_tuned_us(issuer)
         if tuned_us is not None and (lease is None or lease.began_us <= tuned_us):

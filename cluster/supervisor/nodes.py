@@ -1,7 +1,7 @@
 """The supervisor's connections to its nodes, which carry commands and settings to them and telemetry back.
 
-The settings are the fault plan (the active link, clock and disk faults), protocol settings, membership, step recording
-and breakpoints.
+The settings are the fault plan (the active link, clock and disk faults), protocol settings, membership, breakpoints,
+and whether to record the debugger's trace (the inputs that a node handles).
 
 Invariants:
 - A node that connects late receives the current settings.
@@ -116,7 +116,7 @@ class ConnectedNodes:
     """The connected nodes by name. Each setter also applies to nodes that connect later.
 
     Attributes:
-        recording: Whether nodes report their steps and messages, as `TraceBatch`.
+        recording: Whether nodes record the debugger's trace and send it as `TraceBatch`.
     """
 
     def __init__(self, clock: LabClock, *, recording: bool = False) -> None:
@@ -175,7 +175,10 @@ class ConnectedNodes:
         self._broadcast(SetTuning(policy.gossip, policy.detect, settings))
 
     def set_start_policy(self, policy: Policy) -> None:
-        """Set the tunable settings to send to each node that connects, whose launch may predate a `tune`."""
+        """Set the gossip and failure detector settings that each node receives when it connects.
+
+        A node that was launched before a `tune` command and connects after it would otherwise miss the change.
+        """
         self._start_policy = policy
 
     def set_members(self, members: MembersChanged) -> None:
@@ -199,7 +202,10 @@ class ConnectedNodes:
         self._broadcast(self._breakpoints)
 
     def hold_at_breakpoint(self, node: NodeConnection, hit: BreakpointReached) -> bool:
-        """Keep a node at the breakpoint that it hit. If that breakpoint is outdated, continue it and return False."""
+        """Keep a node stopped at the breakpoint that it hit, and return True.
+
+        If the breakpoints have been replaced since the node received them, let it continue and return False.
+        """
         if hit.version != self._breakpoints.version:
             node.send(ResumeNodes(()))
             return False
@@ -209,7 +215,8 @@ class ConnectedNodes:
     def continue_from_breakpoints(self, drop_at: tuple[NodeId, ...]) -> None:
         """Continue the nodes that have reported a hit. Those in `drop_at` drop the message at which they stopped.
 
-        A node that was frozen before it could report its hit reports it after the resume, which freezes the lab again.
+        The freeze may have stopped another node before it could report its own hit. That node sends the report when it
+        resumes, and the lab then freezes again.
         """
         stopped = self._at_breakpoint
         self._at_breakpoint = []

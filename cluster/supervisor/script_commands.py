@@ -72,9 +72,10 @@ class Expectations:
             expectation.conclude_if_expired()
 
     def cancel_repeated(self, ended: tuple[Lease, ...], *, everything: bool = False) -> None:
-        """Cancel the pending expectations of the `every` commands in `ended`, or of all of them with `everything`.
+        """Cancel the pending expectations that were submitted by the `every` commands in `ended`.
 
-        Their time windows would otherwise extend past the heal.
+        With `everything`, cancel those of all `every` commands. Otherwise an expectation could still be missed after
+        its `every` command had been healed.
         """
         names = {repetition_client_name(lease.id) for lease in ended}
         for expectation in self._open:

@@ -17,7 +17,7 @@ class TimeControl:
     """Controls lab time.
 
     Attributes:
-        freeze_at: The argument of a pending `to` command, which freezes the lab at the next leader election, or "".
+        freeze_at: "role leader" if the lab must freeze when the next leader is elected, and otherwise "".
     """
 
     def __init__(

@@ -1,7 +1,8 @@
 """Applies `tune` and `set` to a live lab, and reverts tunings for `undo` and `reset`.
 
 `tune` changes gossip and failure detector settings on running nodes. `set` changes a setting only for nodes that start
-later. Each use of either is an *edit*, and applying the edits in order gives two policies (sets of protocol settings):
+later. A *tuning* is one `tune` command. Each `tune` or `set` command is an *edit*, and applying the edits in order
+gives two policies (sets of protocol settings):
 - The *running* policy has only the `tune` edits. It is what `tune` shows.
 - The *start* policy has all edits. It is what a node gets when it starts.
 
@@ -62,7 +63,7 @@ class Tuner:
         self._edits: list[_TuneEdit | _SetEdit] = []
 
     def describe(self) -> str:
-        """List the values in force, and those that `set` has changed for nodes that start."""
+        """Describe the running policy, and the values in which the start policy differs from it."""
         running = Tuning.from_policy(self._running)
         start = Tuning.from_policy(self._members.policy)
         pending = ", ".join(f"{field} {start.format_value(field)}" for field in running.changed_fields(start))

@@ -13,7 +13,7 @@ from cluster.supervisor.fleet import Fleet
 from cluster.telemetry.control import AckedCountResult
 from cluster.telemetry.roster import find_running_leader
 
-LEADER_TIMEOUT_US: Micros = 30 * SECOND  # the timeout for an election, and for each wait for the end of a freeze
+LEADER_TIMEOUT_US: Micros = 30 * SECOND  # how long to wait for a leader to be elected
 _READ_BACK_TIMEOUT_S = 8.0
 
 

@@ -1,7 +1,8 @@
 """Runs a seed sweep on the workers of a dask.distributed scheduler, in *chunks* of a few consecutive simulator seeds.
 
-The scheduler and the workers must be able to import faultline. The operator must ensure that it is the same version; a
-mismatch would show in the trace hash. Dask exchanges pickled objects, so expose its ports only to trusted hosts.
+The scheduler and the workers must be able to import faultline. The user must ensure that they all have the same
+version. This is not checked, and another version may simulate a seed differently. Dask exchanges pickled objects, so
+expose its ports only to trusted hosts.
 
 Invariants:
 - A worker's death loses no seed. The scheduler reassigns its chunks, and an outcome depends only on its seed.

@@ -1,4 +1,4 @@
-"""Builds the setup that all seeds of a sweep share from the user's options."""
+"""Converts the user's options to the simulator `Setup` that is shared by all seeds of a sweep (a batch of runs)."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def build_template(
         bugs: The names of the bugs to inject.
         calm: Use a fast, uniform network and fast disks instead of random ones.
         tuning: The initial gossip and failure detector settings.
-        gossip_checks: Run the gossip key workload, and check convergence.
+        gossip_checks: Make the nodes set and delete gossip keys, and check that their gossip state converges.
     """
     default_faults = "none" if has_script else "all"
     default_steps = 1 if has_script else STEPS_DEFAULT

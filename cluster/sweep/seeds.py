@@ -4,7 +4,8 @@ A *chunk* is a few consecutive seeds that one worker runs. An *engine* decides w
 process pool or on Dask. *Shrinking* minimizes a failing run (see `cluster.sim.shrink`).
 
 Invariants:
-- The totals and the trace hash depend only on the seeds, not on the number of workers or their timing.
+- The totals and the trace hash (a hash of all node inputs) depend only on the seeds, not on the number of workers or
+  their timing.
 - Memory is bounded: only a window of chunks is pending, and passing runs are only counted.
 - A sweep that exercised nothing, or could not be checked, does not pass.
 - An interrupt or a lost worker ends the sweep, is reported, and keeps the results so far.
@@ -101,7 +102,10 @@ class SweepTotals(msgspec.Struct):
 
     @property
     def vacuous(self) -> bool:
-        """Whether no leader was elected or no write was acknowledged. With a script, a successful read also counts."""
+        """Whether the sweep tested nothing: no leader was elected, or no write was acknowledged.
+
+        If the sweep has a script, a successful read is accepted in place of an acknowledged write.
+        """
         counters = self.exercised
         return not (counters.leader_changes and (counters.acked or (self.lines and counters.reads)))
 

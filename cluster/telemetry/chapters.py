@@ -117,7 +117,7 @@ class SearchMatches(msgspec.Struct, frozen=True):
 
 
 class Position(msgspec.Struct, frozen=True):
-    """The playback position in a recording, with its 1-based chapter number and any search matches."""
+    """The playback position in a recording, with its 1-based chapter number and any search matches (`hits`)."""
 
     at_us: Micros
     length_us: Micros
@@ -264,7 +264,10 @@ class _OutlineBuilder:
         self._leader_spans.append(LeaderSpan(at_us, term))
 
     def _note_lost_leader(self, now_us: Micros, *, has_successor: bool = False) -> None:
-        """Describe the loss of a leader if the gap is long or has no recorded cause."""
+        """Add a description of the last loss of a leader, if it is noteworthy.
+
+        It is noteworthy if there has been no leader for `QUIET_US`, or if no recent event explains the loss.
+        """
         if self._lost_leader is None or self._view.closed:
             return
         number, at_us, leader_term = self._lost_leader
@@ -283,7 +286,10 @@ class _OutlineBuilder:
         self._add_description(number, at_us, description)
 
     def _describe_election_delay(self, at_us: Micros) -> str:
-        """Describe how long there was no leader, or else the time since the operator action."""
+        """Return the delay before a new leader was elected, such as " after 320 ms without a leader", or "".
+
+        If the previous leader had not stepped down, the delay counts from the operator action of the current chapter.
+        """
         if len(self._view.leader_terms) < 2 or not self._open_chapters:
             return ""
         leaderless = bool(self._leader_spans) and not self._leader_spans[-1].term
@@ -294,7 +300,10 @@ class _OutlineBuilder:
         return f" after {delay}{' without a leader' if leaderless else ''}"
 
     def _describe_late_step_down(self, before: ClusterView) -> str:
-        """Describe a deposed leader that steps down late, in the chapter in which its successor was elected."""
+        """Describe an old leader that has just stepped down, although its successor was elected earlier.
+
+        Return "" unless that election is in the current chapter.
+        """
         if len(self._view.leader_terms) < 2:
             return ""
         old, new = self._view.leader_terms[-2:]
@@ -318,7 +327,10 @@ def _describe_role_change(before: ClusterView, view: ClusterView, event: e.RoleR
 
 
 def _describe_fault_began(before: ClusterView, view: ClusterView, event: e.FaultBegan) -> str:
-    """Describe a new fault, or a partial restart, which is reported as a known crash with fewer targets."""
+    """Describe a new fault, or the restart of some of the nodes that one `crash` command killed.
+
+    Such a restart is reported as another `FaultBegan` for the same fault, with fewer targets.
+    """
     if previous := before.faults.get(event.id):
         restarted = tuple(node for node in previous.fault.targets if node not in event.targets)
         return _describe_restart(restarted, view) if restarted and event.kind == "crash" else ""
@@ -421,7 +433,7 @@ def _without_duration(text: str) -> str:
 
 
 def _parse_fault(text: str) -> model.Leased | None:
-    """Return None if a damaged recording holds something other than a fault command."""
+    """Parse a fault command. Return None if `text` is not one, which happens only in a damaged recording."""
     try:
         command = parse(text)
     except UsageError:

@@ -83,10 +83,10 @@ class OwnSpec(msgspec.Struct, frozen=True, kw_only=True):
     key_count: int = 0  # 0: the workload's default
     max_txn_length: int = 4
     max_writes_per_key: int = 0  # 0: the workload's default
-    leader_type: str = ""  # "": the common spellings of append_entries
-    leader_field: str = "term"
-    nemesis: tuple[str, ...] = ()
-    nemesis_interval_us: Micros = 0  # 0: 8 s faulty, 3 s healed
+    leader_type: str = ""  # the message type that only a leader sends; "": any spelling of append_entries
+    leader_field: str = "term"  # the field of that message that holds the leader's term
+    nemesis: tuple[str, ...] = ()  # the kinds of fault to inject at random
+    nemesis_interval_us: Micros = 0  # 0: each fault lasts 8 s, followed by 3 s without faults
     init_timeout_us: Micros = 10_000_000
     # Run servers instead of `command`. `init_timeout_us` then limits the wait for each one's readiness probe, and a
     # `workload` of "" means that there are no workload clients.
@@ -105,7 +105,7 @@ class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
     seed: int | None = None  # None: random; 0 is a valid seed
     profile: str = "demo"  # "demo" | "lan" | "wan"
     policy: Policy | None = None  # overrides the profile's policy
-    # Names of Raft policy fields.
+    # The bugs to inject, each named after the policy field that enables it.
     injected_bugs: tuple[str, ...] = msgspec.field(default=(), name="mistakes")
     keep: bool = False  # keep running after the last operator detaches
     record: str = ""  # the file for the recording; "": none
@@ -115,8 +115,8 @@ class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
     workload_rate: float = 40.0  # operations per second of all clients together
     clients: int = 4
     run_base: str = ""  # where run directories are made; "": the user's runtime directory
-    preloads: tuple[str, ...] = ("cluster.node.process", "cluster.workload.process")
-    turns: bool = False  # trace from startup, as after `messages on`
+    preloads: tuple[str, ...] = ("cluster.node.process", "cluster.workload.process")  # imported before forking
+    turns: bool = False  # record the debugger's trace from startup, as the command `messages on` does
     node_entry: str = "cluster.node.process:run"
     client_entry: str = "cluster.workload.process:run"
     tuning: tuple[tuple[str, str], ...] = ()  # the (field, value) pairs of `--set`, applied after the profile
@@ -192,7 +192,8 @@ class SetTracing(msgspec.Struct, frozen=True, array_like=True, tag="record"):
 class SetBreakpoints(msgspec.Struct, frozen=True, array_like=True, tag="stop-at"):
     """Replaces the breakpoints. The whole lab freezes when any node hits one; an empty `patterns` clears them.
 
-    The newest `version` wins. Attached clients send this message too, without a version.
+    The supervisor increments `version` on each change, so that it can ignore a hit of an outdated breakpoint. Attached
+    clients also send this message to the supervisor, with version 0.
     """
 
     patterns: tuple[str, ...]
@@ -202,7 +203,7 @@ class SetBreakpoints(msgspec.Struct, frozen=True, array_like=True, tag="stop-at"
 class ResumeNodes(msgspec.Struct, frozen=True, array_like=True, tag="go-on"):
     """Resumes the nodes stopped at a breakpoint. Those in `drop_at` drop the message that they were about to handle.
 
-    Attached clients send this message too.
+    Attached clients also send this message to the supervisor.
     """
 
     drop_at: tuple[NodeId, ...] = ()
@@ -236,7 +237,7 @@ class Batch(msgspec.Struct, frozen=True, array_like=True, tag="batch"):
 
 
 class TraceBatch(msgspec.Struct, frozen=True, array_like=True, tag="turns"):
-    """A node's trace records, which are recorded and forwarded to subscribed clients.
+    """A batch of one node's debugger trace. The supervisor saves it and forwards it to subscribed clients.
 
     `body` comes from `turn_reports.encode_turn_reports`. `missed` counts earlier records dropped for lack of space.
     """
@@ -254,7 +255,7 @@ class BreakpointReached(msgspec.Struct, frozen=True, array_like=True, tag="caugh
     """
 
     node: NodeId
-    version: int  # of the breakpoints
+    version: int  # the `SetBreakpoints.version` that the node had
     sender: NodeId = ""
     message: RaftMessage | GossipMessage | None = None
 
@@ -322,7 +323,7 @@ class RunOnceResult(msgspec.Struct, frozen=True, array_like=True, tag="ran"):
     value: str | None = None  # read by a `get`
 
 
-# The `error` of a compare-and-set that found another value. The checker sees a `fail`, although the request succeeded.
+# The `error` of a compare-and-set that found another value. Its history line has the kind `fail`.
 NOT_SWAPPED = "not swapped"
 # The prefix of single-writer keys, which are checked for lost writes instead of linearizability.
 SLOT_PREFIX = "slot/"

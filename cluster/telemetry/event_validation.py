@@ -1,7 +1,7 @@
 """Detects damaged events in a recording: ones that decode, but have an unknown role, state or node, or a wrong time.
 
-Only values that could break the view or its panes are checked: lookup keys, limits and the size of retained data. Every
-event from a real lab passes. A timestamp far ahead of all later ones is treated as corruption.
+Only values that could break the lab's state (the view) or the dashboard are checked: lookup keys, limits and the size
+of retained data. Every event from a real lab passes. A timestamp far ahead of all later ones is treated as corruption.
 """
 
 from __future__ import annotations
@@ -22,7 +22,8 @@ from cluster.telemetry.view import LINE_CHARS_MAX
 
 # Events arrive out of order, and a paused node reports late, but all timestamps come from one machine's clock.
 CLOCK_TOLERANCE_US: Micros = 60 * SECOND
-# No later event can contradict the last one. A lab may have been frozen for hours before it stopped, but not for years.
+# The last batch has no later one to be compared with, so it may be this far ahead of the earlier batches. A lab may
+# have been frozen for hours before it stopped.
 LAST_TIME_TOLERANCE_US: Micros = 24 * 3_600 * SECOND
 
 # The longest text in any event is the response to a `get`: a value and a few words.
@@ -76,7 +77,7 @@ def find_batches_with_wrong_times(time_ranges: Sequence[tuple[Micros, Micros]]) 
 
 
 def _is_within_bounds(event: e.Event) -> bool:
-    """Return whether all strings and tuples are within limits. The view retains events whatever their size."""
+    """Return whether the event's strings and tuples are within their size limits, which keep the view small."""
     match event:
         case traffic.MessagesLogged(records=records):
             return all(len(record.body) + len(record.type) <= 2 * traffic.BODY_CHARS_MAX for record in records)
@@ -127,7 +128,7 @@ def _is_own_node_id(text: str) -> bool:
 
 
 def _is_possible_lab(lab: e.LabOpened, known_nodes: frozenset[NodeId]) -> bool:
-    """Return whether the lab's parameters are valid. Panes scale by them."""
+    """Return whether the lab's parameters are valid. The dashboard uses them to scale its charts."""
     is_valid_id = _is_own_node_id if lab.kind == traffic.OWN else is_node_id
     named = (
         0 < len(lab.nodes) == len(known_nodes)

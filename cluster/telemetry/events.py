@@ -6,7 +6,7 @@ of these may change. A renamed class is listed in `exported_names`, and a rename
 
 Invariants:
 - `at_us` is the machine's monotonic clock, which all processes share, read where the event occurred.
-- A `NodeEvent` is one node's local view. A `TruthEvent` is ground truth from the supervisor.
+- A `NodeEvent` is one node's local view. A `TruthEvent` is a fact that the supervisor knows, such as a fault.
 - Periodic events may be dropped and are then counted. Events that the safety checks depend on are never dropped
   silently: their loss is reported as `TelemetryLost`.
 """
@@ -47,11 +47,12 @@ class Belief(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """One node's failure detector and gossip state for a peer.
 
     Attributes:
-        phi_tenths: φ in tenths, capped at 999; -1 without samples.
+        phi_tenths: The suspicion level φ in tenths, capped at 999; -1 without samples.
         generation: Identifies the peer's process in gossip. It increases when the peer restarts.
         heartbeat: The newest known value of the peer's heartbeat counter.
         version: The newest known version of the peer's gossip keys.
-        countdown_us: The remaining silence until the peer is suspected (convicted); 0 if it is, -1 if unknown.
+        countdown_us: The time until the peer is suspected (convicted) if no heartbeat arrives; 0 if it is already
+            suspected, and -1 if unknown.
     """
 
     node: NodeId
@@ -83,21 +84,21 @@ class NodeState(msgspec.Struct, frozen=True, array_like=True, tag="state"):
     commit: int
     applied: int
     last_index: int
-    log: tuple[TermRun, ...]  # the last few runs, oldest first, enough to draw the last few hundred entries
+    log: tuple[TermRun, ...]  # the end of the log, as runs of entries with the same term, oldest first
     progress: tuple[PeerProgress, ...]  # empty unless leader
-    quorum_age_us: Micros  # leader: since a quorum last answered; -1 otherwise
-    election_in_us: Micros  # follower: until its election timer fires; -1 otherwise
+    quorum_age_us: Micros  # the time since a quorum last responded; -1 unless the node is a leader
+    election_in_us: Micros  # the time until the election timer fires; -1 unless the node is a follower
     reads_waiting: int
     proposals_waiting: int
     disk_busy_us: Micros  # age of the oldest write not yet durable; 0 when idle
-    fsync_us: Micros  # recent median
-    beliefs: tuple[Belief, ...]
+    fsync_us: Micros  # the median of recent fsync durations
+    beliefs: tuple[Belief, ...]  # one per peer
     gossip_rounds: int
-    membership_digest: int  # equal digests: equal live sets
+    membership_digest: int  # a checksum of the set of nodes that this node considers alive
     sent: int
     received: int
-    dropped: tuple[tuple[NodeId, int], ...]  # by the fault shim, per peer, since the process started
-    rtt: tuple[tuple[NodeId, int], ...]  # µs, smoothed, for peers with a connection
+    dropped: tuple[tuple[NodeId, int], ...]  # (peer, messages that injected faults have dropped)
+    rtt: tuple[tuple[NodeId, int], ...]  # (connected peer, smoothed round-trip time in microseconds)
     cpu_us: Micros  # CPU time used by this process so far
     telemetry_lost: int
     skew_us: Micros
@@ -255,7 +256,7 @@ class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
     fanout: int
     started_wall_s: float  # Unix time, for display
     version: str
-    injected_bugs: tuple[str, ...] = msgspec.field(name="mistakes")  # names of policy fields
+    injected_bugs: tuple[str, ...] = msgspec.field(name="mistakes")  # each is the policy field that enables the bug
     committed: int = 0  # the commit index of the previous lab that used this data directory
     committed_term: int = 0
     tuning: Tuning | None = None  # the starting values; None in a recording from an earlier release
@@ -271,7 +272,8 @@ class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
 class TuningChanged(msgspec.Struct, frozen=True, array_like=True, tag="tuning"):
     """The gossip and failure detector settings of all nodes after a "tune", "undo" or "reset", which is the `cause`.
 
-    The values may be the same as before. `changes` is what the `tune` command requested, also when it is undone.
+    The values may be the same as before. `changes` is what the `tune` command requested. For an "undo", it is what the
+    reverted `tune` command had requested.
     """
 
     at_us: Micros
@@ -386,7 +388,7 @@ class AttachmentChanged(msgspec.Struct, frozen=True, array_like=True, tag="seat"
 
 
 class LabKept(msgspec.Struct, frozen=True, array_like=True, tag="kept"):
-    """From now on, the lab keeps running after its last operator detaches."""
+    """From now on, the lab keeps running after its last operator (a client that may send commands) detaches."""
 
     at_us: Micros
 

@@ -5,7 +5,7 @@ Each `_on_*` function returns the view after one type of event: `_on_fault_began
 Invariants:
 - `fold` is pure. Every event type has one entry in `HANDLERS`. An event about an unknown node changes no node's state.
 - A failure detector's suspicion is classified as correct or false when it occurs, from the faults known by then.
-- Every collection is bounded by a limit, most of which are in `view`.
+- Every collection has a size limit. Most of the limits are defined in `cluster.telemetry.view`.
 """
 
 from __future__ import annotations
@@ -281,7 +281,7 @@ def _on_snapshot_saved(view: ClusterView, event: e.SnapshotSaved) -> ClusterView
 
 
 def _on_membership_reported(view: ClusterView, event: e.MembershipReported) -> ClusterView:
-    """Adopt the newest leader's configuration. Its voters and quorum apply whether or not it is committed."""
+    """Adopt the membership that the newest leader reported, even if it is not committed yet."""
     known = view.group
     lab = view.lab
     if lab is None:
@@ -313,7 +313,7 @@ def _on_disk_stalled(view: ClusterView, event: e.DiskStalled) -> ClusterView:
 
 
 def _ignore_event(view: ClusterView, event: e.Event) -> ClusterView:
-    """Ignore an event that only the monitors and the clock need."""
+    """Return the view unchanged, for an event that the screens do not show."""
     return view
 
 
@@ -336,7 +336,10 @@ def _on_suspicion_changed(view: ClusterView, event: e.SuspicionChanged) -> Clust
 
 
 def _on_tuning_changed(view: ClusterView, event: e.TuningChanged) -> ClusterView:
-    """If a value changed, start a new tuning period and update the copies of its values in `view.lab`."""
+    """Apply new gossip and failure detector settings.
+
+    If a value changed, append the settings to `view.tunings`, and update the values that `view.lab` also holds.
+    """
     view = replace(view, undoable_tunings=_undoable_tunings_after(view, event))
     tuning = event.tuning
     if view.lab is None or tuning == view.tuning:
@@ -467,7 +470,11 @@ def _on_acked_counted(view: ClusterView, event: e.AckedCounted) -> ClusterView:
 
 
 def _on_freeze_changed(view: ClusterView, event: e.FreezeChanged) -> ClusterView:
-    """Log a freeze only when it ends, so that the log's last line shows the last event during it."""
+    """Apply a freeze or a resume.
+
+    The freeze is logged only when it ends. While the lab is frozen, the last log line is therefore the event that
+    preceded the freeze.
+    """
     after = apply_freeze_change(view, event)
     if after.frozen or not view.frozen:
         return after

@@ -3,7 +3,8 @@
 A turn is one node's handling of one input. Each turn reports only what it changed. The whole state is reported when
 tracing starts and every `SNAPSHOT_ROUNDS` gossip rounds, so that a reader recovers from missing records.
 
-A *subject* is a peer that the failure detector monitors. A node's *generation* increases each time the node restarts.
+A *report* is one such change, or an event such as a new suspicion. A *subject* is a peer that the failure detector
+monitors. A node's *generation* increases each time the node restarts.
 """
 
 from __future__ import annotations

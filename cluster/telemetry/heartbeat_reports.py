@@ -2,9 +2,9 @@
 
 φ is the suspicion level that one node (the observer) computes for a peer, from a window of recent heartbeat intervals.
 
-Each periodic `NodeState` carries one packed report about all of the node's peers. The view keeps the reports of the
-last `HISTORY_US` without decoding them, and `peer_samples` decodes only the pair that is asked for. Any pair can
-therefore be selected afterwards, in a live lab or a replay.
+Each periodic `NodeState` carries one packed report about all of the node's peers. The view (the lab's state) keeps the
+reports of the last `HISTORY_US` without decoding them, and `peer_samples` decodes only the pair that is asked for. Any
+pair can therefore be selected afterwards, in a live lab or a replay.
 
 Invariants:
 - A report has at most `ARRIVALS_MAX` arrivals per peer, with a resolution of one millisecond.
@@ -31,7 +31,8 @@ from cluster.telemetry.view import ClusterView, HeartbeatReport
 
 HISTORY_US: Final[Micros] = 30 * SECOND
 HISTORY_BYTES_MAX: Final = 2_400_000
-# Nodes report by the machine's clock, so slow motion produces more reports per second of lab time.
+# The number of reports that are kept per node. Nodes report at a fixed real-time interval, so in slow motion
+# `HISTORY_US` of lab time contains many more reports than usual.
 REPORTS_MAX: Final = 1_200
 ARRIVALS_MAX: Final = 8
 NO_HEARTBEAT: Final = -1
@@ -65,7 +66,7 @@ class PeerSample(msgspec.Struct, frozen=True):
         std_us: The window's standard deviation, before `tuning.std_floor_us` is applied.
         alive: False if the observer suspects the peer.
         arrivals_us: The lab times of the heartbeats that arrived since the observer's previous report.
-        tuning: The observer's own settings. They can differ from the lab's after a `set`.
+        tuning: The observer's own settings. They can differ from the lab's if it restarted after a `set` command.
     """
 
     lab_us: Micros

@@ -13,7 +13,7 @@ from cluster.core.types import NodeId
 from cluster.telemetry.control import NOT_SWAPPED
 
 Value = tuple[str | None, ...]
-# A client takes a new process number after each indeterminate operation, and a new range after each restart.
+# A client takes a new process number after each `info`, and a new range of numbers after each restart.
 _PROCESSES_PER_INCARNATION = 100_000
 _CLIENTS_MAX = 100
 # Display text for `Reply.error` values, which histories store unchanged.

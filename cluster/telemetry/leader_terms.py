@@ -25,7 +25,7 @@ def end_leader_terms(view: ClusterView, at_us: Micros, should_end: Callable[[Lea
 
 
 def record_resignation(view: ClusterView, node: NodeId, at_us: Micros, reason: str) -> ClusterView:
-    """Record that the node stepped down. Return the same view if it already had, or never led."""
+    """Record that the node stepped down. Return the same view if it has already resigned or was never a leader."""
     index = next(
         (index for index in range(len(view.leader_terms) - 1, -1, -1) if view.leader_terms[index].node == node), -1
     )
@@ -50,7 +50,11 @@ def was_paused(view: ClusterView, node: NodeId, at_us: Micros) -> bool:
 
 
 def begin_leader_term(view: ClusterView, event: RoleReported) -> ClusterView:
-    """Insert a leader term in order of start time, whatever the arrival order. Each term ends when the next starts."""
+    """Add the leader term that `event` starts.
+
+    Events can arrive out of order, so the term is inserted by its start time. Each term ends at the latest when the
+    next one starts.
+    """
     at_us = event.at_us
     before = [
         replace(leader_term, ended_us=at_us) if not 0 < leader_term.ended_us <= at_us else leader_term

@@ -36,7 +36,7 @@ class ObservedMessage(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def body_without_ids(self) -> str:
-        """The body's text without its message IDs, which is equal for the copies of a broadcast."""
+        """The body's text without its message IDs. This text is identical for all copies of a broadcast."""
         return _ID_FIELD.sub("", self.record.body)
 
     def contains(self, term: str) -> bool:
@@ -46,7 +46,10 @@ class ObservedMessage(msgspec.Struct, frozen=True, gc=False):
         return term.lower() in self.record.body.lower()
 
     def numeric_fields(self) -> dict[str, int]:
-        """Return the integer and boolean fields of the body. If it is truncated, those of nested objects count too."""
+        """Return the body's top-level integer and boolean fields.
+
+        A truncated body cannot be parsed and is searched as text, so fields of nested objects are then included.
+        """
         fields = self._decode()
         if fields is not None:
             return {name: int(value) for name, value in fields.items() if isinstance(value, int)}
@@ -74,7 +77,9 @@ def _compile_number_pattern(digits: str) -> re.Pattern[str]:
 class Delivered(msgspec.Struct, frozen=True, gc=False):
     """The router delivered a message. `sender` is a node, a service or `traffic.CLIENTS`.
 
-    `is_notable`: an operator handled the message or stepped through it, so it is shown even if its type is routine.
+    `is_notable` is true if an operator manipulated the message, or delivered it by stepping a frozen lab. Such a
+    message is shown even if its type is routine. A service is a store that the router provides to the nodes, such as
+    lin-kv.
     """
 
     sender: str
@@ -85,7 +90,7 @@ class Delivered(msgspec.Struct, frozen=True, gc=False):
 class Emitted(msgspec.Struct, frozen=True, gc=False):
     """The input of a turn that only sends messages. `message` is the first of them; `Turn.sent` has them all.
 
-    `is_edit`: an operator changed the body of the message.
+    `is_edit` is true if an operator changed the body of the message.
     """
 
     message: ObservedMessage

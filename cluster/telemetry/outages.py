@@ -70,7 +70,7 @@ def peer_outages(view: ClusterView, observer: NodeId, peer: NodeId) -> list[Outa
 
 
 def _blocks_heartbeats(partition: Connectivity, observer: NodeId, peer: NodeId) -> bool:
-    """Return whether no heartbeat of `peer` can reach `observer`, by the rule that classifies suspicions."""
+    """Return whether no heartbeat of `peer` can reach `observer`, either directly or through other nodes."""
     if peer in partition.cannot_send or observer in partition.cannot_receive:
         return True
     sides = [side for side in partition.sides if observer in side or peer in side]

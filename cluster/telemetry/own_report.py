@@ -28,7 +28,8 @@ def derive_own_verdict(
     """Return the exit code and its reason.
 
     `line_results` has one result per script line. `environment_error` describes an environment failure, or is "".
-    If the user quit before the final checks (`is_interactive`), only what has failed so far counts.
+    With `is_interactive`, the user may quit at any time, so unfinished script lines and missing final checks do not
+    make the result unknown.
     """
     traffic = view.traffic
     if traffic.phase == FAILED:

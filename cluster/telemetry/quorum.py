@@ -141,7 +141,7 @@ def current_leader(view: ClusterView) -> NodeState | None:
 
 
 def leader_of_side(view: ClusterView, side: int) -> NodeState | None:
-    """Return the last state of the highest-term leader on one side, even if it is stale."""
+    """Return the last state of the highest-term leader on one side, even if another side has a newer leader."""
     leading = [
         node.state
         for node in view.nodes.values()

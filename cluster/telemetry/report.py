@@ -41,7 +41,10 @@ ReportEntry = dict[str, Any]
 
 
 class _FaultRecord(msgspec.Struct):
-    """One fault's start and end. `released_us` has the end times for nodes that were restarted or resumed earlier."""
+    """One fault's start and end.
+
+    `released_us` has the time at which each target was restarted or resumed, if that was before the fault ended.
+    """
 
     began: e.FaultBegan
     ended_us: Micros | None = None
@@ -193,7 +196,7 @@ class Reporter:
             self._rejected_repetitions.setdefault(event.client_name, entry)
 
     def _record_check(self, event: e.CheckStatusChanged, previous: e.CheckStatusChanged | None) -> None:
-        """Record a violated check. List an invariant's violation only if it differs from the `previous` status."""
+        """Record a violated check. Do not list an invariant's violation again if `previous` reported the same one."""
         if event.state != "violated":
             return
         self.violated = True
@@ -353,7 +356,7 @@ class Reporter:
         return max((state.gossip_rounds for state in states), default=0)
 
     def _convergence_ms(self) -> float | None:
-        """Return how long the newest fully spread rumour took to reach its last node."""
+        """Return how long a rumour (a gossiped test value) took to reach all nodes, for the newest one that did."""
         complete = [r for r in self.view.rumours if len(r.learned) == len(self.view.nodes)]
         return _spread_ms(complete[-1]) if complete else None
 

@@ -9,5 +9,5 @@ SMALL_LAB_NODES_MAX = 20
 
 
 def report_interval_us(node_count: int) -> Micros:
-    """Return the time between two `NodeState` events of a node. Changes in between have their own events."""
+    """Return the time between two `NodeState` events of a node. Role changes are reported at once instead."""
     return 100 * MS if node_count <= SMALL_LAB_NODES_MAX else 500 * MS

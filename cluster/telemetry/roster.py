@@ -1,7 +1,7 @@
 """Builds the roster: the nodes, their roles and their faults, used to resolve command targets such as `leader`.
 
-The supervisor and the dashboard's preview both use it, so they agree on the targets. `leader` is the running node with
-the highest term that claims leadership, never a paused or crashed one.
+The supervisor uses it to run a command, and the dashboard to preview the command, so both select the same nodes.
+`leader` is the running node with the highest term that claims leadership, never a paused or crashed one.
 """
 
 from __future__ import annotations
@@ -33,7 +33,10 @@ def build_roster(view: ClusterView, draw: int = 0) -> Roster:
 
 
 def find_running_leader(view: ClusterView) -> NodeId | None:
-    """Return the running leader with the highest term, using periodic states in case a role change was lost."""
+    """Return the running leader with the highest term.
+
+    The nodes' periodic states are also consulted, in case the event that reported a role change was dropped.
+    """
     running = {node for node, node_view in view.nodes.items() if node_view.process == "up"}
     claims = [
         (leader_term.term, leader_term.node)

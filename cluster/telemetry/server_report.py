@@ -1,4 +1,7 @@
-"""The fields that a server file adds to the JSON report of `faultline own`."""
+"""The fields that a server file adds to the JSON report of `faultline own`.
+
+A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run.
+"""
 
 from __future__ import annotations
 
@@ -9,11 +12,14 @@ import msgspec
 
 from cluster.telemetry.view import ClusterView
 
-_LOST_WRITES_PREFIX = "lost_writes."  # of a metric; the rest of its name is the node that acknowledged the writes
+_LOST_WRITES_PREFIX = "lost_writes."  # the metric "lost_writes.n2" counts the lost writes that n2 acknowledged
 
 
 def build_server_fields(view: ClusterView, leaders: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    """Return the fields, or none for message nodes. `leaders` is the report's field of that name."""
+    """Return the additional fields, or {} if the lab does not run a server file.
+
+    `leaders` is the report's "leaders" field, which has one entry per leader term.
+    """
     if view.lab is None or not view.servers:
         return {}
     metrics = view.traffic.result.metrics if view.traffic.result else {}

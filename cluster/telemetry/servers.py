@@ -14,7 +14,8 @@ import msgspec
 from cluster.core.types import NodeId
 from cluster.servers.model import LOOPBACK, Server, ServerFile
 
-# The values of `NodeTraffic.role`. It is "" for a server that has no role probe, is down or is not ready yet.
+# The values of `NodeTraffic.role`. It is "" for a server that is down, is not ready yet, or has no *role probe* (a
+# periodic query for its role, defined in the server file).
 LEADER: Final = "leader"
 FOLLOWER: Final = "follower"
 UNRESPONSIVE: Final = "unresponsive"
@@ -33,7 +34,10 @@ class ServerPort(msgspec.Struct, frozen=True, array_like=True):
 
     @property
     def proxy_address(self) -> str:
-        """The proxy's address, or "". A connection to it that does not come from a server is never partitioned."""
+        """The address of the proxy, or "" if there is none.
+
+        Partitions block only the proxy's connections from other servers, never those from clients.
+        """
         return f"{LOOPBACK}:{self.proxy_port}" if self.proxy_port else ""
 
 
@@ -43,7 +47,8 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
     Attributes:
         name: The instance's name, such as "etcd2".
         group: The name of its `[server.NAME]` table, such as "etcd".
-        client: The URL that the workload uses, such as "etcd://127.0.0.1:15002"; "adapter" for a program; or "".
+        client: The URL that the workload uses, such as "etcd://127.0.0.1:15002"; "adapter" if a user's program sends
+            the requests instead; or "" if the workload does not use this server.
         command: The command line, for display.
         has_role: Whether it has a role probe.
         client_address: The HOST:PORT at which applications connect, or "" if the server has no ports.

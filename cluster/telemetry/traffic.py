@@ -1,6 +1,8 @@
 """The events of a lab that runs a user's own nodes (`faultline own`), and `TrafficView`, the state derived from them.
 
-Such nodes emit no telemetry, so everything here was observed by the router. All text that originates from a node is
+Such nodes emit no telemetry, so everything here was observed by the *router*, the process that carries their messages.
+A *service* is a store that the router provides to the nodes, such as lin-kv. A *server* is a node that a server file
+describes, such as etcd. Servers communicate through the router's TCP proxies. All text that originates from a node is
 untrusted, and must be escaped for display.
 
 Recordings decode the events by position: append new fields, and give them defaults.
@@ -29,7 +31,7 @@ FAILED: Final = "failed"
 
 # The states of a message.
 IN_FLIGHT: Final = "in-flight"
-HELD: Final = "held"
+HELD: Final = "held"  # withheld by a `hold` command until an operator releases it
 DELIVERED: Final = "delivered"
 DROPPED: Final = "dropped"
 
@@ -50,7 +52,7 @@ class MessageRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
         id: The message's number, which commands write as `m1207`.
         sender: The node, client or service that wrote the message. It differs from `src` in a forwarded request.
         body: The start of the body's JSON text.
-        size_bytes: The size of the whole line.
+        size_bytes: The size of the whole message, which is one line of JSON.
         changed_us: When the message entered `state`.
         reason: Why it was dropped: "partition", "loss", "down", "overflow" or "manual".
         fault: The ID of the fault that dropped or delayed it, or 0.
@@ -148,7 +150,7 @@ class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"
 
     Attributes:
         links: The links that have carried a message, or the busiest `LINKS_MAX` of them.
-        server_messages: The messages between nodes and services, which excludes those from and to clients.
+        server_messages: The messages that are neither from nor to a client.
         node_messages: The messages between two different nodes.
         late: The responses that arrived after the client's timeout.
         stale_leaders: The nodes that still act as leader although another has succeeded them, with their terms.

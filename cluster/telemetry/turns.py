@@ -1,7 +1,8 @@
 """The records of a debugger trace. In a *turn*, one node handles one input, changes its state and sends messages.
 
 Invariants:
-- A *step* is one event of a run, such as a message delivery, numbered as in `sim`. Step 0 is the initial state.
+- A *step* is one event of a run, such as a message delivery, numbered as in the simulator. Step 0 is the initial state.
+- A step contains the turns that its event causes, usually one.
 - Every message, timer, disk write and request gets an increasing number when it is created.
 - A turn records the number of its trigger, such as the message handled, so causality is never inferred from timestamps.
 - Records contain no reference cycles, so the garbage collector need not track them (`gc=False`).
@@ -205,7 +206,7 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def is_edit(self) -> bool:
-        """Whether `sent` holds a message as an operator changed it, which the node did not send in that form."""
+        """Whether the message in `sent` is an operator's edited version of a message that the node sent."""
         return isinstance(self.input, Emitted) and self.input.is_edit
 
     @property
@@ -229,7 +230,7 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
 class ExternalEvent(msgspec.Struct, frozen=True, gc=False):
     """An event outside the nodes in `step`: a fault started or ended, a process changed state, or a check failed.
 
-    `previous_state`: for a `ProcessChanged`, the state that the process had before; "" at its first start.
+    For a `ProcessChanged`, `previous_state` is the state that the process had before, or "" at its first start.
     """
 
     step: int
@@ -257,7 +258,7 @@ Record = Turn | LostMessage | ExternalEvent | TraceInterrupted
 
 
 def message_kind(message: RaftMessage | GossipMessage, *, is_heartbeat: bool) -> str:
-    """Return the display name of a message. `is_heartbeat` also applies to the response to a heartbeat."""
+    """Return the display name of a message. `is_heartbeat` is true for a heartbeat and for the response to one."""
     plain, special = _MESSAGE_KINDS_BY_TYPE.get(type(message), (GOSSIP, GOSSIP))
     return special if getattr(message, "pre", is_heartbeat) else plain
 

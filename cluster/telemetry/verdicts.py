@@ -49,8 +49,8 @@ def _lab_duration_us(view: ClusterView, since_us: Micros, at_us: Micros) -> Micr
 def _unreachable_since(view: ClusterView, subject: NodeId, observer: NodeId) -> int | None:
     """Return when the partition that separates the subject from the observer started, or None if there is none.
 
-    Gossip is relayed, so a node is silenced only if it is on another side, or if all of its outgoing links or all of
-    the observer's incoming links are blocked.
+    Other nodes relay gossip, so one blocked link is not enough. The subject is unreachable only if it is on another
+    side of a partition, if all its outgoing links are blocked, or if all the observer's incoming links are blocked.
     """
     nodes = view.nodes
     links = view.plan.links

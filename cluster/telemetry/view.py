@@ -1,8 +1,12 @@
 """`ClusterView`, the immutable state of a lab at one moment, and its parts.
 
+*Machine time* is the host's monotonic clock. *Lab time* stops while the lab is frozen, and runs slower in slow motion.
+A *side* is a group of nodes that a partition separates from the others. A *tuning* is a change to the gossip and
+failure detector settings, made with the `tune` command. A *rumour* is a value that is spread to demonstrate gossip.
+
 Invariants:
-- Only `fold(view, event)` produces a new view. The package docstring defines the terms used here.
-- Ground truth from the supervisor and reports from nodes are kept in separate fields.
+- Only `fold(view, event)` produces a new view.
+- Facts that the supervisor knows, such as process states, and the nodes' own reports are kept in separate fields.
 - Every collection is bounded and keeps its newest items.
 """
 
@@ -38,12 +42,13 @@ from cluster.telemetry.traffic import OWN, TrafficView
 LOG_LINES_MAX = 1_000
 # Short enough that the whole view fits in the single protocol frame that an attaching client receives.
 LINE_CHARS_MAX = 600
-# Log lines that explain later ones. They are evicted last, while they fill at most half of the log, so that fifty
-# nodes suspecting each other cannot evict the partition that caused it.
+# The kinds of log lines that explain later lines, such as a fault. Other lines are evicted first, unless these kinds
+# fill the older half of the log. A flood of suspicions therefore cannot evict the partition that caused it. STANDS is a
+# freeze, and LIGHT is a change of check status.
 KEY_EVENT_KINDS = frozenset(
     {"LAB", "FAULT", "HEAL", "STANDS", "LEADER", "LIGHT", "REFUSED", "MISSED", "LOST", "TUNE", "MANUAL"}
 )
-SAMPLES_MAX = 240  # samples of half a second
+SAMPLES_MAX = 240  # two minutes of samples
 SAMPLE_INTERVAL_US: Micros = 500_000
 LEADER_TERMS_MAX = 64
 VOTES_MAX = 200
@@ -178,9 +183,9 @@ class LogLine(msgspec.Struct, frozen=True):
     text: str
     fault: int = 0
     subject: NodeId = ""  # the node that a suspicion concerns
-    pid: int = 0  # of a line about a process
-    public_text: str = ""  # `text` without PIDs and user names, if it has any
-    node_text: str = ""  # `text` without what only the supervisor knows, if it has any
+    pid: int = 0  # the process that the line is about, or 0
+    public_text: str = ""  # `text` without PIDs and user names; "" if it contains none
+    node_text: str = ""  # `text` as the node sees it, such as without "(false positive)"; "" if that is the same
 
 
 class Sample(msgspec.Struct, frozen=True, array_like=True):
@@ -337,7 +342,7 @@ class ClusterView(msgspec.Struct, frozen=True):
 
     @property
     def dialect(self) -> Dialect:
-        """The dialect in which commands for this lab are parsed."""
+        """The commands and targets that this kind of lab accepts, for the command parser."""
         if self.servers:
             return _build_server_dialect(self.servers)
         return OWN_LAB if self.is_own else LAB
@@ -371,7 +376,7 @@ def _build_server_dialect(servers: tuple[ServerInfo, ...]) -> Dialect:
 
 
 def without_unknown_nodes(view: ClusterView, state: NodeState) -> NodeState:
-    """Remove references to nodes that are not in the view, because panes look them up."""
+    """Remove the state's references to nodes that are not in the view. Looking those up would fail."""
     nodes = view.nodes
     if nodes.keys() >= {*[peer.node for peer in state.progress], *[belief.node for belief in state.beliefs]}:
         return state

@@ -168,7 +168,10 @@ def _read_path(path: str, bytes_max: int) -> bytes:
 
 
 def _await_writer(descriptor: int, name: str) -> bytes:
-    """Wait until a pipe has a writer, and return the bytes that had to be read to find out."""
+    """Wait until a pipe has a writer. Raise `RejectedFile` on timeout.
+
+    Checking for a writer may consume one byte. Return that byte, or b"" if none was read.
+    """
     if select.select([descriptor], [], [], PIPE_WRITER_TIMEOUT_S)[0]:
         return b""
     try:

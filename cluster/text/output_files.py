@@ -9,7 +9,7 @@ from pathlib import Path
 def write_atomically(path: Path, data: bytes) -> None:
     """Replace a file atomically, so that a failed write keeps the previous content.
 
-    Pipes, devices and symbolic links are preserved.
+    A pipe or a device is written to directly instead. For a symbolic link, the link's target is replaced.
     """
     try:
         # /dev/stdout may resolve to a regular file that other processes write to.

@@ -28,14 +28,16 @@ _BYTE_ORDER_MARKS = (
     (codecs.BOM_UTF16_LE, "utf-16-le"),
     (codecs.BOM_UTF16_BE, "utf-16-be"),
 )
-# Without a mark: every supported format starts with two ASCII characters, so the zero bytes reveal the encoding.
+# For files without a byte-order mark. Every supported format starts with two ASCII characters, so the positions of the
+# zero bytes reveal the encoding. "x" stands for any nonzero byte.
 _ZERO_BYTE_PATTERNS = (
     (b"\0\0\0x", "utf-32-be"),
     (b"x\0\0\0", "utf-32-le"),
     (b"\0x\0x", "utf-16-be"),
     (b"x\0x\0", "utf-16-le"),
 )
-# A UTF-16 line ending in UTF-8 text, and a run of ASCII bytes too long to be UTF-16, even in Chinese.
+# Signs of mixed encodings. The first pattern finds a UTF-16 line ending in UTF-8 text. The second finds a run of ASCII
+# bytes that is too long to occur in UTF-16 text.
 _UTF16_IN_UTF8 = re.compile(rb"[\t\r -~]\0\n\0")
 _UTF8_IN_UTF16 = re.compile(rb"[\t\n\r -~]{40}")
 _ARCHIVE_SIGNATURES = (

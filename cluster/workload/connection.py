@@ -123,7 +123,10 @@ class _NodeConnection(asyncio.Protocol):
         return stream
 
     def _send(self, request_id: int, operation: Operation) -> None:
-        """Send a request without awaiting a reply. On a closed connection it is dropped; the stream reports that."""
+        """Send a request that belongs to a watch, without awaiting a reply.
+
+        If the connection is closed, nothing is sent. The watch's stream reports the lost connection.
+        """
         if self._transport is not None:
             self._transport.write(wire.CLIENT.encode(wire.ClientRequest(request_id, operation)))
 

@@ -11,7 +11,10 @@ from cluster.core.types import SECOND, Micros
 
 
 class LabLoop(asyncio.SelectorEventLoop):
-    """A loop whose `time()` comes from `clock`. It notices a faster clock only when something wakes it."""
+    """An event loop whose `time()` comes from `clock`.
+
+    If the clock speeds up while the loop is waiting, that wait is not shortened.
+    """
 
     def __init__(self, clock: LabClock) -> None:
         self._clock = clock

@@ -1,6 +1,7 @@
-"""The entry point of a workload client process, which the zygote forks.
+"""The entry point of a workload client process, which is forked by the zygote (a preloaded parent process).
 
-The process exits when its supervisor connection closes. Its rate and timeouts follow lab time.
+The process exits when its supervisor connection closes. Its rate and timeouts use lab time, which stops while the lab
+is frozen.
 """
 
 from __future__ import annotations

@@ -5,7 +5,9 @@
 - `ELECTION_SAFETY` is violated if the messages show two leaders in one term.
 - `AVAILABILITY`, if requested, is violated if too small a share of the operations succeeds.
 
-A run is *vacuous* if it proves nothing, for example because too few operations succeeded.
+The nodes are either *message nodes*, which use the Maelstrom protocol, or *servers*, such as etcd. The *router* process
+carries their traffic and runs the clients. A run is *vacuous* if it proves nothing, for example because too few
+operations succeeded.
 
 Invariant: safety is checked from the client history and from observed messages, never from a node's own assessment.
 """
@@ -140,7 +142,10 @@ class OwnCheckers(LiveCheckers):
         self._set_status(check, status.state, status.evidence[:LINE_CHARS_MAX], status.checked, now, status.detail)
 
     def _count_checked(self) -> dict[str, int]:
-        """Return the checks that a `Problem` can violate and that apply to this run, each with its number of items."""
+        """Return how many items each check has examined, such as the number of messages for `PROTOCOL`.
+
+        The result has only the checks that a `Problem` can violate and that apply to this run.
+        """
         checked = {PROTOCOL: self._traffic.messages}
         if self._terms_seen:
             checked[ELECTION_SAFETY] = self._terms_seen
@@ -203,7 +208,10 @@ class OwnCheckers(LiveCheckers):
         return checker_reason or self._find_ineffective_partition()
 
     def _find_ineffective_partition(self) -> str:
-        """Describe a partition that dropped nothing. Nodes that never exchange messages cannot be affected by one."""
+        """Describe a partition that dropped no message, or return "".
+
+        The result is also "" if the nodes never sent each other a message, because no partition could then drop one.
+        """
         number = self._find_partition_without_drops() if self._traffic.node_messages else None
         return "" if number is None else f"partition #{number} dropped no message between nodes"
 

@@ -1,4 +1,8 @@
-"""Executes commands against a lab of user-supplied nodes. Those that concern messages or clients go to the router."""
+"""Executes commands against a lab of user-supplied nodes.
+
+The *router* is the process that carries the messages between the nodes and runs the workload clients. Commands that
+concern messages or clients are forwarded to it.
+"""
 
 from __future__ import annotations
 
@@ -92,7 +96,7 @@ class OwnExecutor(CommandExecutor):
         return response.text
 
     async def _step(self) -> str:
-        """Deliver one message, and let only its receiver run until it is quiescent."""
+        """Deliver one message in a frozen lab, and resume only its receiver, until that node is idle again."""
         lab = self._lab
         async with self._step_lock:
             if not lab.leases.frozen:

@@ -44,7 +44,7 @@ FOREVER_US: Micros = 365 * 86_400 * SECOND
 
 
 class RouterWorkload(Workload):
-    """Sets the rate of the router's clients. Their writes are verified by the final reads, not after each heal."""
+    """Sets the rate of the router's clients. Their writes are verified once, at the end of the run."""
 
     send_rate: Callable[[SetRate], None]
 

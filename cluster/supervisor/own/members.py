@@ -1,4 +1,7 @@
-"""Configures the processes of a lab of user-supplied nodes: the router, and the user's program for each node."""
+"""Configures the processes of a lab of user-supplied nodes: the router, and the user's program for each node.
+
+The *router* is the process that carries the messages between the nodes and runs the workload clients.
+"""
 
 from __future__ import annotations
 

@@ -45,7 +45,10 @@ def parse_clients(text: str, node_count: int) -> int:
 
 
 def parse_leader(text: str) -> tuple[str, str]:
-    """Return the message type and the term field of `--leader TYPE[.FIELD]`."""
+    """Return the message type and the term field of `--leader TYPE[.FIELD]`.
+
+    Only a leader sends messages of that type, and the field holds its term.
+    """
     if not text:
         return "", "term"
     kind, dot, field = text.strip().partition(".")

@@ -1,4 +1,4 @@
-"""Checks the lin-kv workload for linearizability while it runs.
+"""Checks the lin-kv (key-value store) workload for linearizability while it runs.
 
 The *live checker* (`cluster.check.linearizability`) checks each operation as it arrives, but may leave a key undecided.
 At the end, the slower *batch checker* (`cluster.check.history_checker`) decides those keys. It also minimizes the
@@ -18,7 +18,7 @@ from cluster.supervisor.own.final_result import FinalResult
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.violations import ViolationDetail
 
-_IDLE_KEYS_KEPT = 100  # keys whose history is kept, in addition to twice the active keys
+_IDLE_KEYS_KEPT = 100  # the history of at most `2 * active_key_count + _IDLE_KEYS_KEPT` recent keys is kept
 _KEY_LINES_MAX = 10_000  # history lines kept per key; the batch checker cannot check a key with more
 _PAST_TENSE_BY_OPERATION = {"read": "read", "write": "wrote", "cas": "swapped"}
 

@@ -1,4 +1,7 @@
-"""The supervisor's connection to the router."""
+"""The supervisor's connection to the router.
+
+The *router* is the process that carries the messages between user-supplied nodes and runs the workload clients.
+"""
 
 from __future__ import annotations
 

@@ -1,10 +1,13 @@
-"""The checks of a server file, in addition to those of message nodes.
+"""The checks of a server file, which extend those of other user-supplied nodes (`OwnCheckers`).
 
 - `acked` is violated if an acknowledged lin-kv write is lost (see `durability`).
 - `NO_CRASHES` is violated if a server exits by itself.
-- `ELECTION_SAFETY` is violated if two servers keep reporting that they lead the same term. Without terms, several
-  leaders are only reported, because some systems allow them.
-- `PROTOCOL` applies only to adapters.
+- `ELECTION_SAFETY` is violated if two servers keep reporting that they lead the same term. If the servers report no
+  terms, simultaneous leaders are reported but are not a violation, because some systems allow them.
+- `PROTOCOL` is violated if an *adapter* breaks the Maelstrom protocol. An adapter is a user's program that translates
+  the workload's requests for a server.
+
+A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Executes commands against the servers of a server file. The dialect has already rejected the unsupported verbs."""
+"""Executes commands against the servers of a server file. The parser has already rejected unsupported commands.
+
+A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run.
+"""
 
 from __future__ import annotations
 

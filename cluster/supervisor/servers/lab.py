@@ -1,4 +1,8 @@
-"""A lab that runs the servers of a server file. Its phases, faults and nemesis are those of message nodes."""
+"""A lab that runs the servers of a server file. Its phases, faults and nemesis are inherited from `OwnLab`.
+
+A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run. An *adapter* is a user's
+program that translates the workload's requests for a server.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,10 @@
-"""Finds the periods in which several servers were leaders in the same term, or without any terms.
+"""Finds *overlaps*: periods in which several servers claimed to be the leader of the same term.
 
-Probes sample each server at a different moment, and a new etcd leader briefly reports its previous term. A short
-overlap therefore proves nothing, and is ignored.
+If the servers report no terms, any two simultaneous leaders overlap. The router process polls each server for its role,
+and sends the results in periodic *traffic reports*.
+
+Servers are polled at different moments, and a new etcd leader briefly reports its previous term. A short overlap
+therefore proves nothing. An overlap is *confirmed* once it has lasted for `OVERLAP_MIN_US` and `_REPORTS_MIN` reports.
 """
 
 from __future__ import annotations
@@ -15,8 +18,8 @@ from cluster.telemetry.servers import LEADER
 from cluster.telemetry.traffic import TrafficCounted
 
 OVERLAP_MIN_US: Final[Micros] = 2 * SECOND
-OVERLAPS_MAX: Final = 5  # the most that the run's report lists
-_REPORTS_MIN = 4  # so that a stall of the router between two reports does not count
+OVERLAPS_MAX: Final = 5  # the number of overlaps that are listed in the run's result
+_REPORTS_MIN = 4  # otherwise two reports with a long delay between them would confirm an overlap
 
 
 @dataclass(slots=True)
@@ -38,7 +41,7 @@ class LeaderOverlaps:
     """Tracks the overlaps in a sequence of traffic reports.
 
     Attributes:
-        confirmed: The first `OVERLAPS_MAX` overlaps.
+        confirmed: The first `OVERLAPS_MAX` confirmed overlaps.
         total_us: The duration of all confirmed overlaps.
     """
 
@@ -48,7 +51,7 @@ class LeaderOverlaps:
         self.total_us: Micros = 0
 
     def feed(self, counts: TrafficCounted, lab_us: Micros) -> list[Overlap]:
-        """Process the roles at a lab time, and return the overlaps that they have just confirmed."""
+        """Process a traffic report from lab time `lab_us`, and return the overlaps that it confirms."""
         leaders_by_term: defaultdict[int, list[NodeId]] = defaultdict(list)
         for server in counts.nodes:
             if server.role == LEADER:

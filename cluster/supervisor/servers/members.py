@@ -1,4 +1,9 @@
-"""Configures the processes of a server file: the router, each server, and each server's adapter if it has one."""
+"""Configures the processes of a server file: the router, each server, and each server's adapter if it has one.
+
+A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run. The *router* is the process
+that proxies the servers' traffic and runs the workload clients. An *adapter* is a user's program that translates the
+workload's requests for a server.
+"""
 
 from __future__ import annotations
 

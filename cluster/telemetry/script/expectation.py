@@ -26,7 +26,7 @@ from cluster.telemetry.violations import ViolationDetail
 WRITES_STOPPED_US: Micros = 1 * SECOND
 CHECK_NAME = "expectations"
 CANCELLED = CommandResult(CommandOutcome.CANCELLED, "the 'every' command ended before this check finished")
-# How early a line may arrive in a live lab, relative to an earlier line.
+# In a live lab, the time between two script lines can be shorter than planned by up to this much.
 _ARRIVAL_JITTER_US: Micros = 25 * MS
 
 
@@ -105,7 +105,10 @@ class ExpectationCheck:
         return f"after {format_duration(now_us - self.began_us)} {evidence}"
 
     def _find_state_evidence(self, view: ClusterView, now_us: Micros) -> str:
-        """Describe the state if it meets a `within` or breaks a `for`; otherwise return ""."""
+        """Describe the state if it decides the expectation, or return "".
+
+        A state decides a `within` expectation if the condition holds, and a `for` expectation if it does not.
+        """
         is_decisive = _state_holds(self.expect, view) == bool(self.expect.within_us)
         return self.describe_state(view, now_us) if is_decisive else ""
 
@@ -182,7 +185,7 @@ def _has_state(view: ClusterView, node: NodeId, condition: str) -> bool:
 
 
 def _count_suspicions(view: ClusterView, subject: NodeId) -> tuple[int, int]:
-    """Return how many nodes suspect `subject`, and how many could."""
+    """Return how many nodes suspect `subject`, and how many nodes are currently monitoring it."""
     states = [view.nodes[name].state for name in current_observers(view) if name != subject]
     suspecting = [state for state in states if state and any(b.node == subject and not b.alive for b in state.beliefs)]
     return len(suspecting), len(states)

@@ -1,4 +1,7 @@
-"""Computes when the lines of a lab script are due, and how long a run of the script lasts by default."""
+"""Computes when the lines of a lab script are due, and how long a run of the script lasts by default.
+
+`expect` checks a condition during a time limit. `every` repeats another command, until its `for` limit if it has one.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ SETTLE_TIME_US: Micros = 3 * SECOND
 
 
 def default_run_length_us(lines: Iterable[ScriptLine]) -> Micros:
-    """Return a run length that lets every `expect`, and every `every` with a `for` limit, finish."""
+    """Return a run length in which all `expect` commands and all time-limited `every` commands can finish."""
     ends_us = [
         first_result_due_us(line) + (line.command.for_us if isinstance(line.command, model.Every) else 0)
         for line in lines

@@ -3,7 +3,8 @@
 Runs as the processes `visitors`, `partners`, `abusers` and `again` in the cms-collateral incident, in which an
 undersized Count-Min sketch rate-limits ordinary visitors. `again` is the visitors' second visit.
 
-The traffic is the same in the broken and fixed variants. IP addresses are identical in every run, because they alone
+A Count-Min sketch counts requests in a small table, in which different clients can share a counter (collide). The
+traffic is the same in the broken and fixed variants. IP addresses are identical in every run, because they alone
 determine which clients collide in the sketch. They come from ranges reserved for documentation and benchmarking (RFC
 5737, RFC 2544).
 

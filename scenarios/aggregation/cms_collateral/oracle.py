@@ -3,7 +3,8 @@
 Part of the cms-collateral incident, in which an undersized Count-Min sketch rate-limits ordinary visitors.
 
 The edge rate-limits light visitors, partners (who have a higher quota) and abusers. The origin server behind it records
-every admitted request in its ledger.
+every admitted request in its ledger (a log file). The edge counts requests in a Count-Min sketch, which can overcount
+by up to its *error bound*. An alarm should fire when that bound is too high.
 
 Violations: a visitor or partner is rejected within its quota, or an abuser has more requests admitted than two adjacent
 windows allow.

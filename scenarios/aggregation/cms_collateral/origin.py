@@ -3,7 +3,8 @@
 Runs as the process `origin` in the cms-collateral incident, in which an undersized Count-Min sketch rate-limits
 ordinary visitors.
 
-This process writes one ledger record per batch of pipelined requests, before it responds.
+This process writes one ledger record per batch of pipelined requests, before it responds. The ledger is a log file from
+which the incident's checker learns which requests were admitted.
 """
 
 from __future__ import annotations

@@ -11,7 +11,8 @@ Broken variant: this process takes the maximum of each register without checking
 variant: it merges compatible sketches with Redis PFMERGE.
 
 Invariants:
-- The published total, or the reason for rejecting the sketches, is recorded in the ledger before it is shown.
+- The published total, or the reason for rejecting the sketches, is recorded in the ledger (a log file for the
+  incident's checker) before it is shown.
 - Keys written to Redis are deleted by the merge or expire after ten minutes, because the server may be the user's own.
 
 Process args: `shards` (the workload, in which `shard` names each shard's process).

@@ -2,8 +2,8 @@
 
 Part of the rate-limit-bypass incident, in which five API gateways each enforce a rate limit separately.
 
-A counter must have a TTL, or its user is eventually locked out for good. A crash can separate `INCR` from `EXPIRE`
-unless both run in one script.
+A counter must have a TTL, or its user is eventually locked out for good. Unless `INCR` and `EXPIRE` run in one script,
+a crash between them leaves a counter without a TTL.
 
 Source: Redis documentation, INCR, "Pattern: Rate limiter", which describes the leaked key.
 """

@@ -3,7 +3,8 @@
 Runs as the process `downstream` in the rate-limit-bypass incident, in which five API gateways each enforce a rate limit
 separately.
 
-This process writes one ledger record per request, before it responds.
+This process writes one ledger record per request, before it responds. The ledger is a log file from which the
+incident's checker learns which requests were admitted.
 """
 
 from __future__ import annotations

@@ -59,7 +59,7 @@ class Rollout:
         self._in_progress = True
 
     async def restart_nodes(self) -> None:
-        """Move each node's ranges away, then emit the trace event on which the incident's fault restarts that node."""
+        """For each node, move its ranges away, and then emit the trace event that makes the runner restart the node."""
         args = self._process.args
         await asyncio.sleep(args["first_ms"] / 1_000)
         epochs = count(1)
@@ -137,8 +137,8 @@ class Rollout:
     def _trace_lag(self, stale_range_moved_ns: list[int], last_move_ns: int) -> None:
         """Trace the convergence lag: the age of the oldest move that has not reached every node.
 
-        `stale_range_moved_ns` has the time of the last move of each range that some map has wrong. The time is 0, and
-        is ignored, while the range's first move is still in progress.
+        `stale_range_moved_ns` has the time of the last move of each range that some map has wrong. A time of 0 means
+        that the range's first move is still in progress. Such a range is ignored.
         """
         if last_move_ns and self._process.setting("sli") == "on":
             now = now_ns()

@@ -15,7 +15,8 @@ Coverage (required for a conclusive run):
 - Both regions updated each profile concurrently.
 - Europe updated each email address after reading America's update.
 
-To pass, both dumps must also cover every replica and be taken after all acknowledgments of their round.
+A run passes only if each dump also includes every replica, and was taken after all writes of its round had been
+acknowledged.
 """
 
 from __future__ import annotations
