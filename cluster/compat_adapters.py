@@ -20,9 +20,13 @@ from cluster.core.types import NodeId
 
 
 class Quick:
-    """An incremental linearizability check of one register, whose initial value is `state`.
+    """An incremental linearizability check of the operations on one register.
 
-    The attribute `state` is "" until there is a verdict: "ok", "violated" (then `place` is set) or "unknown".
+    The constructor's `state` parameter is the register's initial value. It is unrelated to the attribute of that name.
+
+    Attributes:
+        state: The verdict: "ok", "violated" or "unknown". It is "" while the check is incomplete.
+        place: After a violation, the position in the history at which it was found.
     """
 
     def __init__(self, operations: Sequence[Operation], state: State = None) -> None:

@@ -30,7 +30,7 @@ TuningValue = str | int | float
 _STD_FLOOR_PERCENT = 30
 # Relayed heartbeats can be this many intervals apart in a healthy cluster, so a fixed timeout must not be shorter.
 _TIMEOUT_INTERVALS_MIN = 3
-# The longest duration that `set` accepts. Its limits are wider than those of `tune`.
+# The longest duration that a tuning can hold. It is the limit of the `set` command, which allows more than `tune` does.
 _PLAUSIBLE_DURATION_MAX_US: Micros = 3_600 * SECOND
 
 
@@ -303,7 +303,8 @@ def settings_changed_by(changes: Iterable[TuningChange]) -> tuple[str, ...]:
 def check_interval_fits_timeout(before: Tuning, after: Tuning) -> None:
     """Raise `UsageError` if a longer interval alone would make the fixed timeout suspect healthy nodes.
 
-    The φ detectors adapt to the interval, but the fixed timeout cannot. A timeout that is changed too is accepted.
+    The φ detectors adapt to the interval, but the "timeout" detector does not. The check applies only if `after` uses
+    that detector and has the same timeout as `before`.
     """
     needed_us = _TIMEOUT_INTERVALS_MIN * after.interval_us
     is_timeout_unchanged = after.detector == "timeout" and after.timeout_us == before.timeout_us

@@ -20,7 +20,7 @@ class Verb(msgspec.Struct, frozen=True, kw_only=True):
     """A command verb, with its parser and its help.
 
     Attributes:
-        verb: The stored form, used in events, JSON and repro files. It never changes.
+        verb: The name under which the command is stored in events, JSON and repro files. It never changes.
         read: The parser. It turns the arguments into a command, and raises `UsageError` if they are invalid.
         danger: "none", "reversible" (undo restores everything), "residue" (in-memory state is lost) or "data" (data
             on disk can be lost).
@@ -28,7 +28,7 @@ class Verb(msgspec.Struct, frozen=True, kw_only=True):
         undo: What undoing the command does.
         words: The completions for its arguments. "T" expands to targets, "N" to non-voters and the next new node, and
             "ID" to active fault ids. Other words are literal.
-        lasts: Whether it accepts `for 3s`.
+        lasts: Whether the command accepts a duration, such as `for 3s`.
         display_name: Replaces `verb` in help and on screens.
         aliases: Further spellings that the parser accepts.
     """

@@ -1,7 +1,7 @@
 """The compatibility table: every Python name of an earlier release that has since moved or changed.
 
-A target may itself be an old name, so a later move adds a line and leaves the existing lines alone. After a change
-to `MEMBERS` or `CALLS`, or a move of a class or function that they mention, run `python -m cluster.compat`. See
+Entries can form a chain: if a name changes again, add an entry for that change and keep the existing one. After a
+change to `MEMBERS` or `CALLS`, or a move of a class or function that they mention, run `python -m cluster.compat`. See
 "Python names" in docs/formats.md.
 """
 

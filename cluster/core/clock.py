@@ -1,12 +1,13 @@
 """A node's local clock with injected skew and drift, and detection of process pauses.
 
 *True time*, which the caller passes in, is unaffected by clock faults. *Protocol time* is the monotonic time that the
-node's state machines see. *Skew* steps the clock by a fixed amount, and *drift* multiplies its rate.
+node's state machines see. *Skew* steps the clock by a fixed amount, and *drift* multiplies its rate. The *offset* is
+the clock's total error. Unlike protocol time, the offset also reflects backward steps.
 
 Invariants:
 - Protocol time never decreases or stops. A backward step does not affect it, so running timers fire on schedule.
 - A forward step advances protocol time by the full amount at once.
-- The offset that drift has accumulated remains after the drift ends. Nothing here disciplines the clock.
+- The offset that drift has accumulated remains after the drift ends. It is never corrected.
 - Pauses are detected on the true clock, before any input that was queued during the pause is processed.
 """
 

@@ -51,8 +51,11 @@ class FromClients(msgspec.Struct, frozen=True, gc=False):
 class Order(msgspec.Struct, frozen=True, gc=False):
     """An operator command, such as a leadership transfer. One that cannot be carried out raises `UsageError`.
 
-    Verbs and their arguments: `transfer` (node), `rumour` (text), `add`, `learn` and `remove` (nodes), and `replace`
-    (old node, new node).
+    Verbs:
+    - "transfer": transfer leadership to the node in `argument`.
+    - "rumour": spread the text in `argument` by gossip.
+    - "add", "learn", "remove": add the listed nodes as voters, make them learners, or remove them.
+    - "replace": replace the first listed node with the second.
     """
 
     verb: str

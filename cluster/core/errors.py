@@ -28,7 +28,7 @@ class OutcomeUnknown(FaultlineError):
 
 
 class CorruptLog(FaultlineError):
-    """The write-ahead log is corrupt before its end. It is rejected instead of being repaired by guesswork."""
+    """The write-ahead log has damage other than an incomplete last write. Such a log is not repaired automatically."""
 
     def __init__(self, path: str, offset: int, reason: str) -> None:
         super().__init__(f"{path}: corrupt record at offset {offset}: {reason}")

@@ -50,8 +50,8 @@ class RaftPolicy(msgspec.Struct, frozen=True, kw_only=True):
     overlapping_changes: bool = False  # concurrent single-step changes allow disjoint majorities and two leaders
 
 
-# This policy and the next are part of the simulator's trace hash, in `Retune`. With `omit_defaults`, a new field
-# does not change the hash of stored repros.
+# The simulator identifies a run by a hash of its inputs, which can include a `GossipPolicy` and a `DetectPolicy`. Both
+# use `omit_defaults`, so that adding a field does not change the hashes of saved runs.
 class GossipPolicy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Gossip interval, fanout, message size, protocol variants and injected bugs."""
 
@@ -79,7 +79,7 @@ class GossipPolicy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 class DetectPolicy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Failure detector settings (Hayashibara 2004). The defaults are Akka's, scaled to our heartbeat interval.
 
-    `decider` names the algorithm that convicts nodes. The other algorithms run only for comparison.
+    `decider` names the algorithm that convicts nodes (marks them down). The other algorithms run only for comparison.
     """
 
     decider: str = "akka"  # "akka" | "normal" | "cassandra" | "timeout"
@@ -121,7 +121,9 @@ class RingstorePolicy(msgspec.Struct, frozen=True, kw_only=True):
     # A restarting node tries to reach its seeds for this long, then does what `on_no_seed` says.
     ring_delay_us: Micros = 3_000 * MS
     on_no_seed: str = "exit"  # "exit" | "wait"
-    saved_peers: bool = False  # also contact the peers saved on disk; a majority of them can start without a seed
+    # A restarting node also contacts the peers that it has saved on disk. If a majority of them are restarting too, it
+    # starts without a response from a seed.
+    saved_peers: bool = False
 
     # Injected bugs, each with its consequence. All are False in a correct store.
     removal_on_suspicion: bool = False  # a suspected node loses its ranges and the writes that it acknowledged

@@ -86,12 +86,12 @@ LEADER_KEY = "raft/leader"
 class Replica:
     """The state machine of one node.
 
-    `members` lists all nodes, and `voters` the initial Raft voters. `generation` is the gossip generation. `hard`,
-    `entries`, `snapshot` and `base` are the state recovered from disk (see `Raft`). `dice` is the random number
-    generator.
+    `members` lists all nodes, and `voters` the initial Raft voters. `generation` must increase on every restart, so
+    that gossip peers notice the restart. `hard`, `entries`, `snapshot` and `base` are the state recovered from disk
+    (see `Raft`). `dice` is the random number generator.
 
     Attributes:
-        raft: None on an observer, until it receives its first Raft message.
+        raft: The Raft state machine. On a node that only gossips, it is None until the first Raft message arrives.
         due_us: The time at which the next `Tick` is due.
         advanced_heartbeats: The nodes whose generation or heartbeat the latest `FromGossip` input advanced.
     """
@@ -323,7 +323,7 @@ class Replica:
     def _report_leadership(
         self, raft: Raft, ready: Ready, was_leader: bool, now: Micros, effects: list[Effect]
     ) -> None:
-        """Report commit progress and changes of leadership. The node is the leader, or was before this step."""
+        """Report commit progress and changes of leadership. Call only if the node leads, or led before this step."""
         is_leader = raft.state.role is Role.LEADER
         if is_leader and ready.leader_commit:
             effects.append(Report(LeaderCommitted(ready.leader_commit, raft.term)))

@@ -190,9 +190,9 @@ class RingStoreNode:
     def _accepts_ring_entry(self, author: NodeId, key: str) -> bool:
         """Return whether to accept the ring entry that `author` gossips under `key`.
 
-        Only a current member may announce a removal. A non-member's announcement is accepted once it rejoins; otherwise
-        the views of the ring would never converge. A node that is not serving accepts its own removal from any author,
-        because its list of members may be stale.
+        An entry that announces a removal is accepted only while `author` is a full member of the ring. If a removed
+        author rejoins, its announcements become acceptable again, so that all nodes converge on the same ring. As an
+        exception, a node that is not serving accepts its own removal from any author, because its ring may be stale.
         """
         is_member = self.store.placement.ring[author].standing in (MemberStatus.NORMAL, MemberStatus.LEAVING)
         return (

@@ -32,7 +32,7 @@ SNAPSHOT_CHUNK_BYTES = 256 * 1024
 SNAPSHOT_CHUNKS_MAX = 4
 # The largest snapshot that a follower buffers in memory.
 SNAPSHOT_BYTES_MAX = 512 * 1024 * 1024
-# A leader replies "overloaded" beyond this backlog: minutes of load at demo rates, milliseconds in a benchmark.
+# A leader rejects further writes as "overloaded" while this many are waiting to be committed.
 PENDING_PROPOSALS_MAX = 8_192
 NODES_MAX = 100
 

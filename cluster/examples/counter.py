@@ -31,7 +31,11 @@ def on_add(request: Message) -> None:
 
 
 def on_read(request: Message) -> None:
-    """Write a new value to another key first: seq-kv may serve stale reads, but none older than the caller's write."""
+    """Reply with the counter's current value.
+
+    seq-kv may serve stale reads, but never a state older than the caller's last write. Writing a unique value to
+    another key first therefore makes the read fresh.
+    """
 
     def on_written(_: Body) -> None:
         node.request(SERVICE, {"type": "read", "key": "counter"}, on_value)

@@ -6,7 +6,7 @@ by node names. The *pace* is the speed of lab time, where 1.0 is real time.
 
 Invariants:
 - Faults may overlap. The state of a node or link is computed from all leases, never from the latest change alone.
-- A crash ends the node's pauses, because the process that replaces it was never stopped.
+- A crash ends the node's pause faults, because the node restarts as a new process, which is not paused.
 - Deadlines follow lab time: a lease does not age during a freeze, and lasts twice as long at half speed (`pace`).
 """
 
@@ -99,7 +99,7 @@ class LeaseTable:
         return min((lease.until_us for lease in self._leases.values() if lease.until_us), default=None)
 
     def expired(self, now: Micros) -> tuple[Lease, ...]:
-        """Return the expired leases in deadline order, so that they are logged in order after a stall."""
+        """Return the expired leases, earliest deadline first."""
         if self._frozen_since is not None:
             return ()
         ended = (lease for lease in self._leases.values() if lease.until_us and lease.until_us <= now)
@@ -163,7 +163,7 @@ class LeaseTable:
         return lease
 
     def _now_or_freeze_time(self, now: Micros) -> Micros:
-        """Return the start of the current freeze, or else `now`. A lease granted in a freeze runs from the thaw."""
+        """Return the time at which the current freeze began, or `now` if the lab is not frozen."""
         return now if self._frozen_since is None else self._frozen_since
 
     def end(self, fault_id: int) -> Lease:

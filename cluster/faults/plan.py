@@ -21,13 +21,13 @@ class LinkFault(msgspec.Struct, frozen=True, array_like=True):
     target: NodeId
     cut: bool = False  # partitioned: every message is dropped
     loss: float = 0.0  # probability
-    duplicate: float = 0.0
+    duplicate: float = 0.0  # probability
     reorder: float = 0.0  # probability that a message is delayed behind later ones
     delay_us: Micros = 0
     jitter_us: Micros = 0  # uniform ± around delay
     bytes_per_s: int = 0  # 0: not throttled
     lease: int = 0  # id of the fault to which drops are attributed
-    reject: bool = False  # with `cut`, between servers: connections are reset instead of stalled
+    reject: bool = False  # if `cut` is also set, the TCP proxy resets connections instead of stalling them
 
 
 class NodeFault(msgspec.Struct, frozen=True, array_like=True):
@@ -46,7 +46,8 @@ class FaultPlan(msgspec.Struct, frozen=True, array_like=True):
     version: int = 0
     links: tuple[LinkFault, ...] = ()
     nodes: tuple[NodeFault, ...] = ()
-    # The speed of lab time. Processes get it from the lab clock; this copy notifies them of a change and is displayed.
+    # The speed of the lab's clock, where 1.0 is real time. Processes read the speed from the shared clock itself. This
+    # copy is for display, and for notifying them that the speed has changed.
     pace: float = 1.0
 
 

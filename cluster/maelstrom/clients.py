@@ -34,7 +34,8 @@ from cluster.maelstrom.outbox import Clock, Outbox
 from cluster.maelstrom.workloads.base import Client, Operation, Workload, require_field
 from cluster.telemetry.control import NOT_SWAPPED, HistoryLine
 
-# How long a timed-out write waits for a late response. If nodes are slow, most known outcomes come from late responses.
+# How long a timed-out write keeps waiting for a late response before it is recorded as `info`. Without this wait, most
+# writes to slow nodes would have an unknown outcome.
 LATE_RESPONSE_WINDOW_US: Final[Micros] = 5 * SECOND
 SETUP_CLIENT: Final = "c0"
 
@@ -75,8 +76,8 @@ class Clients:
 
     Attributes:
         ready: The nodes that accept requests. A request to any other node fails without being sent.
-        route: Maps a client's own node to the receiver of its next request, or to None if that must be a leader and
-            there is none.
+        route: A function that takes the node to which a client is assigned, and returns the node that receives the
+            client's next request. It returns None if requests must go to the leader and there is no leader.
         unsolicited: For each node, the number of its responses that matched no request.
         silent_since_us: For each node, the lab time of the first request since its last output. The caller removes
             the entry when the node writes a line.
@@ -136,7 +137,7 @@ class Clients:
     ) -> None:
         """Start an operation on `node`, or else on the node that `route` selects.
 
-        `on_done` is called once, at the operation's completion or timeout, and possibly at once.
+        `on_done` is called once, when the operation completes or times out. That can happen before this method returns.
         """
         node = node or self.route(client.node)
         request = _Request(

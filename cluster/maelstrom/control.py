@@ -2,6 +2,9 @@
 
 These messages are never recorded, so their format can change. A `request` field is a sequence number that the
 matching `Response` repeats.
+
+A lab runs either *message nodes*, which exchange JSON messages on stdin and stdout, or *servers*: real programs, such
+as etcd, that a *server file* describes. An *adapter* is a program that translates workload requests for one server.
 """
 
 from __future__ import annotations
@@ -27,7 +30,7 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
         pipes_path: The router's socket, to which each node process sends its pipes before it runs the program.
         records_stdin: Whether to report the input that is written to each node, as `StdinWritten` events.
         servers: The servers of a server file, with their placeholders expanded.
-        proxies: For each proxied port, the server, the port of the proxy and the port of the server.
+        proxies: One (server, proxy's port, server's port) tuple for each proxied port.
     """
 
     own: OwnSpec
@@ -89,7 +92,11 @@ class SetPaused(msgspec.Struct, frozen=True, array_like=True, tag=True):
 
 
 class SetServerPlan(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """Replaces the faults between servers. `partitions` holds the links of each partition, even where they overlap."""
+    """Replaces the faults between servers.
+
+    `plan` merges all faults on a link into one. `partitions` lists the links of each partition separately, so that
+    blocked traffic can be attributed to every partition that covers a link.
+    """
 
     plan: FaultPlan
     partitions: tuple[LinkFault, ...]
@@ -117,7 +124,7 @@ class AwaitQuiescence(msgspec.Struct, frozen=True, array_like=True, tag=True):
 
 
 class AwaitCluster(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """Waits until the servers, which are all ready, can take the workload."""
+    """Waits until the workload can start: its clients are ready, and a leader is known or the wait has timed out."""
 
     request: int
 
@@ -138,7 +145,7 @@ ToRouter = (
 
 
 class Response(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """The response to a request. `value` is the value that a `get` read, or the receiver of a `step`."""
+    """The response to a request. `value` is the value that `get` read, or the node to which `step` delivered."""
 
     request: int
     is_ok: bool = True
@@ -152,10 +159,10 @@ class Severity(StrEnum):
     UNSUPPORTED = "unsupported"  # the program does not implement the workload
     TWO_LEADERS = "two-leaders"  # fails the `election safety` check
     FATAL = "fatal"  # the run cannot start
-    ADAPTER_FATAL = "adapter-fatal"  # the same, because of a server's adapter
+    ADAPTER_FATAL = "adapter-fatal"  # the run cannot start, because a server's adapter failed
     MISCONFIGURED = "misconfigured"  # ends the run with a usage error
     CRASH = "crash"  # fails the `no crashes` check of servers
-    BYPASS = "bypass"  # partitioned servers are connected without a proxy, so the run is vacuous
+    BYPASS = "bypass"  # servers connect directly and so evade a partition; the run proves nothing
 
 
 class Problem(msgspec.Struct, frozen=True, array_like=True, tag=True):

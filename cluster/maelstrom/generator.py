@@ -17,7 +17,8 @@ from cluster.maelstrom.workloads.base import Client, Operation, Workload
 
 CONVERGENCE_TIMEOUT_US: Final[Micros] = 10 * SECOND
 _ROUND_INTERVAL_US: Micros = 250 * MS
-# A round that never ends, such as polls of a log that keeps growing, is cut off this long after the deadline.
+# A round is aborted this long after the deadline of `FinalReads`. A round could otherwise run forever, for example if
+# it polls a log that keeps growing.
 _ROUND_GRACE_US: Micros = 5 * CONVERGENCE_TIMEOUT_US
 # Operations that were due longer ago than this are skipped, so that a stall is not followed by a burst.
 _BACKLOG_MAX_US: Micros = 20 * MS
@@ -63,10 +64,11 @@ class Generator:
 
 
 class FinalReads:
-    """Repeats rounds of final reads until the running nodes converge, or a round has begun after the deadline.
+    """Repeats rounds of final reads until the running nodes converge or a deadline passes.
 
-    The deadline is `CONVERGENCE_TIMEOUT_US` plus one network latency per node. A read from a node that is down is
-    recorded as failed, so that the checker does not assume that the node has converged.
+    The time allowed is `CONVERGENCE_TIMEOUT_US` plus one network latency per node. The first round that starts after
+    the deadline is the last. A read from a node that is down is recorded as failed, so that the checker does not assume
+    that the node has converged.
     """
 
     def __init__(

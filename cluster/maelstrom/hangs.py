@@ -1,6 +1,7 @@
 """Reports nodes that are running but have stopped working.
 
-These are warnings, not violations: a slow node, or one that waits for a partition to heal, looks the same.
+A hang is reported as a warning, not a violation, because a hung node cannot be distinguished from one that is slow or
+is waiting for a partition to heal.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from cluster.maelstrom.outbox import Clock, Outbox
 
 # Shorter than the usual client timeout, so that a hang just before the end of a run is still reported.
 HANG_THRESHOLD_US: Final[Micros] = 4 * SECOND
-# The end of stdout is usually the first sign of an exit, which is reported a moment later.
+# A closed stdout counts as a hang only after this delay, because it usually means that the process is about to exit.
 _EXIT_DELAY_US: Micros = SECOND
 _CHECK_INTERVAL_US: Micros = 500 * MS
 

@@ -25,7 +25,7 @@ class _Handshake:
     msg_id: int = 0
     sent_us: Micros = 0
     last_output: bytes = b""
-    first_error: str = ""  # the first malformed output, which is often the intended response
+    first_error: str = ""  # the error for the first malformed line, which is often a faulty response to this request
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,8 @@
 """Infers the leader from the messages between nodes.
 
-A node *claims* leadership by sending the leader's message type, such as `append_entries`, to at least half the nodes.
-The leader is the claimant with the highest term, or the latest one if the messages have no term.
+A *leader message* has a type that only leaders send, such as `append_entries`. A node *claims* leadership by sending
+leader messages to at least half the nodes. The leader is the claimant with the highest term, or the most recent
+claimant if the messages have no term.
 """
 
 from __future__ import annotations

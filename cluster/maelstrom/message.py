@@ -15,7 +15,7 @@ from cluster.core.types import Micros
 
 LINE_BYTES_MAX: Final = 4 * 1024 * 1024
 TYPE_CHARS_MAX: Final = 64
-# For bodies that services and checkers process, which they do recursively.
+# The maximum nesting depth of a body that a service or a checker reads, because they process bodies recursively.
 NESTING_MAX: Final = 100
 _QUOTED_CHARS_MAX = 80
 
@@ -51,7 +51,7 @@ class Message(msgspec.Struct, gc=False, eq=False):
 
     Attributes:
         line: The JSON text, without the newline.
-        sender: The process that wrote the line. Faults apply to it, not to `src`, which a node can forge.
+        sender: The process that wrote the line. Link faults are selected by this field, because a node can forge `src`.
         type: The body's type, or "" if it has none.
         due_us: The lab time of the delivery.
         fault: The ID of the fault that delayed or dropped the message, or 0.

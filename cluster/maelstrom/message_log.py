@@ -27,7 +27,7 @@ class MessageLog:
     Attributes:
         budget: How many more messages may be recorded before the next `take_changes`.
         skipped: The number of messages that were not recorded since the last `take_changes`. The caller increments it.
-        recent: The last recorded messages of ordinary size, by ID, so that `dup` can repeat one.
+        recent: The latest recorded messages by ID, except very large ones. The `dup` command can send one again.
         round_trip_us: The smoothed response time of each process.
     """
 

@@ -1,4 +1,4 @@
-"""Chooses the faults of `--nemesis`, as commands."""
+"""Chooses the faults that the `--nemesis` option injects automatically, and formats each as a lab command."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from cluster.core.types import NodeId, Rng
 
 NEMESIS_KINDS = ("partition", "pause", "kill")
-# With more possible sets of peers than this, each partition picks a random set instead of an unused one.
+# `Nemesis` tracks which sets of peers it has used only if there are at most this many. Otherwise it picks at random.
 _ENUMERATED_PEER_SETS_MAX = 1_000
 
 

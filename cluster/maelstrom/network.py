@@ -1,7 +1,8 @@
 """The simulated network between nodes, clients and services: faults, latency, backpressure and held messages.
 
 Invariants:
-- Link faults apply between two nodes only, and to the sending process rather than to `src`.
+- Link faults affect only messages between two nodes. The link is determined by the process that sent the message, not
+  by the message's `src` field.
 - A partition is checked when a message is sent, and again when it is delivered.
 - Without faults or jitter, each link is FIFO.
 - The messages queued for one receiver are bounded (see `Inbox`).
@@ -75,7 +76,7 @@ class Counters:
 
 
 class Link(Counters):
-    """One direction between two endpoints. The first message in `held` blocks the others."""
+    """One direction between two endpoints. `held` lists a withheld message, then the messages queued behind it."""
 
     def __init__(self, source: Inbox, target: Inbox) -> None:
         super().__init__()

@@ -1,4 +1,4 @@
-"""Converts an operator's `put` or `get` to a lin-kv operation, and its outcome to the command's response."""
+"""Converts an operator's `put` or `get` command to a key-value operation, and its outcome to a response."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ def build_operation(command: model.Put | model.Get) -> Operation:
 
 
 def build_response(request: int, command: model.Put | model.Get, node: str, outcome: str, result: Any) -> Response:
-    """Describe the outcome of a command that was sent to `node`. `outcome` and `result` are those of `OnDone`."""
+    """Build the response to the command with the number `request`, whose operation was sent to `node`.
+
+    `outcome` is "ok", "fail" or "info" (unknown). `result` is the operation's value if it succeeded, or else the error.
+    """
     if outcome != "ok":
         effect = "; the outcome is unknown" if outcome == "info" else ""
         return Response(request, False, f"{result} (request sent to {node}){effect}")

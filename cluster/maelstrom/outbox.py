@@ -50,7 +50,7 @@ class Outbox:
         self.send(Telemetry(event))
 
     def emit_later(self, event: Event) -> None:
-        """Queue a frequent event, which can wait for the next `take`."""
+        """Queue a telemetry event without setting `is_urgent`. Use this for frequent events."""
         self._reports.append(Telemetry(event))
 
     def record_history(self, line: HistoryLine, latency_us: Micros | None = None) -> None:

@@ -76,8 +76,9 @@ class LinKv:
 class SeqKv:
     """A sequentially consistent store.
 
-    A request that changes nothing uses a random state between the caller's last observed one and the newest. A
-    mutation applies to the newest state, and advances the caller to it.
+    Each change creates a new state of the store. A request that changes nothing is served from a random state, which
+    may be stale but is never older than the last state that its caller observed. Any other request applies to the
+    newest state.
     """
 
     def __init__(self, rng: Rng) -> None:

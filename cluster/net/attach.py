@@ -71,7 +71,7 @@ class AttachServer(Generic[Client]):
             self._empty.set()
 
     def close_clients(self) -> None:
-        """Start closing every connection, without waiting for buffered data to be sent."""
+        """Start closing every connection and return immediately. Buffered data is still sent in the background."""
         for client in self.clients:
             client.close()
 

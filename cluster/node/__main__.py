@@ -1,4 +1,4 @@
-"""`python -m cluster.node SPECFILE` runs one node from a msgpack `NodeSpec` file, without the zygote."""
+"""`python -m cluster.node SPECFILE` runs one node from a msgpack `NodeSpec` file, without the lab's fork server."""
 
 from __future__ import annotations
 

@@ -2,12 +2,12 @@
 
 Invariants:
 - EOF ends the process immediately, so no node outlives its supervisor.
-- Only the newest periodic state is queued. Replaced states are counted.
+- The node reports its state periodically. A new report replaces one that is still queued, and replacements are counted.
 - Events are queued in order, up to a limit. Further events are dropped, and `TelemetryLost` reports their number.
 - *Checker events* report commit and apply progress, which only checkers read. They are batched, because one write per
   commit would cost as much as the client's reply. They go out with the next other event, or after a short delay.
-- A killed node loses at most the checker events of the last `CHECKER_EVENT_DELAY_US`. Client results do not depend on
-  them, because they are checked against the clients' own histories.
+- A killed node loses at most the checker events of the last `CHECKER_EVENT_DELAY_US`. This does not affect the checks
+  of client operations, which use the clients' own histories.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ QUEUED_EVENTS_MAX: Final = 4_096
 EVENTS_PER_BATCH_MAX: Final = 256  # events per message to the supervisor
 # The longest time that a checker event is buffered.
 CHECKER_EVENT_DELAY_US: Final[Micros] = 20 * MS
-# Above this, the supervisor is not reading. Telemetry then stays in our queue, where it can be counted and replaced.
+# The high-water mark of the socket's write buffer. Above it, telemetry waits in the bounded queues described above.
 BUFFER_BYTES_HIGH: Final = 128 * 1024
 
 # The size limit of one batch of the debugger's trace. It leaves room in the frame for the enclosing message.
@@ -115,7 +115,10 @@ class ControlLink(asyncio.Protocol):
             self._write(Batch(tuple(self._next_events())))
 
     def send_turn_reports(self, body: bytes) -> None:
-        """Send a debugger trace batch now. Count it as missed if it is too large or the socket buffer is full."""
+        """Send one batch of the debugger's trace, which records how the node handled each input.
+
+        If the batch is too large or the socket buffer is full, drop it. The next batch reports the number dropped.
+        """
         if self._is_buffer_full or len(body) > _TURN_REPORTS_BYTES_MAX:
             self._step_reports_missed += 1
             return

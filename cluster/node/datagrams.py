@@ -17,12 +17,12 @@ from cluster.node.listener import Identity
 from cluster.node.warning_log import WarningLog
 from cluster.runtime.platform import allow_datagram_size
 
-# Loopback sends immediately. A backlog beyond this would be stale by the time it was sent.
+# Datagrams are dropped while the send buffer holds more than this, because they would be stale before they were sent.
 BUFFER_BYTES_MAX: Final = 256 * 1024
 
 
 class DatagramSender(Protocol):
-    """The common interface of asyncio and uvloop datagram transports. The abstract class lacks the buffer size."""
+    """A datagram transport of asyncio or uvloop. `asyncio.DatagramTransport` lacks `get_write_buffer_size`."""
 
     def sendto(self, data: bytes, addr: tuple[str, int]) -> None: ...
     def get_write_buffer_size(self) -> int: ...

@@ -5,8 +5,9 @@ Invariants:
   which the lost nodes have no vote if they return.
 - The survivor's whole log is treated as committed. An unacknowledged write may therefore appear, and a write that only
   other nodes had is lost.
-- The survivor's directory must not be in use, and changes no more than in a restart. A damaged log is rejected unless
-  the caller asks to salvage it, and is then not modified.
+- The survivor's directory must not be in use. Its log is opened as in a normal restart, which may discard a *torn
+  write*: a last write that a crash left incomplete.
+- A damaged log is rejected unless the caller asks to salvage it. Salvaging does not modify the log.
 - A failed recovery removes what it created, so that it can be retried.
 """
 
@@ -40,7 +41,7 @@ class Recovery(msgspec.Struct, frozen=True, omit_defaults=True):
         entries: The number of entries that came from the log rather than the snapshot.
         torn_bytes: The size of the torn write that was discarded.
         damage: One line for each damaged place in the log.
-        last_seen: The highest index seen in the damaged log if it was not recovered, otherwise 0.
+        last_seen: The highest entry index found in a damaged log, if it is above `index`. Otherwise 0.
     """
 
     index: int

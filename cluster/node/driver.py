@@ -170,8 +170,8 @@ class Driver:
     def record(self, sink: ReportSink | None, first_turn_kind: str = RECORD) -> None:
         """Start sending the debugger's trace to `sink`, or stop if it is None. Call this between steps.
 
-        Recording wraps the replica and the transport, and breakpoints wrap the inbox, so the step code is unaware of
-        both. `first_turn_kind` is `START` if the process has not run a step yet.
+        The trace has one record, called a *turn*, for each input that the replica handles. Its first record holds the
+        initial state and has the kind `first_turn_kind`: `START` if the process has not run a step yet, else `RECORD`.
         """
         if self._recorder is not None:
             self.resume(drop_message=False)
@@ -230,7 +230,11 @@ class Driver:
         return build_node_state(self._replica, metrics, now, at_us)
 
     def _take_heartbeat_report(self, now: Micros, now_us: Micros) -> bytes:
-        """Return the heartbeat report, or b"" while the detector still counts this node's own pause as silence."""
+        """Return the encoded report of the peers' heartbeat arrivals, or b"" if there is none.
+
+        There is no report just after a process pause, until the failure detector has been notified of the pause. The
+        report would otherwise show every peer as silent.
+        """
         if self._heartbeat_log is None or self._pause_detector.gap_us(now_us):
             return b""
         return self._heartbeat_log.take_report(self._replica.detector, now)
@@ -372,7 +376,8 @@ class Driver:
     def _timer_fired(self) -> None:
         """Schedule a step if one is due.
 
-        uvloop fires timers before it reads sockets, and asyncio after. Deferring the step twice lets both read first.
+        The step must run after the event loop has read its sockets. uvloop fires timers before it reads sockets, so the
+        step is deferred by two callbacks (`call_soon`, then `wake`) instead of one.
         """
         self._timer = None
         at_us = true_us()

@@ -92,7 +92,7 @@ class FaultShim:
                 self._delay_message(now_us + delay_us + wait_us, to, data, deliver)
 
     def admits(self, source: NodeId, count: int = 1) -> bool:
-        """Return whether messages from `source` are allowed in. If not, count `count` drops."""
+        """Return whether messages from `source` are allowed in. If not, record `count` messages as dropped."""
         if source in self._blocked_sources:
             self._count_drop(source, count)
             return False

@@ -1,4 +1,7 @@
-"""Collects the heartbeat arrivals that a node reports with its next periodic state, for the φ chart."""
+"""Collects the arrival times of peers' heartbeats, which a node includes in its periodic state report.
+
+The UI uses them to chart φ, the failure detector's suspicion level for each peer.
+"""
 
 from __future__ import annotations
 

@@ -6,8 +6,8 @@ Invariants:
 - I/O callbacks only enqueue. No input is handled until the driver has read the clock.
 - When a queue is full, peer messages are dropped (Raft and gossip retransmit) and client requests are rejected. Both
   are counted.
-- Disk completions and watch cancellations are never dropped. Both are still bounded: a completion replaces the previous
-  one, and watches are few.
+- Disk completions and watch cancellations are never dropped. They cannot accumulate: a completion replaces the previous
+  one, and the number of watches is limited.
 """
 
 from __future__ import annotations

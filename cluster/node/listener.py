@@ -4,9 +4,10 @@ In the handshake, the node sends a nonce, the other side responds with a `Proof`
 confirms with `Accepted`.
 
 Invariants:
-- Before authentication a connection may send one small frame, within two seconds. Then its session's limits apply.
+- A new connection must send its proof as one small frame, within two seconds. Larger frames are accepted only after
+  authentication.
 - Malformed, oversized, unauthenticated or excess input closes the connection, is counted, and has no other effect.
-- Data sent before `Accepted` is a protocol error.
+- Any other data that arrives before the node has sent `Accepted` is a protocol error.
 """
 
 from __future__ import annotations

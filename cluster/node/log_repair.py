@@ -2,8 +2,8 @@
 
 Invariants:
 - The damaged files are kept under another name.
-- The new log is complete before the damaged one is moved away. After a crash between the two renames, `SegmentedLog`
-  finishes the repair; otherwise the node would start with no state at all.
+- The new log is complete before the damaged one is moved away. If the process crashes before the new log has been moved
+  into place, `SegmentedLog` completes the move at the next start. Otherwise the node would start with no state at all.
 - The new log starts one term after the last readable term, because the node's last vote may have been lost.
 """
 

@@ -231,7 +231,7 @@ class Node:
         self._policy = policy
 
     def _set_recording(self, *, on: bool) -> None:
-        """Start or stop recording steps. Repeating the current setting has no effect."""
+        """Start or stop recording the debugger's trace. Repeating the current setting has no effect."""
         if self._driver is not None and on != self._is_recording:
             self._driver.record(self._control.send_turn_reports if on else None)
         self._is_recording = on
@@ -267,7 +267,7 @@ class Node:
             await asyncio.sleep(due - loop.time())
 
     def _report_line(self, text: str) -> None:
-        """Send a line to the supervisor, then to stderr, whose file may be on the disk that is full."""
+        """Send a line to the supervisor, then to stderr. Stderr comes last because it can fail on a full disk."""
         self._control.queue_event(NodeWarning(self.spec.node, true_us(), text))
         self._control.flush()
         sys.stderr.write(f"{self.spec.node}: {text}\n")

@@ -1,4 +1,4 @@
-"""The entry point of a node process, run by a child of the zygote.
+"""The entry point of a node process, which the zygote (the lab's fork server) forks.
 
 Exit codes:
     0  Asked to stop, or the supervisor disconnected.

@@ -87,7 +87,11 @@ def _readable_snapshot(directory: Path, damage: list[CorruptLog]) -> Snapshot | 
 
 
 def _undamaged_replays(paths: Sequence[Path], damage: list[CorruptLog]) -> Iterator[tuple[wal.Replay, int]]:
-    """Yield each undamaged stretch of the log with the size of its torn write. After damage, skip to the next file."""
+    """Replay the log's files, and yield each undamaged stretch. After damage, continue with the next file.
+
+    Each stretch comes with the size of the incomplete write at its end, which is 0 for all but the last stretch. Errors
+    are appended to `damage`.
+    """
     replay = wal.Replay()
     cut_bytes = 0
     for path in paths:

@@ -3,7 +3,7 @@
 Invariants:
 - Without a connection, messages are dropped: Raft retransmits, and stale messages only do harm. The exception is the
   first few messages before the first connection, because nodes that start together request votes before they connect.
-- If the peer reads too slowly, the newest messages are dropped, so the delivered sequence has no gap.
+- If the peer reads too slowly and the queue fills up, new messages are dropped. Queued messages are kept, in order.
 """
 
 from __future__ import annotations

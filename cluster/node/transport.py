@@ -165,7 +165,7 @@ class Transport:
             self._shim.on_drop(self._identity.node, to, frame, "full" if queue.connected else "down", 0)
 
     def _open_peer(self, proof: wire.Proof, transport: asyncio.Transport) -> PeerSession:
-        """Open a peer's session and close its previous one. Reject a stale epoch, which is an earlier process."""
+        """Open a peer's session and close its previous one. Reject a connection from before the peer's restart."""
         sender = proof.name
         if sender not in self._identity.members or sender == self._identity.node:
             raise ProtocolError(f"{sender!r} is not a peer of {self._identity.node}")

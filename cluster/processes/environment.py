@@ -7,9 +7,9 @@ import os
 from collections.abc import Sequence
 from typing import Final, NoReturn
 
-# The variables that servers inherit, which only let the program run. This is an allowlist because many variables
-# affect a server: etcd takes every flag from ETCD_*, sends peer traffic through HTTP_PROXY and obeys GOMAXPROCS and
-# GODEBUG, and Redis does not start with an unknown locale.
+# The variables that servers inherit: only those that a program needs in order to run. This is an allowlist because many
+# variables affect a server: etcd takes every flag from ETCD_*, sends peer traffic through HTTP_PROXY and obeys
+# GOMAXPROCS and GODEBUG, and Redis does not start with an unknown locale.
 INHERITED_VARIABLES: Final = (
     "PATH",
     "HOME",

@@ -66,7 +66,8 @@ class ProcessOwner:
     def spawn(self, name: str, entry: str, payload: bytes, log: Path, *, is_external: bool = False) -> None:
         """Request a process that calls `entry` ("module:function") with `payload` and appends its output to `log`.
 
-        The result arrives as a `Started` or `Refused` report. `Spawn` explains `is_external`.
+        The result arrives as a `Started` or `Refused` report. Set `is_external` if the process will execute another
+        program (see `zygote.Spawn`).
         """
         assert name not in self._requested_names, f"{name} was already requested"
         self._requested_names.add(name)
@@ -139,8 +140,8 @@ class ProcessOwner:
     def _kill_orphans(self) -> None:
         """Kill the children of a dead zygote by pid.
 
-        Some platforms have no parent-death signal, and that signal never reaches the descendants of an external
-        program.
+        On Linux, the kernel kills a child when the zygote dies. Other platforms have no such mechanism, and it does not
+        cover the processes that a child has started.
         """
         for name in self._pids.keys() - self._external_names:
             with suppress(ProcessLookupError):

@@ -25,7 +25,8 @@ from cluster.runtime.platform import SOCKET_PATH_BYTES_MAX
 
 SOCKET_NAME = "control.sock"
 PID_NAME = "pid"
-# Extra path length for incident runs, which use the base `...-incidents` and a subdirectory per group of servers.
+# The bytes of a socket path that are reserved for incident runs. Their paths are longer than a lab's, because the base
+# has the suffix `-incidents` and each group of servers has a subdirectory.
 _INCIDENT_PATH_BYTES = 20
 # A directory without a `pid` file is still being created if it is younger than this, and abandoned otherwise.
 _CREATION_TIMEOUT_S = 10.0

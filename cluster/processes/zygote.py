@@ -41,7 +41,7 @@ _LOG_BYTES_MAX = 1024 * 1024
 # Python imports these on first use of a host name, which would otherwise happen in every child.
 _LAZY_SOCKET_IMPORTS = ("encodings.idna",)
 _CHILD_SETUP_TIMEOUT_MS = 1_000
-# Without SIGCHLD on continue: how often stopped children are checked for a SIGCONT from another process.
+# How often to check whether another process has resumed a stopped child, on systems that send no SIGCHLD for that.
 _CONTINUE_POLL_MS = 20
 EXIT_CRASHED = 70  # the child's own code raised
 EXIT_NOT_FOUND = 71  # there is no such module or function
@@ -50,8 +50,8 @@ EXIT_NOT_FOUND = 71  # there is no such module or function
 class Spawn(msgspec.Struct, frozen=True, array_like=True, tag="spawn"):
     """A request to call `entry` ("module:function") with `payload` in a new child, which is addressed as `name`.
 
-    With `is_external`, the child will execute a foreign program. It then leads its own process tree, which receives
-    all its signals and is killed when it exits, and its log is never truncated.
+    With `is_external`, the child will execute another program, such as a user's server. Signals for the child then also
+    go to all its descendants, and the descendants are killed when the child exits. Its log is never truncated.
     """
 
     name: str

@@ -1,1 +1,1 @@
-"""The fault-injecting TCP proxy. Incidents and server files share its relay, delay queue and owner lookup."""
+"""The fault-injecting TCP proxy, which incident runs and labs of real servers place between their processes."""

@@ -45,7 +45,10 @@ class DelayQueue:
             self._reservation = None
 
     def limit_delays(self, latest_us: Micros) -> None:
-        """Release queued chunks by `latest_us`, so that a long delay does not block the stream after it has ended."""
+        """Bring every later release time forward to `latest_us`.
+
+        Call this when a latency fault ends or shrinks. Chunks with the old delay would otherwise block the stream.
+        """
         if self._last_due_us > latest_us:
             self._last_due_us = latest_us
             self._waiting = deque((min(due_us, latest_us), chunk) for due_us, chunk in self._waiting)

@@ -26,10 +26,10 @@ class LinkCounters(msgspec.Struct):
 
     Attributes:
         reads: The chunks read from the source, which approximate its messages.
-        sent_bytes: Read from the source. This includes the bytes that a fault holds or delays.
-        held_bytes: Kept from the target by a partition, even if they were delivered after it healed.
-        stalled_connections: Dialed during a partition.
-        rejected_connections: Reset or refused by `reject`.
+        sent_bytes: The bytes read from the source, including those that a fault holds or delays.
+        held_bytes: The bytes that a partition held back, including those that were delivered after it healed.
+        stalled_connections: The connections that were dialed during a partition.
+        rejected_connections: The connections that a `reject` fault reset or refused.
         fault_id: The partition that last blocked something, or 0.
     """
 
@@ -46,7 +46,7 @@ class LinkCounters(msgspec.Struct):
 
     @property
     def blocked(self) -> int:
-        """The bytes and connections that partitions have blocked. A partition that does not raise it had no effect."""
+        """The sum of the bytes and connections that partitions have blocked. It shows whether they had any effect."""
         return self.held_bytes + self.stalled_connections + self.rejected_connections
 
 

@@ -71,7 +71,7 @@ class Relay(ABC):
         end.close()
 
     def lost(self, end: RelayEnd) -> None:
-        """Handle the loss of one socket. The other one is finished after its queued data has been delivered."""
+        """Handle the loss of one socket. Call `finish` for the other one once its queued data has been sent."""
         end.outgoing.end()
         self.pump()
         if not (self.caller_end.is_open or self.target_end.is_open):

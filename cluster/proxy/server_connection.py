@@ -1,9 +1,11 @@
 """One connection through the proxy of a server: applies the faults of its two links, and counts its traffic.
 
+The *caller* is the process that connected to the proxy. A *link* is one direction between the caller and the server.
+
 Invariants:
 - A fault applies to the direction in which bytes flow, whichever side dialed.
 - A half-close or a reset reaches the other side after the data that preceded it.
-- The target does not see a connection that was both opened and closed during a partition.
+- The server does not see a connection that was both opened and closed during a partition.
 """
 
 from __future__ import annotations
@@ -41,7 +43,7 @@ class ServerConnection(Relay):
         self._count_opened()
 
     def move_to(self, links: tuple[Link, Link]) -> None:
-        """Attribute the connection to another caller from now on."""
+        """Switch the connection to other links, because its caller has been identified as a different process."""
         self.forward.counters.connections -= 1
         self.forward.counters.open_connections -= 1
         self.forward, self.backward = links
@@ -55,7 +57,7 @@ class ServerConnection(Relay):
             self.forward.count_blocked(stalled=1)
 
     def apply_faults(self) -> None:
-        """Apply the links' current faults, and connect to the target unless a partition hides the caller from it."""
+        """Apply the links' current faults, and connect to the server unless the link to it is partitioned."""
         if self.forward.fault.reject or self.backward.fault.reject:
             (self.forward if self.forward.fault.reject else self.backward).count_blocked(rejected=1)
             self.reset()

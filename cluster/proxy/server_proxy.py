@@ -33,7 +33,8 @@ from cluster.proxy.server_connection import ServerConnection
 from cluster.runtime.platform import TcpAddress, set_connection_option
 
 CONNECTIONS_MAX = 2_048
-# From one server, or from all clients together, to one server. One caller cannot use up `CONNECTIONS_MAX`.
+# The limit on connections from one caller to one server, so that no caller can use up `CONNECTIONS_MAX`. All clients
+# together count as one caller.
 LINK_CONNECTIONS_MAX = 256
 
 _HOST: Final = "127.0.0.1"
@@ -94,7 +95,8 @@ class ServerProxy:
     def set_process_group(self, server: NodeId, group: int | None) -> None:
         """Record the process group of a server that has started, or None for one that has exited.
 
-        The server may already have connected, so the connections of clients are looked up again.
+        A connection that the server opened before this call was attributed to a client. The owners of all client
+        connections are therefore looked up again.
         """
         self._groups = {known: name for known, name in self._groups.items() if name != server}
         if group is None:
@@ -107,7 +109,8 @@ class ServerProxy:
     def set_plan(self, plan: FaultPlan, partitions: Partitions = ()) -> None:
         """Replace the faults. They apply to all connections by the time this method returns.
 
-        The plan names one fault for each link. `partitions` lists the others that deserve credit for blocking it.
+        `plan` merges all faults on a link into one. `partitions` lists the links of each partition separately, so that
+        blocked traffic is counted for every partition that covers a link.
         """
         self._links.set_plan(plan, partitions)
         for connection in tuple(self._connections):

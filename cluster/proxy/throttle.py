@@ -25,7 +25,10 @@ class Throttle:
         self._busy_until_us: Micros = 0
 
     def reserve(self, size_bytes: int, ready_us: Micros, now_us: Micros) -> Reservation:
-        """Reserve the link for at most one slice of `size_bytes`, which have been ready to send since `ready_us`."""
+        """Reserve the link for as many of `size_bytes` as it can transmit in one slice.
+
+        `ready_us` is the time at which the data became ready to send. The caller reserves again for any remainder.
+        """
         size_bytes = min(size_bytes, max(1, self.bytes_per_s * SLICE_US // SECOND))
         # Starting up to one slice in the past keeps late timers from lowering the rate.
         start_us = max(self._busy_until_us, ready_us, now_us - SLICE_US)

@@ -13,11 +13,13 @@ from cluster.core.types import Micros
 from cluster.maelstrom.message import LineSplitter
 from cluster.router.launcher import Handover
 
-# Per pipe and loop iteration, so that a flooding node delays the others only briefly.
+# The most bytes to transfer per pipe and loop iteration, so that a flooding node delays the others only briefly.
 READ_BYTES_MAX: Final = 16 * 1024
-FLOOD_READ_BYTES_MAX: Final = 1024  # for a node that the router stopped reading from (backpressure) in the last second
+FLOOD_READ_BYTES_MAX: Final = 1024  # the read limit for a node that was under backpressure in the last second
 WRITE_BYTES_MAX: Final = 64 * 1024
-_WRITES_KEPT_MAX = 1_024  # writes to stdin between two checks of which ones the node has read
+# Each write to stdin is remembered, to measure the age of unread input. After this many new writes, those that the node
+# has already read are forgotten.
+_WRITES_KEPT_MAX = 1_024
 
 
 class NodePipes:

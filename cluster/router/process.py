@@ -4,7 +4,8 @@ The nodes are user-supplied programs. The *engine* (`cluster.maelstrom.engine`) 
 messages; this module does its I/O.
 
 Invariants:
-- It has one thread, and never blocks on a node. It does block on the supervisor, which bounds its memory.
+- It has one thread, and never blocks on a node. Writes to the supervisor do block, so that unsent reports cannot
+  accumulate in memory.
 - It keeps running while the lab is frozen, so that messages can be inspected, edited and stepped.
 - It exits when the supervisor disconnects. On SIGTERM it closes every stdin, and saves the nodes' last stderr.
 """
@@ -46,7 +47,7 @@ from cluster.telemetry.traffic import NodeTraffic, StdinWritten
 _TICK_US: Micros = 50 * MS
 _COUNT_INTERVAL_US: Micros = 500 * MS  # between two reports of the traffic counters
 _SHUTDOWN_US: Micros = 300 * MS  # how long to keep reading the nodes' stderr at shutdown
-_PARTIAL_BYTES_MAX = 1_024  # of a node's unterminated stdout line; enough to quote it in a message
+_PARTIAL_BYTES_MAX = 1_024  # how much of a node's unterminated stdout line is kept for error messages
 
 _CODEC: Codec[control.ToRouter] = Codec(control.ToRouter)
 

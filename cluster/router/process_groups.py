@@ -14,7 +14,8 @@ from cluster.runtime.process_tree import find_trees
 
 # Listing all processes and reading their usage takes milliseconds, which delays the router's other work.
 USAGE_INTERVAL_US: Final[Micros] = 2 * SECOND
-# A stopped process has not yet received the SIGCONT of its step.
+# The states in which a process is not idle. "Stopped" is included because activity is measured just after the `step`
+# command resumes a node, when the SIGCONT may not have arrived yet.
 _BUSY_STATES = (psutil.STATUS_RUNNING, psutil.STATUS_DISK_SLEEP, psutil.STATUS_STOPPED)
 
 

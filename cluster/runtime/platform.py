@@ -54,7 +54,7 @@ SIGCHLD_ON_CONTINUE: Final = IS_LINUX
 # and shows a sleeping process as running.
 REPORTS_THREAD_STATES: Final = IS_LINUX
 
-# Has the `oom_kill` counter. Other systems have no such file.
+# The Linux file that holds the `oom_kill` counter. Other systems have no such file.
 VM_COUNTERS_FILE: Final = Path("/proc/vmstat")
 
 _PR_SET_PDEATHSIG: Final = 1
@@ -140,8 +140,9 @@ def max_rss_bytes(ru_maxrss: int) -> int:
 # ---- the process table, and marks: numbers that a process's descendants inherit, even if they become daemons ---------
 #
 # On Linux, a mark is the soft limit on file locks, which the kernel has not enforced since version 2.4. macOS does not
-# show another process's limits, so a mark is stored twice: in the environment, which servers such as Redis overwrite
-# with their process title, and as the address of an inherited socket, which many `subprocess` libraries close.
+# show another process's limits, so there the mark is stored both in an environment variable and in the address of an
+# inherited socket. Either copy can be lost: servers such as Redis overwrite their environment with their process title,
+# and many `subprocess` libraries close inherited sockets.
 
 _RLIMIT_LOCKS: Final = 10
 _MARK_VARIABLE: Final = "FAULTLINE_MARK"
@@ -218,7 +219,7 @@ def mark_environment() -> dict[str, str]:
 def read_process_mark(process: ProcessEntry) -> int:
     """Return a process's mark. For an unmarked process, the result is 0 or another number that is not a mark.
 
-    On macOS, where reading a mark is slow, only orphans are inspected.
+    On macOS, reading a mark is slow, so the result is 0 unless the process is an orphan (its parent is PID 1).
     """
     if IS_LINUX:
         return _read_lock_limit(process.pid)

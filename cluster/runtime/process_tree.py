@@ -22,9 +22,10 @@ from typing import Final
 from cluster.runtime.platform import ProcessEntry, list_processes, read_process, read_process_mark, set_process_mark
 
 _PID_BITS: Final = 22
-# Chosen in the supervisor, which imports this module before it forks. The zygote and the router share the value.
+# The random part of every mark. The lab's supervisor process imports this module before it forks its helper processes,
+# so they all share the value.
 _LAB_ID: Final = 1 << 39 | int.from_bytes(os.urandom(5))
-# A tree that still grows after this many searches forks faster than it can be stopped.
+# To stop or kill a tree, the process table is searched repeatedly for newly forked processes, up to this many times.
 _SEARCHES_MAX: Final = 100
 _EXIT_TIMEOUT_S: Final = 1.0
 _EXIT_POLL_S: Final = 0.005
@@ -39,7 +40,8 @@ def become_leader() -> None:
 def find_trees(leaders: Collection[int], *, are_reaped: bool = False) -> dict[int, list[ProcessEntry]]:
     """Return the running processes of each leader's tree. This reads the whole process table, in a few milliseconds.
 
-    With `are_reaped`, a process that has a leader's PID is unrelated, and so is its group.
+    Set `are_reaped` if the leaders have exited and been reaped. A process that now has a leader's PID has reused it, so
+    that process and its group are left out.
     """
     trees: dict[int, list[ProcessEntry]] = {leader: [] for leader in leaders}
     if not trees:

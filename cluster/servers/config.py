@@ -208,7 +208,10 @@ def _parse_ports(table: Table) -> tuple[tuple[str, ...], tuple[str, ...]]:
 
 
 def _choose_address(client: Client | None, ports: tuple[str, ...]) -> str:
-    """Return the address for applications: that of the client, of the port named "client", or of the first port."""
+    """Return the address at which applications connect to the server, or "" if it has none.
+
+    In order of preference, this is the address of `client`, the port named "client", or the first port.
+    """
     if client and client.address:
         return client.address
     if not ports:
@@ -291,7 +294,10 @@ def _parse_each(table: Table) -> dict[str, EachTemplate]:
 
 
 def _sample_allocation(server: Server) -> Allocation:
-    """Return stand-in resources for validation. Five-digit ports expose a template that would extend a port number."""
+    """Return a dummy data directory and dummy ports, with which to validate the server's templates.
+
+    Every port is 65535, so a template that appends a digit to a port yields an invalid port and is rejected.
+    """
     return Allocation(
         data_dir="/data",
         ports=dict.fromkeys(server.ports, _PORT_MAX),

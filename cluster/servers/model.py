@@ -67,7 +67,7 @@ class EachTemplate(msgspec.Struct, frozen=True):
 
 
 class Server(msgspec.Struct, frozen=True, kw_only=True):
-    """One server process, after `extends`, `extra_args` and `count` have been applied.
+    """One server process. The file's keys `extends`, `extra_args` and `count` have already been applied.
 
     Attributes:
         node: The ID in commands and events: n1, n2 … in file order.
@@ -78,7 +78,9 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
         depends_on: The nodes that must be ready before this one starts.
         ports: The names of the ports to allocate.
         proxied: The names in `ports` that also need a proxy.
-        ready: None if the server has no ports, and so is ready once it has started.
+        each: The templates for `{each.NAME}` placeholders, by NAME.
+        ready: The readiness probe. None if the server has no ports; it is then ready as soon as it has started.
+        role: The probe that reports whether the server is a leader, if any.
         is_leader_only: Whether the workload uses this server only while it is a leader (`target = "leader"`).
         address: The HOST:PORT at which applications connect, or "" if the server has no ports.
         install: How to install the program, for the error that reports it missing.

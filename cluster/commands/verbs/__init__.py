@@ -38,7 +38,8 @@ VERBS: tuple[Verb, ...] = (
     *settings.VERBS,
     *scripting.VERBS,
 )
-# The lookup tables include `reject`, so that its faults can be described. Only a server file's dialect parses it.
+# The `reject` verb is not in `VERBS`, because only a lab of real servers accepts it. The lookup tables still include
+# it, so that its faults can be displayed.
 _KNOWN_VERBS = (*VERBS, network.REJECT)
 BY_NAME: dict[str, Verb] = {verb.verb: verb for verb in _KNOWN_VERBS}
 BY_SPELLING: dict[str, Verb] = {spelling: verb for verb in _KNOWN_VERBS for spelling in verb.spellings}
@@ -56,9 +57,10 @@ def verb_at(line: str) -> Verb | None:
 
 
 def display_command(text: str) -> str:
-    """Return a stored command or fault kind with the verb that help shows: `cut n1 | n2` -> `partition n1 | n2`.
+    """Replace a command's stored verb with its display name: `cut n1 | n2` -> `partition n1 | n2`.
 
-    Script lines and overrides work too. The result parses to the same command. Any other text is returned unchanged.
+    `text` may also be a verb alone, or have a timing prefix such as `at 3`. The result parses to the same command. Text
+    that is not a command is returned unchanged.
     """
     words = text.split(" ")
     position = 0

@@ -1,4 +1,7 @@
-"""Commands that control lab time: freeze, resume, run until an event, and slow motion."""
+"""Commands that control lab time: freeze, resume, run until an event, and slow motion.
+
+*Lab time* is the clock of all nodes, clients and faults. Its speed is the *pace*, where 1 is real time.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,7 @@ from cluster.commands.verbs.processes import Resume
 from cluster.commands.words import ParseError, invalid_word
 from cluster.core.errors import UsageError
 
-# The speeds of lab time, fastest first. Any slower, and an election would take half a minute.
+# The available paces, fastest first. At a much slower pace, an election would take half a minute.
 PACES = {"1": 1.0, "1/2": 0.5, "1/4": 0.25, "1/10": 0.1}
 
 

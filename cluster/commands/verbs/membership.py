@@ -21,7 +21,10 @@ class Transfer(NodeCommand, frozen=True):
 
 
 class Add(BaseCommand, frozen=True):
-    """Adds nodes to the cluster as learners, or as voters once they have caught up. New nodes are started."""
+    """Adds nodes to the cluster, and starts those that do not exist yet.
+
+    The nodes become voters once they have caught up with the log. With `learner`, they remain non-voting learners.
+    """
 
     nodes: Targets
     learner: bool = False

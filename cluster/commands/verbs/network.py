@@ -1,6 +1,7 @@
 """The commands that inject network faults: partitions, latency, loss, duplication, reordering and bandwidth limits.
 
-A link is the one-way path from one node to another. In every command, `for_us` is the fault's duration (0: default).
+A link is the one-way path from one node to another. In every command, `for_us` is the fault's duration, or 0 for the
+default duration.
 """
 
 from __future__ import annotations
@@ -91,7 +92,10 @@ class Partition(BaseCommand, frozen=True, kw_only=True):
 
 
 class Reject(Partition, frozen=True, kw_only=True):
-    """A partition between servers that resets their connections and refuses new ones, instead of stalling them."""
+    """A partition that resets TCP connections and refuses new ones, instead of stalling them.
+
+    It is available only in a lab that runs real servers, such as etcd, from a server file.
+    """
 
     def canonical(self) -> str:
         return f"reject {' | '.join(map(format_targets, self.sides))}{duration_suffix(self.for_us)}"
@@ -100,8 +104,8 @@ class Reject(Partition, frozen=True, kw_only=True):
 class ShapedPartition(BaseCommand, frozen=True, kw_only=True):
     """A partition with a predefined topology.
 
-    In a `ring`, each voter reaches just enough neighbors for a majority of its own. A `bridge` is two halves and one
-    voter that reaches both.
+    In a `ring`, each voter reaches only its nearest neighbors, so each voter sees a different majority. In a `bridge`,
+    the voters are split into two halves, except for one voter that reaches both halves.
     """
 
     shape: str
@@ -230,8 +234,8 @@ def blocked_links_of_shape(
 ) -> tuple[Pair, ...]:
     """Return the links that a ring or bridge partition blocks (Jepsen's "majorities ring" and "bridge").
 
-    The shape is formed from the voters, since only they count for quorum. Each non-voter gets the same links as one
-    voter, which is never the bridge.
+    The shape is formed from the voters, since only they count for quorum. Each non-voter is placed beside a voter and
+    reaches the same nodes as that voter. No non-voter is placed beside the voter that bridges the halves.
     """
     count = len(voters)
     middle = count // 2

@@ -96,7 +96,8 @@ class ClearRules(BaseCommand, frozen=True):
 class MessageCommand(BaseCommand, frozen=True):
     """A command for one undelivered message.
 
-    `message` is the message's ID. 0 means the message at which the lab is stopped, or else the oldest held one.
+    `message` is the message's ID. 0 selects the message at which a `Break` rule froze the lab. If there is no such
+    message, 0 selects the oldest message that a `Hold` rule withholds.
     """
 
     message: int = 0
@@ -156,7 +157,7 @@ class Send(BaseCommand, frozen=True):
 
 
 class Step(BaseCommand, frozen=True):
-    """Delivers the next message in a frozen lab, and runs only its receiver until that is idle."""
+    """Delivers the next message in a frozen lab. Only the receiving node runs, until it has processed the message."""
 
     def canonical(self) -> str:
         return "step"
@@ -261,7 +262,7 @@ def _declare_verb(verb: str, usage: str, help: str, example: str, **options: obj
     return replace(declared, **options)
 
 
-# Without an ID, a command applies to the message at which the lab is stopped, or else to the oldest held one.
+# The message ID is optional in these commands. `MessageCommand` describes the default.
 OWN_VERBS = (
     _declare_verb(
         "hold",

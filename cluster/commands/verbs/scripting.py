@@ -18,7 +18,7 @@ from cluster.core.types import MS, Micros
 CLUSTER_CONDITIONS = ("leader", "writes")  # conditions on the whole cluster
 NODE_STATES = ("up", "paused", "down", "suspected", "leader", "voter")
 
-# With a shorter interval, the lab would do nothing else.
+# The shortest interval of `every`. With a shorter one, the lab would spend all its time on the repeated command.
 INTERVAL_MIN_US: Micros = 100 * MS
 _EXPECTED_CONDITION = "'leader', 'writes', or a node and a state, such as 'n1 down'"
 _DURATION_WORDS = ("within", "in", "for")
@@ -27,9 +27,10 @@ _STATE_SYNONYMS = {"convicted": "suspected", "dead": "down", "crashed": "down", 
 
 
 class Every(BaseCommand, frozen=True, kw_only=True):
-    """Runs `command` now and then every `every_us`, resolving its roles each time.
+    """Runs `command` immediately, and again every `every_us`.
 
-    It ends after `for_us`. If that is 0, it runs until it is healed or the run ends.
+    Targets such as `leader` are resolved anew for each repetition. Repeating stops after `for_us`. If that is 0, it
+    continues until a `heal` command cancels it or the run ends.
     """
 
     every_us: Micros
@@ -86,7 +87,7 @@ class Expect(BaseCommand, frozen=True, kw_only=True):
 
 
 def _parse_every(line: Line) -> Every:
-    """Parse `5s [for 1min] COMMAND`. The nested command is padded so that its errors have the right column."""
+    """Parse `5s [for 1min] COMMAND`. An error in COMMAND reports its column within the whole line."""
     interval = line.take("an interval such as 5s")
     every_us = parse_duration_word(interval, "an interval such as 5s")
     if every_us < INTERVAL_MIN_US:

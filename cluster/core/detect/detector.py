@@ -4,10 +4,12 @@ To "convict" a node (Cassandra's term) is to mark it down. The monitored nodes a
 time since a subject's last heartbeat. `phi` defines the algorithms, and `DetectPolicy.decider` names the deciding one.
 
 Invariants:
-- Only silence convicts a node, and only a heartbeat clears a conviction. Changed statistics alone do neither.
+- Only silence convicts a node, and only a heartbeat clears a conviction. A change in the heartbeat statistics alone
+  does neither.
 - A local pause does not count against peers: arrival times shift by its length, and convictions are suspended briefly.
 - A node that has never sent a heartbeat gets a startup grace period.
-- Verdicts compare integers. The limits are recomputed when a heartbeat arrives, not as time passes.
+- An algorithm convicts a node when the silence reaches that algorithm's *silence limit*. The limits are integers, and
+  are recomputed when a heartbeat arrives, not as time passes.
 """
 
 from __future__ import annotations

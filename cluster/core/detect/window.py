@@ -11,8 +11,9 @@ from math import isqrt
 
 from cluster.core.types import Micros
 
-# An interval longer than this multiple of the first estimate is an outage, and would desensitize the detector.
-# Cassandra's `MAX_INTERVAL` is 2 s for 1 s heartbeats; ours is wider because heartbeats are relayed over several hops.
+# An interval longer than this multiple of the first estimate is an *outlier*. It is left out of the window, because it
+# results from an outage and would make the detector slow to notice the next one. Cassandra's `MAX_INTERVAL` is 2 s for
+# 1 s heartbeats; ours is wider because heartbeats are relayed over several hops.
 MAX_INTERVAL_FACTOR = 10
 
 

@@ -14,8 +14,8 @@ WORKLOAD_PREFIX = "workload/"
 # The usual number of gossip rounds between two key changes (`GossipPolicy.key_workload_rounds`).
 KEY_WORKLOAD_ROUNDS = 2
 _LIVE_KEYS_MAX = 4
-# The workload pauses once this many keys and tombstones are stored, because peers keep tombstones for longer than the
-# owner does, and must stay below their key limit.
+# The workload pauses once a node has this many keys and tombstones of its own. This is well below gossip's limit on
+# keys per node, because peers purge a tombstone later than its owner does, and so hold more entries.
 _STORED_KEYS_MAX = 64
 
 

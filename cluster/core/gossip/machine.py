@@ -8,7 +8,7 @@ Invariants:
 - Only a node itself modifies its state. Other nodes relay that state in version order.
 - Discovering a node does not show that it is alive. Only a later increase of its generation or heartbeat does.
 - A message's deltas fit the MTU, and its digests fit in the rest of the datagram. The remainder waits for later rounds.
-- Per-key work is done only for new keys. Digests and heartbeat deltas are cached while the state is unchanged.
+- An exchange processes only the keys that have changed. Digests, and deltas that carry only a heartbeat, are cached.
 """
 
 from __future__ import annotations

@@ -17,7 +17,7 @@ from cluster.core.types import NodeId
 class Digest(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """A summary of the sender's state for `node`: generation, heartbeat and highest key version.
 
-    The sender's copy already reflects all deletions up to `gc_version`, so purging their tombstones forces no reset.
+    The sender's copy reflects all deletions up to `gc_version`. It needs no reset if a peer has purged only those.
     """
 
     node: NodeId
@@ -40,8 +40,10 @@ class Delta(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """An update to one node's state. Keys are in version order, so a delta that is truncated at the MTU is still valid.
 
     Attributes:
-        gc_version: The sender has purged tombstones up to this version. A receiver that is behind it resets its state.
-        from_version: The keys follow this version. A receiver that is behind it applies only the heartbeat.
+        gc_version: The sender has purged tombstones up to this version. If the receiver's copy has not reached this
+            version, the receiver resets the copy.
+        from_version: `keys` holds the changes after this version. If the receiver's copy has not reached this version,
+            the receiver applies only the heartbeat.
         max_version: The sender's highest version, which this delta reaches unless it is `truncated`.
     """
 

@@ -9,12 +9,15 @@ from cluster.core.types import Micros, NodeId
 
 
 class EndpointSnapshot(msgspec.Struct, frozen=True, array_like=True):
-    """What one node knows about `node`.
+    """One node's copy of the gossip state of `node`.
 
     Attributes:
+        generation: Increases each time `node` restarts.
+        heartbeat: Increases in each gossip round of `node`.
+        max_version: The highest key version in this copy.
         gc_version: Tombstones up to this version have been purged.
         keys: The keys in version order, including tombstones.
-        tombstones: Each deleted key, with the time on the holder's clock at which it will be purged.
+        tombstones: Each deleted key, with its purge time on the clock of the node that holds this copy.
     """
 
     node: NodeId

@@ -7,7 +7,8 @@ every restart.
 Invariants:
 - Keys are stored in version order. The keys newer than a version form a suffix, and any prefix of it is a valid delta.
 - A higher generation replaces the whole state. A lower generation is never merged.
-- Purging a tombstone advances `gc_version`. A peer that is behind it is reset, because it may still hold deleted keys.
+- Purging a tombstone advances `gc_version`. A peer's copy that has not reached that version is reset, because it may
+  still hold deleted keys.
 - A copy takes no keys from a peer that has not seen the deletions up to the copy's `gc_version`. This also applies
   while the copy is being refilled after a reset.
 """
@@ -109,7 +110,7 @@ class EndpointState:
             self._store_key(KeyValue(key, "", self.max_version + 1, deleted=True), purge_at_us)
 
     def purge_tombstones(self, now: Micros, *, advance_gc_version: bool = True) -> None:
-        """Purge the tombstones whose grace period has ended. Only an injected bug leaves `gc_version` behind."""
+        """Purge the tombstones whose grace period has ended. Only an injected bug passes `advance_gc_version=False`."""
         while self.tombstones:
             key, purge_at_us = next(iter(self.tombstones.items()))
             if purge_at_us > now:

@@ -91,7 +91,10 @@ class Range(msgspec.Struct, frozen=True, array_like=True, tag="range", gc=False)
 
 
 class Compact(msgspec.Struct, frozen=True, array_like=True, tag="compact", gc=False):
-    """Discards the history up to `revision`. Afterwards, reads before it and watches from it or earlier fail."""
+    """Discards the history up to `revision`.
+
+    Afterwards, a read at an earlier revision fails, and so does a watch that starts at `revision` or earlier.
+    """
 
     revision: int
 
@@ -192,7 +195,10 @@ class Watch(msgspec.Struct, frozen=True, array_like=True, tag="watch", gc=False)
 
 
 class Acknowledge(msgspec.Struct, frozen=True, array_like=True, tag="ack", gc=False):
-    """Returns credit for `batches` processed batches to the watch with request id `watch`. It has no reply."""
+    """Reports that the client has processed `batches` more `Changes` replies, so the server may send that many more.
+
+    `watch` is the ID of the `Watch` request. An acknowledgement has no reply.
+    """
 
     watch: int
     batches: int = 1

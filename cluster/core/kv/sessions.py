@@ -20,7 +20,8 @@ from cluster.core.types import SECOND, Micros
 SESSIONS_MAX = 1_024
 # An idle client sends `KeepSession` well within this time.
 SESSION_TTL_US: Micros = 60 * SECOND
-# Limit on the total size of cached replies. Beyond it, whole sessions are evicted so that the others stay exact.
+# Limit on the total size of cached replies. Beyond it, whole sessions are evicted. Dropping single replies instead
+# would break the deduplication of retries.
 REPLY_CACHE_CHARS_MAX = 8 * 1024 * 1024
 _REPLY_OVERHEAD_CHARS = 200  # estimated overhead per reply
 

@@ -196,7 +196,7 @@ class Store(Keyspace):
         return Reply("ok", None, self.revision) if stamped.write is None else self._execute(stamped.write)
 
     def due_us(self) -> Micros | None:
-        """Return the lease time of the next possible lease or session expiry, when the leader proposes a timestamp."""
+        """Return the earliest lease time at which a lease or session can expire, or None if there are none."""
         deadlines = [
             due for due in (self.leases.next_expiry_us(self.time_us), self.sessions.next_expiry_us()) if due is not None
         ]

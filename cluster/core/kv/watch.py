@@ -7,7 +7,8 @@ Invariants:
 - A watcher receives every change in its range from its start revision on exactly once, or is cancelled with a reason.
 - A watcher is only a cursor into the change history, and has no buffer.
 - At most `INITIAL_CREDIT` batches are unacknowledged.
-- A watch is cancelled if it has no credit for more than `LAG_REVISIONS_MAX` revisions, or its next change is compacted.
+- A watch is cancelled if the store advances by more than `LAG_REVISIONS_MAX` revisions while the watcher has no credit,
+  or if compaction discards a change that the watcher has not scanned yet.
 - Watchers see only applied, and therefore committed, changes. A watch on a follower can lag but is never wrong.
 """
 

@@ -73,7 +73,11 @@ def on_request_vote(state: RaftState, candidate: NodeId, message: RequestVote, n
 
 
 def decide_vote(state: RaftState, candidate: NodeId, message: RequestVote, now: Micros) -> VoteReason:
-    """Return the first rule that decides this request: lease, then earlier vote, then log."""
+    """Return the rule that grants or rejects this vote request.
+
+    The request is rejected if this node has had recent contact with a leader (the leader lease), or if it can no longer
+    vote for this candidate in the requested term. Otherwise it is granted unless the candidate's log is behind.
+    """
     if message.pre and (lease := find_blocking_lease(state, message, now)) is not None:
         return lease
     if message.term == state.term:

@@ -131,8 +131,9 @@ def next_configuration(
 ) -> Membership:
     """Return the next configuration on the way from `current`, which must not be joint, to `voters`.
 
-    The result is joint if more than one voter changes. With a `goal`, further steps follow: its nodes that are not yet
-    voters become learners, and a voter that will be demoted at the end is already listed among the learners.
+    The result is joint if more than one voter changes. `goal` is the final set of voters of a change that needs further
+    steps. Nodes in `goal` that are not in `voters` become learners, so that they can catch up. A node in `learners`
+    that is not in `goal` is listed as a learner even while it is still a voter, which records that it is to be demoted.
     """
     new_voters = {*voters}
     goal_voters = {*goal}

@@ -99,8 +99,8 @@ class Persist(msgspec.Struct, frozen=True, gc=False):
         first_index: The log index of `entries[0]`.
         installed: The snapshot came from the leader. Discard the existing log and start a new one after the snapshot.
         keep_from: With a snapshot, the first index that the log on disk must retain.
-        commit: The commit index, or 0 if unknown. It need not be durable, but a stored value later proves which
-            entries a majority must still have.
+        commit: The commit index, or 0 if unknown. Raft does not need it after a restart. It is stored so that a check
+            can later verify that the committed entries still exist.
     """
 
     token: int

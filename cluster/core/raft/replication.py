@@ -196,7 +196,7 @@ def on_append_entries_response(state: RaftState, follower: NodeId, message: Appe
 
 
 def _wrong_follower(state: RaftState, follower: NodeId) -> NodeId:
-    """Attribute responses to followers in arrival order (the injected bug `credit_acks_to_wrong_follower`)."""
+    """Pick a follower round-robin instead of the real sender (the injected bug `credit_acks_to_wrong_follower`)."""
     state.acks_received += 1
     return state.peers[state.acks_received % len(state.peers)] if state.peers else follower
 

@@ -1,7 +1,8 @@
 """Diagnostic strings that are part of the wire format: vote reasons, and the errors that Raft returns to clients.
 
-Do not reword them. Message bytes determine the delay on a throttled link and the simulator's trace hash, so any change
-would alter saved repros. The text that users read comes from `descriptions`.
+Do not reword them. In the simulator, a message's bytes affect its delay on a throttled link and the hash that
+identifies the run. After any change, saved runs would no longer replay identically. The text that users read comes from
+`descriptions`.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ VOTE_WIRE_TEXT: Final = {
     VoteRule.RESTART_LEASE: "restarted {ms} ms ago, a leader may still count on me",
     VoteRule.OWN_LEASE: "I lead, a majority answered {ms} ms ago",
 }
-UNKNOWN_LEADER: Final = "a leader"
+UNKNOWN_LEADER: Final = "a leader"  # replaces the node name in a vote reason that has none
 STEP_DOWN_WIRE_TEXT: Final = {
     RoleEvent.HIGHER_TERM: "{nodes} is in term {term}",
     RoleEvent.QUORUM_LOST: "no majority answered for {ms} ms",

@@ -4,7 +4,7 @@ Each key has a *row*, which maps column names to *cells*: values with their writ
 
 Invariants:
 - Merging is commutative, associative and idempotent, so replicas that received the same cells in any order are equal.
-- A cell keeps the timestamp of its original write when it is sent as a hint, a repair or a stream.
+- A cell keeps its original timestamp when hinted handoff, repair or streaming copies it to another replica.
 """
 
 from __future__ import annotations

@@ -111,7 +111,7 @@ class ShadowRequest(msgspec.Struct, frozen=True, array_like=True, tag="h"):
 
 
 class ShadowResponse(msgspec.Struct, frozen=True, array_like=True, tag="H"):
-    """The response to `ShadowRequest`: the ring if the sender is `live`, or none if it is in its own shadow round."""
+    """The response to `ShadowRequest`. If the responder is still starting too, `live` is False and `ring` is empty."""
 
     live: bool
     ring: dict[NodeId, Member] = {}
@@ -146,7 +146,8 @@ class Write(msgspec.Struct, frozen=True, array_like=True, tag="W"):
         level: The consistency level.
         stamp: The client's timestamp. With 0, the coordinator assigns one when it handles the request, so a write that
             was delayed in a socket can overwrite later writes.
-        over: For each column, the timestamp of the cell that the client had read.
+        over: For each column, the timestamp of the cell that the client had read before this write. Replicas use it to
+            detect concurrent writes.
     """
 
     key: str
@@ -172,7 +173,10 @@ class Reply(msgspec.Struct, frozen=True, array_like=True, tag="r"):
 
     Attributes:
         outcome: "ok", "fail" (definitely no effect) or "unknown" (some replicas may have the write).
+        stamp: The timestamp of a write.
+        cells: The result of a read.
         nodes: The replicas that acknowledged the write or responded to the read, in order of response.
+        ring: The result of a `RingRequest`.
     """
 
     outcome: Literal["ok", "fail", "unknown"]

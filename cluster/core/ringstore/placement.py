@@ -21,8 +21,8 @@ import msgspec
 from cluster.core.ringstore.ring import Member, MemberStatus, Ring
 from cluster.core.types import NodeId
 
-# The members of the current ring, and those that are joining it. A FILLED node is both: it has copied its rows and
-# serves reads, but the replica that it displaces still receives writes.
+# The statuses of nodes that serve reads, and of nodes that are still joining. FILLED is in both lists: such a node has
+# copied its rows and serves reads, but the replica that it displaces still receives writes.
 _READ_STATUSES = (MemberStatus.FILLED, MemberStatus.NORMAL, MemberStatus.LEAVING, MemberStatus.REMOVING)
 _JOINING_STATUSES = (MemberStatus.JOINING, MemberStatus.FILLED)
 # The data centre name that matches all nodes and ignores racks, like Cassandra's SimpleStrategy.
@@ -66,7 +66,7 @@ class Placement:
         return range(len(self._ends))
 
     def range_of(self, key: str) -> int:
-        """Return the number of the range that ends at the first token at or after the key's, wrapping around."""
+        """Return the number of the range that contains the token of `key`."""
         return bisect_left(self._ends, token_of(key)) % len(self._ends) if self._ends else 0
 
     def span(self, number: int) -> tuple[int, int]:

@@ -8,8 +8,8 @@ A *pending replica* is a node that will own the key once a ring change is comple
 Invariants:
 - The result holds the newest cell of each column among a set of replicas that satisfies the consistency level.
 - With blocking read repair, the reply waits until those replicas have the result, which makes quorum reads monotonic.
-- During a ring change, pending replicas must have the result too. Otherwise an unacknowledged write could be visible
-  through the old ring and missing through the new one, whether a removed node rejoins empty or with its rows.
+- During a ring change, pending replicas must have the result too. Otherwise a read could return a partially replicated
+  write before the change, and a later read could miss that write after the change.
 - A read has no effect other than repair, so a timeout is a definite failure.
 """
 
@@ -24,7 +24,7 @@ from cluster.core.ringstore.node_state import NodeState
 from cluster.core.types import NodeId
 
 IN_FLIGHT_MAX = 4_096
-NO_CLIENT = 0  # the token of a background read; client tokens start at 1
+NO_CLIENT = 0  # the `PendingRead.token` of a background read, which has no client to reply to
 NOT_A_MEMBER_ERROR = "this node is not a member of the ring"
 # The values of `RingstorePolicy.read_repair`.
 BLOCKING = "blocking"
@@ -180,7 +180,7 @@ class ReadCoordinator:
             self._state.send(node, Fetch(request_id, pending_read.read.key))
 
     def _repair(self, request_id: int, pending_read: PendingRead) -> None:
-        """Send the quorum's replicas the cells that they lack, and pending replicas the whole row. Store no hints."""
+        """Send each of `quorum_replicas` the cells that it lacks, and each pending replica the whole row."""
         state = self._state
         # A replica that sent only a digest already has the result.
         rows_by_node = {node: pending_read.rows.get(node, pending_read.result) for node in pending_read.quorum_replicas}

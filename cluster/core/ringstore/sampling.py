@@ -1,6 +1,7 @@
 """Measures inconsistency between data centres by periodically comparing sampled keys with a remote replica.
 
-Mismatches are reported but not repaired. They reveal divergence that no error rate would show.
+Mismatches are reported but not repaired. Diverged replicas cause no request errors, so they would otherwise go
+unnoticed.
 """
 
 from __future__ import annotations

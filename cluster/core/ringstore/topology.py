@@ -89,7 +89,11 @@ class Topology:
     # ---- removal ------------------------------------------------------------------------------------------------
 
     def on_suspected(self, suspected: set[NodeId]) -> None:
-        """Recheck removals that waited for newly suspected nodes. With `removal_on_suspicion`, remove those nodes."""
+        """React to nodes that the failure detector suspects.
+
+        A removal in progress may now complete, because it does not wait for a suspected node that gains no ranges. With
+        the injected bug `removal_on_suspicion`, also schedule the removal of the suspected nodes.
+        """
         for node, epoch in tuple(self._streamed_by):
             self._end_removal_if_complete(node, epoch)
         if self._state.policy.removal_on_suspicion:
@@ -170,7 +174,11 @@ class Topology:
         self._end_removal_if_complete(node, epoch)
 
     def _end_removal_if_complete(self, node: NodeId, epoch: int) -> None:
-        """On the first live member, mark `node` as LEFT once all live and all gaining members have streamed."""
+        """Mark `node` as LEFT if its removal is complete and this node is the first live member.
+
+        The removal is complete once every live member has announced that it has finished streaming. A member that gains
+        ranges must announce this even if it is currently down.
+        """
         state = self._state
         ring = state.placement.ring
         streamed = self._streamed_by[node, epoch]

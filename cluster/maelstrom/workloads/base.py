@@ -19,7 +19,7 @@ class Operation(msgspec.Struct, gc=False):
         f: The operation's name in the history.
         value: The invocation's value in the history (see `cluster.check.workloads.history`).
         request: The request body without `msg_id`, or None for an operation that only the client performs.
-        is_read: Whether the operation changes nothing, so that an unknown outcome is a failure.
+        is_read: Whether the operation changes nothing. If so, an unknown outcome is recorded as a failure.
         key: The register's name in the history. Empty for all workloads but lin-kv.
     """
 
@@ -31,7 +31,11 @@ class Operation(msgspec.Struct, gc=False):
 
 
 class Client:
-    """A workload client. After a timeout it continues as a new `process`, which is also its name: `c7`."""
+    """A workload client that is assigned to `node`.
+
+    `process` is the client's number in the history and in its name: process 7 is `c7`. After a timeout, the client
+    continues under a new number.
+    """
 
     def __init__(self, node: NodeId, process: int) -> None:
         self.node = node
@@ -45,7 +49,8 @@ class Workload:
     until the operations succeed and `has_converged` returns True, or until a deadline passes.
     """
 
-    reads_every_node: ClassVar[bool] = False  # otherwise a final round succeeds if any node completes it
+    # Whether the final reads must succeed on every running node. If False, one node is enough.
+    reads_every_node: ClassVar[bool] = False
 
     def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng) -> None:
         self._options = options

@@ -49,7 +49,7 @@ class GrowOnlyCounter(Workload):
         return len(values) == 1 and self._is_possible_total(values.pop())
 
     def _is_possible_total(self, total: int) -> bool:
-        """Return whether the checker would accept `total`. Any other value may be stale, and must be read again."""
+        """Return whether `total` is the sum of all acknowledged adds and zero or more adds of unknown outcome."""
         lowest = self._acknowledged_sum
         possible = 1  # bit i stands for the total `lowest + i`
         for delta in self._indefinite.elements():

@@ -1,7 +1,7 @@
-"""The lin-kv workload for real servers, which also makes lost writes countable.
+"""The lin-kv (linearizable key-value) workload for real servers, extended so that lost writes can be counted.
 
-The hot registers are overwritten many times per second, so a lost write shows only as a stale read. This workload also
-writes *slots*: keys that are written once, and read back by the final reads.
+The base workload overwrites a few keys many times per second, so a lost write shows only as a stale read. This workload
+also writes *slots*: keys that are written once, and read back at the end of the run (the *final reads*).
 """
 
 from __future__ import annotations
@@ -19,7 +19,8 @@ from cluster.maelstrom.workloads.lin_kv import LinKv, build_read, build_write
 from cluster.telemetry.control import SLOT_PREFIX, OwnSpec
 
 SLOTS_MAX: Final = 2_000  # the final reads cover this many of the newest acknowledged slots
-_SLOT_WRITE_RATIO = 0.3  # of the operations, within the limit that `_SLOT_INTERVAL_US` sets
+# An operation is a slot write with this probability, but there is at most one slot write per `_SLOT_INTERVAL_US`.
+_SLOT_WRITE_RATIO = 0.3
 _SLOT_INTERVAL_US: Micros = 100 * MS
 
 

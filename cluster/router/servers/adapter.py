@@ -1,6 +1,7 @@
 """Exchanges Maelstrom messages with an *adapter*: a user's program that translates workload requests for one server.
 
-An adapter is a message node that has no peers. It acknowledges `init`, and responds to each client request.
+An adapter reads JSON messages on stdin and writes them to stdout, like a Maelstrom node without peers. It acknowledges
+the `init` message, and responds to each client request.
 """
 
 from __future__ import annotations

@@ -20,7 +20,8 @@ from cluster.maelstrom.outbox import Outbox
 from cluster.router.process_groups import find_members
 
 _INTERVAL_MIN_S: Final = 1.0
-_IDLE_RATIO: Final = 10  # sampling many processes is slow, so the interval is at least this multiple of its duration
+# Sampling many processes is slow, so the wait after a sample is at least this many times as long as the sample took.
+_IDLE_RATIO: Final = 10
 
 
 class DirectConnection(NamedTuple):
@@ -51,7 +52,9 @@ def find_direct_connections(groups: Mapping[int, NodeId]) -> set[DirectConnectio
 
 
 class BypassDetector:
-    """Reports each bypassed pair of servers once. `pids` is a live mapping from running servers to their groups.
+    """Reports each pair of partitioned servers that is directly connected, once per pair.
+
+    `pids` maps each running server to its process group ID. The caller keeps it up to date.
 
     Attributes:
         is_busy: Whether a sample is due or in progress.

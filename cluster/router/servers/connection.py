@@ -12,7 +12,7 @@ class InvalidResponse(OSError):
 
 
 class Connection:
-    """Reports every failure as an `OSError`, with either event loop."""
+    """A stream connection that reports every failure as an `OSError`, under both asyncio and uvloop."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.reader = reader

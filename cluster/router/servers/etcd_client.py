@@ -12,7 +12,8 @@ from cluster.router.servers import http
 from cluster.router.servers.connection import Connection, InvalidResponse
 from cluster.router.servers.kv_client import RESPONSE_BYTES_MAX, KvClient, RequestFailed
 
-# The gateway's statuses for invalid, unauthenticated, forbidden and unknown requests, none of which etcd proposes.
+# The HTTP statuses for invalid, unauthenticated, forbidden and unknown requests. etcd rejects these requests before
+# they reach its Raft log, so they definitely have no effect.
 _REJECTED = (400, 401, 403, 404)
 
 

@@ -1,6 +1,7 @@
 """Carries the workload's requests to the servers, through a built-in client or an adapter program.
 
-The history is recorded by the same `Clients` as for message nodes, so requests and responses are Maelstrom messages.
+Requests and responses are Maelstrom messages, so that `cluster.maelstrom.clients.Clients` can record the history. An
+*adapter* is a user's program that translates these messages to a server's own protocol.
 
 Invariant: requests do not pass through the proxy unless the server file says so, and no fault applies to them.
 """
@@ -29,7 +30,7 @@ _BUILT_IN: dict[str, type[KvClient]] = {"etcd": EtcdClient, "redis": RedisClient
 
 
 class Gateway:
-    """The `Transport` of `clients`. It calls `on_response` after each response.
+    """Sends the requests of its `clients` attribute to the servers, and calls `on_response` after each response.
 
     `clients.ready` holds the servers that are ready and whose adapter, if they have one, has acknowledged `init`.
     """

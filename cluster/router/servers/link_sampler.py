@@ -9,7 +9,8 @@ from cluster.core.types import SECOND, Micros, NodeId
 from cluster.proxy.links import CLIENT, LinkCounters
 from cluster.telemetry.traffic import CLIENTS, LinkTraffic, TrafficCounted
 
-# A role change is reported at once. Rates over a shorter time than this would be mostly noise.
+# Rates are recomputed at most this often, because over a shorter time they would be mostly noise. Samples can be closer
+# together than this: a change in a server's role triggers an extra one.
 _RATE_WINDOW_MIN_US: Micros = SECOND // 4
 
 _Pair = tuple[NodeId, NodeId]
@@ -30,7 +31,7 @@ class LinkSampler:
         self._sampled_us: Micros = 0
 
     def sample(self, links: Sequence[LinkCounters], now_us: Micros) -> TrafficCounted:
-        """Return the counters of the links, without those of the nodes and faults."""
+        """Return an event with the traffic of each link and the totals. The caller adds per-node and per-fault data."""
         if now_us - self._sampled_us >= _RATE_WINDOW_MIN_US:
             self._update_rates(links, (now_us - self._sampled_us) / SECOND)
             self._sampled_us = now_us

@@ -13,7 +13,8 @@ class LiveClock(Clock):
     """A `Clock` that reads the real time. Call `update` after every wait.
 
     Attributes:
-        freezes: The number of freezes so far. A probe that spans a change of this number says nothing about the server.
+        freezes: The number of freezes so far. If it changes during a probe of a server, the probe's result is
+            meaningless, because the server was stopped.
     """
 
     __slots__ = ("_lab_clock", "_running", "freezes")

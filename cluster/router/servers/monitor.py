@@ -1,4 +1,4 @@
-"""Monitors one server: waits until each of its processes is ready, checks its listeners, and then probes its role."""
+"""Monitors one server. After each start, waits until it is ready, checks its listening sockets, and probes its role."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from cluster.telemetry.events import NodeReady
 
 ROLE_INTERVAL_S: Final = 0.25
 _READY_INTERVAL_S = 0.05
-_RESPONSE_CHARS_MAX = 300  # in a warning
+_RESPONSE_CHARS_MAX = 300  # how much of a probe's response a warning quotes
 
 
 class ServerMonitor:
@@ -47,7 +47,10 @@ class ServerMonitor:
             await asyncio.sleep(ROLE_INTERVAL_S)
 
     async def check_listeners(self, pid: int) -> bool:
-        """Return whether the listeners of a process group are permitted. Otherwise report a usage error."""
+        """Return whether process group `pid` listens only on loopback. If it does not, report a usage error.
+
+        With `--allow-external`, skip the check and return True.
+        """
         address = "" if self._options.allows_external else await asyncio.to_thread(find_external_listener, pid)
         self._clock.update()
         if address:

@@ -15,7 +15,8 @@ from cluster.servers.model import Probe
 
 RESPONSE_BYTES_MAX: Final = 8 * 1024
 TIMEOUT_S: Final = 1.0
-# A TCP response has no framing. It is complete once it matches, or once no more data arrives for this long.
+# A TCP response has no framing. It is complete once it matches the probe's patterns, or once no more data arrives for
+# this long.
 _QUIET_S = 0.05
 _TERM = re.compile(r"[0-9]{1,18}")
 
@@ -50,7 +51,10 @@ async def read_role(probe: Probe) -> RoleResult:
 
 
 async def _request(probe: Probe, patterns: tuple[str, ...]) -> tuple[int, str]:
-    """Return the HTTP status, or 0, and the start of the response. Without `patterns`, a TCP probe reads nothing."""
+    """Send the probe, and return the HTTP status (0 for a TCP probe) and the start of the response.
+
+    `patterns` are the regular expressions that end a TCP response. If there are none, a TCP probe reads nothing.
+    """
     try:
         async with asyncio.timeout(TIMEOUT_S):
             connection = await Connection.open(probe.port)

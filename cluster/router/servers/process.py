@@ -1,9 +1,9 @@
 """The router's main loop for a server file: connects the proxy, the probes and the workload to the supervisor.
 
 Invariants:
-- The router knows a server's process group before the server's program runs, so no connection of a server is taken
-  for a client's.
-- It never blocks on a server. It does block on the supervisor, which bounds its memory.
+- The router knows a server's process group before the server's program runs, so the proxy never mistakes a server's
+  connection for a client's.
+- It never blocks on a server. Writes to the supervisor do block, so that unsent reports cannot accumulate in memory.
 - It exits when the supervisor disconnects. On SIGTERM it first saves the servers' last output.
 """
 

@@ -11,7 +11,7 @@ from cluster.router.servers.kv_client import RESPONSE_BYTES_MAX, KvClient, Reque
 _COMPARE_AND_SET = (
     b"if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end redis.call('SET', KEYS[1], ARGV[2]) return 1"
 )
-# The error codes with which a server that is not available for this request rejects it before executing it.
+# The error codes of a server that cannot serve the request at the moment. The request has not been executed.
 _UNAVAILABLE = frozenset(
     (b"READONLY", b"LOADING", b"MASTERDOWN", b"NOREPLICAS", b"BUSY", b"CLUSTERDOWN", b"TRYAGAIN", b"MOVED", b"ASK")
 )

@@ -1,4 +1,7 @@
-"""Runs the workload against the servers: the random operations, an operator's `put` and `get`, and the final reads."""
+"""Runs the workload against the servers: the random operations, an operator's `put` and `get`, and the final reads.
+
+The *final reads* run after the random operations have stopped, so that the checker sees the servers' final state.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,8 @@ from cluster.router.servers.gateway import Gateway
 from cluster.router.servers.live_clock import LiveClock
 from cluster.router.servers.roles import RoleTracker
 
-# The final reads wait this long for a single leader. Sentinel takes up to 12 s to demote a primary that has rejoined.
+# The final reads wait this long for a single leader. Redis Sentinel takes up to 12 s to demote a primary that has
+# rejoined.
 SINGLE_LEADER_TIMEOUT_US: Final[Micros] = 20 * SECOND
 
 
@@ -92,7 +96,10 @@ class ServerWorkload:
         )
 
     def finish(self) -> None:
-        """Stop the random operations, and start the final reads once the servers have settled."""
+        """Stop the random operations. `tick` starts the final reads once the outstanding operations have ended.
+
+        If requests must go to the leader, the final reads also wait until exactly one server claims that role.
+        """
         self._generator.set_rate(0)
         self._finish_deadline_us = self._clock.lab_us + SINGLE_LEADER_TIMEOUT_US
 
