@@ -34,6 +34,7 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
         kind: The stored name of the event, such as "lock.lost". In a lab drill, the kind of event (such as
             "SUSPECT"), "status", or the name of a sampled metric.
         value: The value of that metric.
+        stored_text: The text with the stored names of its fields, if `text` shows other names; otherwise "".
     """
 
     at_ns: int
@@ -46,6 +47,7 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
     request_id: str = ""
     kind: str = ""
     value: float | None = None
+    stored_text: str = ""
 
     @property
     def process(self) -> str:
@@ -66,14 +68,22 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
     def search_text(self) -> str:
         """The lowercase text that a search covers.
 
-        It has three lines: the message with its level and origin, the message with its process name, and `kind`.
+        It has the message with its level and origin, the message with its process name, `kind` and `stored_text`.
         """
         message = self.message
-        return f"{self.level} {self.origin} {message}\n{self.process} {message}\n{self.kind}".lower()
+        return f"{self.level} {self.origin} {message}\n{self.process} {message}\n{self._stored_names}".lower()
+
+    @property
+    def _stored_names(self) -> str:
+        """The `kind` and the `stored_text`, which scripts written for earlier releases may search for."""
+        if not self.stored_text:
+            return self.kind
+        request = f" req={self.request_id}" if self.request_id else ""
+        return f"{self.kind}\n{self.stored_text}{request}"
 
     def mentions(self, phrase: str) -> bool:
-        """Return whether a phrase occurs in the message or in `kind`, ignoring case."""
-        return phrase.lower() in f"{self.message}\n{self.kind}".lower()
+        """Return whether a phrase occurs in the message, `kind` or `stored_text`, ignoring case."""
+        return phrase.lower() in f"{self.message}\n{self._stored_names}".lower()
 
 
 def normalize_phrase(phrase: str) -> str:

@@ -12,7 +12,7 @@ import os
 import re
 import tempfile
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from functools import cache
 from itertools import pairwise
 from pathlib import Path
@@ -58,6 +58,8 @@ _EVENT_NAMES = {
     "worker.gave_up": "gave up",
     "worker.holds_all": "all locks acquired",
 }
+# Display names of stored record fields, by incident slug. A search or a pin also matches the stored name.
+_FIELD_NAMES = {"stale-config-read": {"asks": "first_endpoint", "told": "min_version"}}
 _PERIODIC_EVENTS = frozenset({"raft.state"})
 # Events that a process logs when a fault is injected: a new link fault plan, or a clock skew.
 _INJECTION_EVENTS = frozenset({"raft.plan", "clock.skewed"})
@@ -70,6 +72,7 @@ class RunObserver:
     def __init__(self, spec: IncidentSpec) -> None:
         self._visible_processes = frozenset(visible_processes(spec))
         self._failpoints = frozenset(fault.on.removeprefix("failpoint:").partition("@")[0] for fault in spec.faults)
+        self._field_names = _FIELD_NAMES.get(spec.slug, {})
         self._setup_ns = self._began_ns = self._ended_ns = 0
         self._lines: list[ObservedLine] = []
         self._counts = Counter[str]()
@@ -106,7 +109,8 @@ class RunObserver:
     def _add_record(self, record: SourceRecord, number: int) -> None:
         verb = _EVENT_NAMES.get(record.kind, record.kind.replace(".", " ")).removeprefix(f"{record.process} ")
         is_periodic = record.kind in _PERIODIC_EVENTS
-        text = f"{verb} {_format_fields(record)}".strip()
+        text = f"{verb} {_format_fields(record, self._field_names)}".strip()
+        stored_text = f"{verb} {_format_fields(record, {})}".strip() if self._field_names else text
         self._lines.append(
             ObservedLine(
                 record.at_ns,
@@ -118,6 +122,7 @@ class RunObserver:
                 service=self._services.get(record.process, ""),
                 request_id=_request_id(record),
                 kind=record.kind,
+                stored_text="" if stored_text == text else stored_text,
             )
         )
         self._meter.add(record)
@@ -183,13 +188,20 @@ def _request_id(record: SourceRecord) -> str:
     return _truncate("".join(str(request).split())) if isinstance(request, str | int) else ""
 
 
-def _format_fields(record: SourceRecord) -> str:
-    """Format a record's payload as `name=value` pairs, without bookkeeping fields, timestamps and nested objects."""
+def _format_fields(record: SourceRecord, display_names: Mapping[str, str]) -> str:
+    """Format a record's payload as `name=value` pairs, without bookkeeping fields, timestamps and nested objects.
+
+    A field that is in `display_names` is shown under that name.
+    """
     payload = record.line.get("value")
     hidden = {*_BOOKKEEPING_FIELDS[record.folder], "request"}  # the request is shown as the line's request ID
     shown = {name: value for name, value in record.line.items() if name not in hidden}
     shown |= payload if isinstance(payload, dict) else {}
-    fields = {name: value for name, value in shown.items() if not isinstance(value, dict) and not name.endswith("_ns")}
+    fields = {
+        display_names.get(name, name): value
+        for name, value in shown.items()
+        if not isinstance(value, dict) and not name.endswith("_ns")
+    }
     return re.sub(
         r"\s+",
         " ",
