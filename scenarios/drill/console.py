@@ -20,6 +20,7 @@ from scenarios.drill.journal import Journal
 from scenarios.drill.log import ActionOutcome, ActionRecord, BatchResult, current_pins, is_resolve_accepted, last_action
 from scenarios.drill.observations import BatchObservation, ObservedLine
 
+ALREADY_ACKNOWLEDGED = "already acknowledged"
 COMPARISON_NOTICE = "one more request batch will run without your mitigations, for comparison"
 _VERBS_REQUIRING_PAGE = (Verb.ACKNOWLEDGE, Verb.HINT, Verb.RESOLVE, Verb.SEVERITY, Verb.UPDATE)
 
@@ -65,10 +66,10 @@ class Console:
 
     def perform(self, action: DrillAction, actor: str = "") -> str:
         """Perform an action and return its result, if it has one. Raise `UsageError` if it is not possible now."""
-        if action.verb == Verb.STATUS:
-            return self.status
         if action.verb in _VERBS_REQUIRING_PAGE and not self._journal.paged.is_set():
             raise UsageError(f"{command_name(action.verb)}: you have not been paged yet")
+        if reply := self.reply_without_recording(action):
+            return reply
         effect = ""
         outcome = ActionOutcome.NONE
         if action.verb == Verb.MITIGATE:
@@ -91,12 +92,24 @@ class Console:
         )
         return effect
 
+    def reply_without_recording(self, action: DrillAction) -> str:
+        """Return the reply to an action that changes nothing: `status` or a repeated `ack`. Return "" for any other.
+
+        Such an action is neither recorded nor announced, so the caller shows the reply.
+        """
+        if action.verb == Verb.STATUS:
+            return self.status
+        if action.verb == Verb.ACKNOWLEDGE and (earlier := last_action(self._journal.actions, Verb.ACKNOWLEDGE)):
+            return f"{ALREADY_ACKNOWLEDGED} by {earlier.actor}" if earlier.actor else ALREADY_ACKNOWLEDGED
+        return ""
+
     def perform_scripted(self, action: DrillAction) -> None:
         """Perform an action from a script. Errors are announced instead of raised, since a script cannot retry."""
         try:
-            result = self.perform(action)
-            if action.verb == Verb.STATUS:
-                self._journal.announce(result)
+            if reply := self.reply_without_recording(action):
+                self._journal.announce(reply)
+            else:
+                self.perform(action)
         except UsageError as error:
             self._journal.announce(str(error))
 

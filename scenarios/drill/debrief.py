@@ -28,6 +28,7 @@ from scenarios.drill.log import (
     BatchResult,
     DrillLog,
     current_pins,
+    is_repeat,
     last_action,
 )
 from scenarios.drill.rating import Rating
@@ -130,12 +131,7 @@ def describe_release(log: DrillLog, release: ReleaseEvent) -> str:
 
 def list_pages(log: DrillLog) -> Iterator[AlertFired]:
     """Yield the alerts, skipping repeats of one alert unless a clean batch lies between them."""
-    clean_s = [batch.ended_s for batch in log.batches if batch.clean]
-    last: dict[str, float] = {}
-    for alert in log.alerts:
-        if alert.name not in last or any(last[alert.name] < at_s < alert.at_s for at_s in clean_s):
-            yield alert
-        last[alert.name] = alert.at_s
+    return (alert for alert in log.alerts if not is_repeat(alert, log.alerts, log.batches))
 
 
 def list_injected_faults(batch: BatchResult) -> tuple[str, ...]:

@@ -20,6 +20,7 @@ from scenarios.drill.scoring import BatchResult
 
 # What `Driver.change_setting` returns for a change that affects the running batch.
 APPLIED_IMMEDIATELY = "applied immediately"
+APPLIES_NEXT_BATCH = "applies from the next request batch"
 # Receives the result of an injected fault once it is known.
 ResultCallback = Callable[[str], None]
 

@@ -22,7 +22,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.catalog import pack_directory
 from scenarios.drill.actions import Verb
 from scenarios.drill.alerting import AlertMonitor
-from scenarios.drill.driver import APPLIED_IMMEDIATELY, ResultCallback
+from scenarios.drill.driver import APPLIED_IMMEDIATELY, APPLIES_NEXT_BATCH, ResultCallback
 from scenarios.drill.effects import served_share
 from scenarios.drill.ground_truth import GroundTruth
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
@@ -33,7 +33,7 @@ from scenarios.drill.plan import Batch, Plan, baseline_uses_fixed_variant
 from scenarios.drill.scoring import BatchResult
 from scenarios.drill.truth_resolver import find_ground_truth
 from scenarios.records.outcome import Outcome
-from scenarios.spec.model import IncidentSpec, resolve_settings
+from scenarios.spec.model import IncidentSpec, parse_setting, resolve_settings
 from scenarios.spec.view import KIND_FIELD_BY_FOLDER
 from scenarios.watch.client import LostRun, RunSession
 from scenarios.watch.messages import Clock, CommandResponse, RecordLines, RunFinished, RunUpdate
@@ -104,7 +104,7 @@ class IncidentDriver:
         """Restore the alert baselines and the trainee's setting changes from a checkpoint."""
         self._monitor.baselines = dict(checkpoint.resume_state.alert_baselines)
         self._overrides = dict(
-            record.action.argument.split("=", 1)
+            parse_setting(self._spec, record.action.argument)
             for record in checkpoint.log.actions
             if record.action.verb == Verb.MITIGATE
         )
@@ -327,7 +327,7 @@ class IncidentDriver:
         if is_live and self._session is not None:
             self._session.submit(f"set {name} {value}")
             return APPLIED_IMMEDIATELY
-        return "applies from the next request batch"
+        return f"{APPLIES_NEXT_BATCH} (the service is idle)" if is_live else APPLIES_NEXT_BATCH
 
     def _reject_hidden_conflict(self, change: str, settings: Mapping[str, str]) -> None:
         """Raise `UsageError` if `settings` has a forbidden combination that involves a hidden setting.

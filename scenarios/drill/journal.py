@@ -16,7 +16,17 @@ from collections.abc import Callable, Sequence
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from scenarios.drill.log import ActionRecord, BatchResult, DrillLog, Pause, Remark, clean_streak_start_s, describe_batch
+from scenarios.drill.log import (
+    REPEAT_LABEL,
+    ActionRecord,
+    BatchResult,
+    DrillLog,
+    Pause,
+    Remark,
+    clean_streak_start_s,
+    describe_batch,
+    is_repeat,
+)
 from scenarios.drill.observations import BatchObservation
 from scenarios.drill.plan import Batch, Plan
 from scenarios.records.outcome import AlertFired
@@ -117,9 +127,10 @@ class Journal:
             self.announce(f"HINT  [{actor}] {text}" if actor else f"HINT  {text}")
 
     def page(self, alert: AlertFired) -> None:
-        """Record an alert at the current time and page the trainee."""
+        """Record an alert at the current time and announce it, as a page unless it is a repeat."""
         self.alerts.append(replace(alert, at_s=self.now_s()))
-        self.announce(f"PAGE  {alert.name}: {alert.message}")
+        label = REPEAT_LABEL if is_repeat(self.alerts[-1], self.alerts, self.batches) else "PAGE"
+        self.announce(f"{label}  {alert.name}: {alert.message}")
         self.paged.set()
 
     def restore(self, log: DrillLog, plan: Plan, observations: Sequence[BatchObservation]) -> None:

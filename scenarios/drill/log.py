@@ -25,6 +25,7 @@ from scenarios.records.outcome import AlertFired
 RECOVERY_BATCHES = 2  # consecutive clean batches that count as recovery
 INVALID_SHARE_MAX = 1 / 3  # a drill has no score if a larger share of its batches has an invalid result
 SERVED_MIN = 0.9  # the share of the fixed variant's work that a clean batch must complete
+REPEAT_LABEL = "FIRING (repeat)"  # replaces "PAGE" in front of an alert that has already paged
 _FREE_TEXT_VERBS = (Verb.DIAGNOSE, Verb.NOTE, Verb.HINT, Verb.DETAIL, Verb.UPDATE)
 
 
@@ -265,6 +266,15 @@ class DrillLog(msgspec.Struct, frozen=True):
     def has_injected_fault(self) -> bool:
         """Whether an instructor injected a fault, which makes the score incomparable with others."""
         return any(remark.kind == "inject" for remark in self.remarks)
+
+
+def is_repeat(alert: AlertFired, alerts: Sequence[AlertFired], batches: Sequence[BatchResult]) -> bool:
+    """Return whether the same alert fired earlier in `alerts`, with no clean batch since. A repeat is not a page."""
+    earlier = takewhile(lambda other: other is not alert, alerts)
+    previous_s = max((other.at_s for other in earlier if other.name == alert.name), default=None)
+    if previous_s is None:
+        return False
+    return not any(batch.clean and previous_s < batch.ended_s < alert.at_s for batch in batches)
 
 
 def last_action(actions: Sequence[ActionRecord], verb: Verb) -> ActionRecord | None:

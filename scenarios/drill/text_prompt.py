@@ -85,8 +85,9 @@ class TextPrompt:
         """Perform an action. The session announces it, so the output is at most a suggestion for the next step."""
         session = self._session
         action = parse_action(line, self._spec, self._plan.choices)
+        recorded_count = len(session.actions)
         result = session.perform(action) if self._member is None else session.perform_as(self._member, action)
-        if action.verb == Verb.STATUS:
+        if len(session.actions) == recorded_count:  # `status` and a repeated `ack` are not announced
             return [f"  {result}"]
         if action.verb == Verb.DIAGNOSE and not session.detail:
             return self._format_detail_question()

@@ -1,10 +1,17 @@
-"""The `status` command, and the names under which actions are reported."""
+"""The `status` command, and how actions, alerts and their repeats are reported."""
 
 from __future__ import annotations
 
+import pytest
+from msgspec.structs import replace
+
 from scenarios.catalog import load_incident
 from scenarios.drill.actions import parse_action, parse_drill_script
+from scenarios.drill.console import ALREADY_ACKNOWLEDGED
 from scenarios.drill.factory import plan_drill
+from scenarios.drill.log import REPEAT_LABEL, BatchResult
+from scenarios.drill.observations import BatchObservation
+from scenarios.drill.scoring import score_drill
 from scenarios.drill.text_prompt import TextPrompt
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
@@ -50,3 +57,49 @@ def test_text_prompt_prints_the_status_and_asks_for_a_summary_on_resolve() -> No
         == TextPrompt(shift, CARD, PLAN).execute("resolve\n")
         == []
     )
+
+
+def test_text_prompt_answers_a_repeated_acknowledgment() -> None:
+    session = FakeSession(CARD, PLAN)
+    session.journal.page(ALERT)
+    prompt = TextPrompt(session, CARD, PLAN)
+    prompt.execute("ack")
+    assert prompt.execute("ack") == [f"  {ALREADY_ACKNOWLEDGED}"]
+
+
+async def test_script_that_acknowledges_twice_continues_and_keeps_its_score(monkeypatch: pytest.MonkeyPatch) -> None:
+    reported: list[str] = []
+    script = parse_drill_script("take\ntake\nset fencing on", "script", CARD, PLAN.choices)
+    session = FakeSession(CARD, PLAN, script, listener=reported.append)
+    monkeypatch.setattr(session.journal, "now_s", lambda: 1.0)
+    session.journal.page(ALERT)
+    await session._run_script()
+    assert ALREADY_ACKNOWLEDGED in reported
+    assert [record.action.verb for record in session.actions] == ["take", "set"]
+
+    for number, violations in enumerate((10, 0, 0), 3):
+        verdict = "FAIL" if violations else "PASS"
+        session.batches.append(BatchResult(number, True, number - 3.0, number - 2.0, verdict, violations, {}, ""))
+    log = session.log()
+    score = score_drill(log, CARD.drill)
+    score_with_both = score_drill(replace(log, actions=(log.actions[0], *log.actions)), CARD.drill)
+    assert score.total > 0
+    assert (score.total, score.times) == (score_with_both.total, score_with_both.times)
+
+
+def test_alert_pages_again_only_after_a_clean_batch(monkeypatch: pytest.MonkeyPatch) -> None:
+    reported: list[str] = []
+    journal = FakeSession(CARD, PLAN, listener=reported.append).journal
+
+    def fire(alert: AlertFired, at_s: float) -> str:
+        monkeypatch.setattr(journal, "now_s", lambda: at_s)
+        journal.page(alert)
+        return reported[-1].partition("  ")[0]
+
+    assert fire(ALERT, 1.0) == "PAGE"
+    journal.add_batch(BatchResult(3, True, 0.0, 2.0, "FAIL", 10, {}, ""), BatchObservation())
+    assert fire(ALERT, 3.0) == REPEAT_LABEL
+    assert fire(replace(ALERT, name="HighLatency"), 4.0) == "PAGE"
+    journal.add_batch(BatchResult(5, True, 5.0, 6.0, "PASS", 0, {}, ""), BatchObservation())
+    assert fire(ALERT, 7.0) == "PAGE"
+    assert fire(ALERT, 8.0) == REPEAT_LABEL

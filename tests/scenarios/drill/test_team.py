@@ -12,6 +12,7 @@ from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident
 from scenarios.drill.actions import TEXT_CHARS_MAX, DrillAction, Verb, parse_action
 from scenarios.drill.attach import attach_to_drill, serve_drill
+from scenarios.drill.console import ALREADY_ACKNOWLEDGED
 from scenarios.drill.factory import plan_drill
 from scenarios.drill.instructor import COMMANDS_MAX, Instructor
 from scenarios.drill.log import DrillLog
@@ -126,10 +127,21 @@ def test_one_responder_cannot_grow_the_log_without_bound() -> None:
     with pytest.raises(UsageError, match=str(TEXT_CHARS_MAX)):
         session.perform_as(BOB, DrillAction(Verb.NOTE, "x" * (TEXT_CHARS_MAX + 1)))
     for _ in range(MEMBER_ACTIONS_MAX):
-        session.perform_as(BOB, DrillAction(Verb.ACKNOWLEDGE))
+        session.perform_as(BOB, DrillAction(Verb.NOTE, "summary"))
     with pytest.raises(UsageError, match=str(MEMBER_ACTIONS_MAX)):
-        session.perform_as(BOB, DrillAction(Verb.ACKNOWLEDGE))
-    session.perform_as(ANN, DrillAction(Verb.ACKNOWLEDGE))
+        session.perform_as(BOB, DrillAction(Verb.NOTE, "summary"))
+    session.perform_as(ANN, DrillAction(Verb.NOTE, "summary"))
+
+
+def test_repeated_acknowledgment_names_the_first_and_is_not_recorded() -> None:
+    events: list[str] = []
+    session = create_team_session(events)
+    session.perform_as(BOB, DrillAction(Verb.ACKNOWLEDGE))
+    announced = [*events]
+    for member in (ANN, ANN, BOB):
+        assert session.perform_as(member, DrillAction(Verb.ACKNOWLEDGE)) == f"{ALREADY_ACKNOWLEDGED} by Bob"
+    assert [record.actor for record in session.log().actions] == ["Bob"]
+    assert events == announced
 
 
 @pytest.mark.parametrize("line", ["pin trace/w1 lock", "at 1 pin trace/w1 lock", "unpin\u00a0trace/w1\u00a0lock"])

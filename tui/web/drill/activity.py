@@ -10,7 +10,8 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from scenarios.drill.debrief import format_details
-from scenarios.drill.log import DrillLog, describe_batch
+from scenarios.drill.log import REPEAT_LABEL, DrillLog, describe_batch, is_repeat
+from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.view import DrillView
 from tui.web.drill.view import Activity, Fact
@@ -18,7 +19,7 @@ from tui.web.drill.view import Activity, Fact
 
 def list_activity(log: DrillLog, *, is_for_instructor: bool) -> list[Activity]:
     """Return the pages, the responders' actions, the instructor's remarks and pauses, and batch results, unsorted."""
-    events = [Activity(alert.at_s, "", f"PAGE {alert.name}: {alert.message}", "bad") for alert in log.alerts]
+    events = [_describe_alert(alert, log) for alert in log.alerts]
     events += [
         Activity(record.at_s, record.actor or "", replace(record, actor=UNSET).description) for record in log.actions
     ]
@@ -34,6 +35,11 @@ def list_activity(log: DrillLog, *, is_for_instructor: bool) -> list[Activity]:
             for batch in log.batches
         ]
     return events
+
+
+def _describe_alert(alert: AlertFired, log: DrillLog) -> Activity:
+    label, style = (REPEAT_LABEL, "warn") if is_repeat(alert, log.alerts, log.batches) else ("PAGE", "bad")
+    return Activity(alert.at_s, "", f"{label} {alert.name}: {alert.message}", style)
 
 
 def list_ground_truth(spec: IncidentSpec, log: DrillLog, view: DrillView) -> tuple[Fact, ...]:

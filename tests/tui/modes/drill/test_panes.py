@@ -522,6 +522,13 @@ def test_settings_and_alerts_of_every_incident_fit(spec):
     assert "…" not in joined_text(MODES.load_selector("alerts")(view, ui, 68, 200))
 
 
+@pytest.mark.parametrize(("state", "is_immediate"), [(BatchState.RUNNING, True), (BatchState.CLEAN, False)])
+def test_live_setting_applies_immediately_only_while_a_batch_runs(state, is_immediate):
+    view = replace(ACKNOWLEDGED, batches=(Batch(1, state),))
+    ui = with_fields(CONSOLE, DrillState(dialog="mitigate"))
+    assert ("immediately" in joined_text(MODES.load_selector("console_dialog")(view, ui, 78, 200))) == is_immediate
+
+
 def test_long_metric_name_is_not_truncated():
     name = "scheduler1 compensation ignored"
     view = replace(QUIET, batches=(replace(QUIET.batches[0], observation=BatchObservation(counts={name: 7})),))

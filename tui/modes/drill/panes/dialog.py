@@ -47,7 +47,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         case "mitigate":
             shown = render_visible_blocks(
                 [
-                    _setting_rows(setting, state, width, is_selected=i == state.dialog_index)
+                    _setting_rows(setting, view, state, width, is_selected=i == state.dialog_index)
                     for i, setting in enumerate(view.settings)
                 ],
                 state.dialog_index,
@@ -112,7 +112,9 @@ def _severity_rows(view: DrillView, state: DrillState, width: int) -> list[Row]:
     return lines
 
 
-def _setting_rows(setting: ServiceSetting, state: DrillState, width: int, *, is_selected: bool) -> list[Row]:
+def _setting_rows(
+    setting: ServiceSetting, view: DrillView, state: DrillState, width: int, *, is_selected: bool
+) -> list[Row]:
     """Render a setting's values, with the current one marked, followed by its description."""
     highlight = "+cursor" if is_selected else ""
     lines: list[list[Span]] = [
@@ -129,7 +131,8 @@ def _setting_rows(setting: ServiceSetting, state: DrillState, width: int, *, is_
         text = f"[{value}]" if value == selected_value else f" {value} "
         style = "key" if value == selected_value else "text" if is_current else "dim"
         parts.append(((text, style), ("● " if is_current else " ", "accent")))
-    parts.append((("  applies immediately", "warn") if setting.is_live else ("  applies next batch", "dim"),))
+    is_immediate = setting.is_live and view.is_batch_running
+    parts.append((("  applies immediately", "warn") if is_immediate else ("  applies next batch", "dim"),))
     for part in parts:
         if width_of([*lines[-1], *part]) > width:
             lines.append([(" ", "")])
