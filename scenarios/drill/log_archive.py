@@ -12,7 +12,7 @@ import msgspec
 
 from scenarios.drill import search
 from scenarios.drill.log import BatchResult
-from scenarios.drill.observations import BatchObservation, ObservedLine, normalize_phrase
+from scenarios.drill.observations import BatchObservation, LogEntry, ObservedLine, normalize_phrase
 from scenarios.drill.search import SearchResult
 from scenarios.drill.session import DrillSession
 
@@ -59,16 +59,26 @@ class LogArchive:
     def extend_search(self, result: SearchResult, batches: Sequence[BatchResult]) -> SearchResult:
         """Return `result` with the matches in further batches."""
         phrase = normalize_phrase(result.phrase).encode(errors="replace")
-        for batch in batches:
-            if not phrase:  # an empty phrase has its own rule for periodic lines
+        if not phrase:  # an empty phrase has its own rule for periodic lines
+            for batch in batches:
                 result = result.with_batch(batch.number, self.read(batch))
-                continue
-            found = [index for index, text in enumerate(self._search_texts(batch)) if phrase in text]
-            log = msgspec.msgpack.decode(self._decompress(batch), type=_EncodedLog) if found else _EncodedLog()
-            newest = [_LINE_DECODER.decode(log.lines[index]) for index in found[-search.MATCHES_MAX :]]
-            clock = BatchObservation(setup_ns=log.setup_ns, setup_s=log.setup_s)
-            result = result.with_matches(batch.number, clock, newest, len(found))
+            return result
+        found = [[index for index, text in enumerate(self._search_texts(batch)) if phrase in text] for batch in batches]
+        counts = {batch.number: len(indexes) for batch, indexes in zip(batches, found, strict=True)}
+        for batch, indexes in zip(batches, found, strict=True):
+            # Newer matches displace this batch's. Those of the last batch do not count, as a rerun may replace them.
+            newer = sum(count for number, count in counts.items() if batch.number < number < batches[-1].number)
+            kept = indexes[max(0, len(indexes) + newer - search.MATCHES_MAX) :]
+            result = result.with_matches(batch.number, self._read_entries(batch, kept), len(indexes))
         return result
+
+    def _read_entries(self, batch: BatchResult, indexes: Sequence[int]) -> tuple[LogEntry, ...]:
+        """Decode only the given lines of a batch."""
+        if not indexes:
+            return ()
+        log = msgspec.msgpack.decode(self._decompress(batch), type=_EncodedLog)
+        clock = BatchObservation(setup_ns=log.setup_ns, setup_s=log.setup_s)
+        return clock.as_entries(batch.number, (_LINE_DECODER.decode(log.lines[index]) for index in indexes))
 
     def _search_texts(self, batch: BatchResult) -> list[bytes]:
         """Return the search text of each line of a batch. The first search of the batch builds them."""

@@ -8,7 +8,9 @@ descriptions of them never appear.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from functools import cached_property
+from itertools import compress
 from typing import Literal
 
 import msgspec
@@ -91,7 +93,7 @@ def normalize_phrase(phrase: str) -> str:
     return phrase.strip("/\"'“” ").lower()
 
 
-class LogEntry(msgspec.Struct, frozen=True):
+class LogEntry(msgspec.Struct, frozen=True, gc=False):
     """A log line with its place in the drill. `at_s` is in seconds since the drill started."""
 
     batch: int
@@ -182,7 +184,7 @@ class Change(msgspec.Struct, frozen=True):
         return max(self.at_s, self.delayed_until_s)
 
 
-class BatchObservation(msgspec.Struct, frozen=True):
+class BatchObservation(msgspec.Struct, frozen=True, dict=True):
     """Everything that the trainee can observe of one batch.
 
     Attributes:
@@ -220,10 +222,18 @@ class BatchObservation(msgspec.Struct, frozen=True):
         phrase = normalize_phrase(phrase)
         if not phrase and not process:
             return tuple(line for line in self.lines if not line.is_periodic)
-        return tuple(
-            line for line in self.lines if (not process or process == line.process) and phrase in line.search_text
-        )
+        found = compress(self.lines, [phrase in text for text in self._search_texts]) if phrase else self.lines
+        return tuple(line for line in found if line.process == process) if process else tuple(found)
+
+    @cached_property
+    def _search_texts(self) -> list[str]:
+        """The search text of each line. Scanning this list is several times faster than scanning the lines."""
+        return [line.search_text for line in self.lines]
 
     def entries(self, batch: int, phrase: str = "", process: str = "") -> tuple[LogEntry, ...]:
         """Return the lines that `matching` selects as `LogEntry` values. `batch` is the number of this batch."""
-        return tuple(LogEntry(batch, self.at_s(line), line) for line in self.matching(phrase, process))
+        return self.as_entries(batch, self.matching(phrase, process))
+
+    def as_entries(self, batch: int, lines: Iterable[ObservedLine]) -> tuple[LogEntry, ...]:
+        """Return lines of this batch, whose number is `batch`, as `LogEntry` values."""
+        return tuple([LogEntry(batch, self.at_s(line), line) for line in lines])

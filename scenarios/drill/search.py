@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from scenarios.drill.observations import BatchObservation, LogEntry, ObservedLine
+from scenarios.drill.observations import BatchObservation, LogEntry
 
 MATCHES_MAX = 2_000
 
@@ -29,16 +29,13 @@ class SearchResult(msgspec.Struct, frozen=True):
     def with_batch(self, batch_number: int, observation: BatchObservation) -> SearchResult:
         """Return the result extended by a later batch, which replaces an earlier run with the same number."""
         lines = observation.matching(self.phrase)
-        return self.with_matches(batch_number, observation, lines[-MATCHES_MAX:], len(lines))
+        return self.with_matches(batch_number, observation.as_entries(batch_number, lines[-MATCHES_MAX:]), len(lines))
 
-    def with_matches(
-        self, batch_number: int, observation: BatchObservation, newest_matches: Sequence[ObservedLine], match_count: int
-    ) -> SearchResult:
+    def with_matches(self, batch_number: int, newest_matches: Sequence[LogEntry], match_count: int) -> SearchResult:
         """Extend the result like `with_batch`, with matches that the caller has already found.
 
         `newest_matches` holds up to `MATCHES_MAX` of the batch's `match_count` matches.
         """
-        matches = (LogEntry(batch_number, observation.at_s(line), line) for line in newest_matches)
         earlier = self.earlier_entries if batch_number in self.counts else self.entries
         counts = self.counts | {batch_number: match_count}
-        return SearchResult(self.phrase, (*earlier, *matches)[-MATCHES_MAX:], counts, earlier)
+        return SearchResult(self.phrase, (*earlier, *newest_matches)[-MATCHES_MAX:], counts, earlier)

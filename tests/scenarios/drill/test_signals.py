@@ -167,6 +167,23 @@ def test_search_keeps_the_newest_matches_and_reads_each_batch_once(monkeypatch: 
     assert (found.counts, loaded) == ({1: 2, 2: 2}, [0.0, 20.0, 26.0])
 
 
+@pytest.mark.parametrize("limit", [1, 3, 4, 100])
+def test_archive_skips_only_matches_that_newer_ones_displace(limit: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(search, "MATCHES_MAX", limit)
+    runs = [(1, 3), (2, 4), (2, 1), (3, 2), (4, 5), (4, 0)]  # a batch's number, and its matches
+    batches = [result(number, float(index)) for index, (number, _) in enumerate(runs)]
+
+    def load(batch: BatchResult) -> BatchObservation:
+        return observe(records("ledger/payd", *(charge(1100 + line) for line in range(runs[int(batch.began_s)][1]))))
+
+    expected = search.SearchResult("charged")
+    for batch in batches:
+        expected = expected.with_batch(batch.number, load(batch))
+    archive = LogArchive(load)
+    for split in range(len(batches)):
+        assert archive.extend_search(archive.search(batches[:split], "charged"), batches[split:]) == expected
+
+
 @pytest.mark.parametrize("phrase", ["charged", '"ZOË"', "payd charged", "absent", "/"])
 def test_archive_finds_what_a_search_of_the_observation_finds(phrase: str) -> None:
     observation = replace(observe(records("ledger/payd", charge(1100, name="Zoë"), charge(1200))), setup_s=20.0)

@@ -83,6 +83,7 @@ class DrillSite:
 
     Attributes:
         links: The link of each member. Observers share the link of `OBSERVER`.
+        last_input: An object that is replaced whenever input or a toast changes a console.
         on_presence: Called with a member and True when the member's first tab connects, and False when the last closes.
     """
 
@@ -102,6 +103,7 @@ class DrillSite:
         self._observers_budget = RenderBudget(OBSERVERS_CORE_SHARE)
         self._changed = asyncio.Event()
         self._was_waiting = not shared.has_started
+        self.last_input = object()
         self.links: dict[Member, Link] = {}
         self.on_presence: Callable[[Member, bool], None] = lambda member, is_connected: None
         for member in (*shared.team.members, OBSERVER):
@@ -209,6 +211,7 @@ class DrillSite:
 
     def _invalidate(self, changed: _Display) -> None:
         """Redraw a console, and those that are watching it."""
+        self.last_input = object()
         changed.channel.invalidate()
         for display in self._named.values():
             if display.console.watched == changed.console.member.name:

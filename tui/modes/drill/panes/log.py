@@ -11,14 +11,15 @@ from __future__ import annotations
 import operator
 import re
 from bisect import bisect
-from collections.abc import Sequence
+from collections.abc import Callable, Hashable, Sequence
+from functools import partial
 from itertools import chain
 
 from scenarios.drill.observations import BatchObservation, LogEntry
 from scenarios.drill.search import SearchResult
 from tui.modes.drill.panes.rendering import format_minutes, is_focused, is_searching_all_batches
 from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import BatchState, DrillView
+from tui.modes.drill.view import Batch, BatchState, DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.blocks import visible_blocks
 from tui.widgets.drawing.spans import fit, width_of, window_around
@@ -27,41 +28,42 @@ ID_FREQUENCY_MAX = 0.3  # a value in a larger share of a batch's lines is not an
 ALIGNED_WIDTH_MIN = 100  # a narrower pane has no room to align the messages in a column
 ALIGNED_LINES = 200  # this many of the newest lines set the width of the origin column, so scrolling does not change it
 NARROW_INDENT = 10
-CACHED_FILTERS_MAX = 24
+CACHED_RESULTS_MAX = 64  # two for each console of a full team drill
 LEVEL_STYLES = {"DEBUG": "faint", "INFO": "dim", "WARN": "warn", "ERROR": "bad"}
 _FIELD_VALUE_WITH_DIGIT = re.compile(r"=([^\s=]*\d[^\s=]*)")
 _FIRST_FIELD = re.compile(r"\S+=|\Z")
 
 
-class _MatchCache:
-    """Remembers the last result of each filter, which several panes need in every frame and on every key.
-
-    The consoles of a team drill share the cache. A result is reused until the batches or the background search result
-    from which it was computed are replaced.
-    """
+class _ResultCache:
+    """Remembers the last result for each key, for as long as the result's sources are the same objects."""
 
     def __init__(self) -> None:
-        self._results: dict[tuple[object, ...], tuple[tuple[object, ...], SearchResult]] = {}
+        self._results: dict[Hashable, tuple[tuple[object, ...], SearchResult]] = {}
 
-    def get(self, view: DrillView, ui: UiState) -> SearchResult:
-        state = ui.of(DrillState)
-        is_search = is_searching_all_batches(ui)
-        filters = ui.filter, is_search, state.batch, state.process_filter
-        batches = view.batches[-2:] if is_search else tuple(filter(None, [view.shown_batch(state.batch)]))
-        sources = (
-            view.search if is_search else None,
-            *(part for batch in batches for part in (batch.number, batch.state, batch.observation)),
-        )
-        cached_sources, result = self._results.pop(filters, ((), None))
+    def get(self, key: Hashable, sources: tuple[object, ...], compute: Callable[[], SearchResult]) -> SearchResult:
+        cached_sources, result = self._results.pop(key, ((), None))
         if result is None or len(sources) != len(cached_sources) or any(map(operator.is_not, sources, cached_sources)):
-            result = _search_all(view, ui.filter) if is_search else _filter_batch(view, ui)
-        self._results[filters] = sources, result
-        if len(self._results) > CACHED_FILTERS_MAX:
+            result = compute()
+        self._results[key] = sources, result
+        if len(self._results) > CACHED_RESULTS_MAX:
             del self._results[next(iter(self._results))]
         return result
 
 
-find_matches = _MatchCache().get  # (view, ui) -> the lines that pass the current filters
+# Several panes need the matches in every frame and on every key. The consoles of a team drill share the cache.
+_CACHE = _ResultCache()
+
+
+def find_matches(view: DrillView, ui: UiState) -> SearchResult:
+    """Return the lines that pass the current filters."""
+    if is_searching_all_batches(ui):
+        return _search_all(view, ui.filter)
+    state = ui.of(DrillState)
+    batch = view.shown_batch(state.batch)
+    if batch is None:
+        return SearchResult(ui.filter)
+    key = "filter", ui.filter, state.batch, state.process_filter
+    return _CACHE.get(key, (batch.observation, batch.number), partial(_filter_batch, batch, ui))
 
 
 def matching_entries(view: DrillView, ui: UiState) -> tuple[LogEntry, ...]:
@@ -87,12 +89,8 @@ def find_line(shown: Sequence[LogEntry], reference: str) -> int | None:
     return next((index for index in same_number if shown[index].reference == reference), None)
 
 
-def _filter_batch(view: DrillView, ui: UiState) -> SearchResult:
-    state = ui.of(DrillState)
-    batch = view.shown_batch(state.batch)
-    if batch is None:
-        return SearchResult(ui.filter)
-    found = batch.observation.entries(batch.number, ui.filter, state.process_filter)
+def _filter_batch(batch: Batch, ui: UiState) -> SearchResult:
+    found = batch.observation.entries(batch.number, ui.filter, ui.of(DrillState).process_filter)
     return SearchResult(ui.filter, found, {batch.number: len(found)})
 
 
@@ -103,7 +101,10 @@ def _search_all(view: DrillView, phrase: str) -> SearchResult:
     for batch in view.batches[-2:]:
         may_be_outdated = batch.state == BatchState.RUNNING or numbers.count(batch.number) > 1
         if batch.observation.lines and (may_be_outdated or batch.number not in result.counts):
-            result = result.with_batch(batch.number, batch.observation)
+            search = partial(SearchResult(phrase).with_batch, batch.number, batch.observation)
+            key = "search", phrase, batch.state == BatchState.RUNNING
+            found = _CACHE.get(key, (batch.observation, batch.number), search)
+            result = result.with_matches(batch.number, found.entries, found.counts[batch.number])
     return result
 
 
