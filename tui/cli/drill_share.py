@@ -253,8 +253,8 @@ async def _serve_drill(options: DrillOptions, team: Team, settings: ShareSetting
         )
 
     sys.setswitchinterval(THREAD_SWITCH_INTERVAL_S)  # a search in a thread must not delay the other consoles
-    collect_when_idle(loop, lambda: None)
     async with serve_team_drill(shared, settings, styles, report_error) as site:
+        collect_when_idle(loop, lambda: site.last_input)
         prompt = HostPrompt(shared, site, _print_to_host)
         signalled = _stop_on_signals(prompt)
         prompt.print_introduction()
@@ -283,6 +283,9 @@ async def _serve_drill(options: DrillOptions, team: Team, settings: ShareSetting
         )
     elif final_view.in_progress:
         _print_to_host("faultline: drill not scored: you quit before it finished")
+    elif final_view.debrief is not None and options.history_dir is not None:
+        _print_to_host(with_launcher_name("Post-mortem: faultline drills --postmortem"))
+        _print_to_host(with_launcher_name("Timeline: faultline drills --timeline"))
     return is_interrupted
 
 

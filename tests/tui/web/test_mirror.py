@@ -92,6 +92,7 @@ async def test_dialog_counts_viewers_and_revokes_after_confirmation() -> None:
         await host.press("x")
         assert await client.wait_for_close() == CloseCode.REVOKED
         assert "http" not in text_of(host.app, "overlay")
+        assert "Anyone" not in text_of(host.app, "overlay")
         await host.press("r")
         assert host.link.url not in ("", old_url)
         assert host.link.url in text_of(host.app, "overlay")

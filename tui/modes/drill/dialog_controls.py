@@ -62,10 +62,7 @@ class DialogControls:
             "pins": len(view.pins),
         }.get(dialog, 1)
         index = min(max(0, index), max(0, count - 1))
-        self._console.update_state(
-            dialog_index=index,
-            dialog_value=view.settings[index].current if dialog == "mitigate" and view.settings else "",
-        )
+        self._console.update_state(dialog_index=index, dialog_value="")
 
     def select_root_cause(self, letter: str) -> None:
         offered = CHOICE_LETTERS[: len(self._console.view.root_causes)]
@@ -78,9 +75,11 @@ class DialogControls:
         """In the mitigate dialog, select the setting's next value (1) or its previous one (-1)."""
         settings = self._console.view.settings
         if self._console.state.dialog == "mitigate" and settings:
-            values = settings[self._console.state.dialog_index].values
-            index = values.index(self._console.state.dialog_value) if self._console.state.dialog_value in values else 0
-            self._console.update_state(dialog_value=values[(index + offset) % len(values)])
+            setting = settings[self._console.state.dialog_index]
+            selected = self._console.state.dialog_value or setting.current
+            index = setting.values.index(selected) if selected in setting.values else 0
+            value = setting.values[(index + offset) % len(setting.values)]
+            self._console.update_state(dialog_value="" if value == setting.current else value)
 
     def submit_dialog(self, *, keep_open: bool = False) -> None:
         """Submit the dialog's selection, and close the dialog unless `keep_open` is set."""
@@ -94,7 +93,7 @@ class DialogControls:
                 line = f"diagnose {CHOICE_LETTERS[state.dialog_index]}"
             case "mitigate" if view.settings:
                 setting = view.settings[state.dialog_index]
-                if state.dialog_value == setting.current:
+                if state.dialog_value in ("", setting.current):
                     self._dashboard.show_toast(
                         f"{setting.name} is already {setting.current}; select another value with ← →"
                     )
@@ -115,7 +114,11 @@ class DialogControls:
                 return
             case _:
                 line = state.dialog  # the hint and resolve dialogs are named after their commands
-        if self._console.execute(line) and not keep_open:
+        if not self._console.execute(line):
+            return
+        if keep_open:
+            self._console.update_state(dialog_value="")
+        else:
             self.close_dialog()
             if state.dialog == "diagnose" and view.detail_question and not view.detail:
                 self.prompt_for_detail()

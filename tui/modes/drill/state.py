@@ -19,7 +19,7 @@ class DrillState(ModeState, frozen=True):
     Attributes:
         dialog: The open dialog; "" for none.
         dialog_index: The selected line of the dialog, or `NO_SELECTION`.
-        dialog_value: In the mitigate dialog, the selected value of the setting on that line.
+        dialog_value: In the mitigate dialog, the value chosen for the selected setting; "" follows its current value.
         selected_line: The reference of the selected log line, such as `4:ledger/payd:12`; "" for the newest line.
         selected_entry: A copy of that line, which stays listed if newer matches or a rerun of its batch displace it.
         searches_all_batches: Whether the text filter applies to the whole drill instead of the displayed batch.

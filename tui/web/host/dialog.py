@@ -48,7 +48,8 @@ class LinksDialog(Overlay, PrivateScreen):
 
     def _hint_rows(self, width: int) -> list[Row]:
         if not self._unconfirmed_key:
-            hint = "Anyone who has a link can use it. Viewers do not see this dialog. Press ctrl+l to open it again."
+            access = "Anyone who has the link can use it." if self._link.token else "The dashboard is not being shared."
+            hint = f"{access} Viewers do not see this dialog. Press ctrl+l to open it again."
             return wrap_to_rows(hint, width, "dim")
         verb = "revoke" if self._unconfirmed_key == "x" else "replace"
         viewers = count(len(self._link.viewers), "viewer")

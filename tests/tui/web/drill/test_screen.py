@@ -95,3 +95,16 @@ async def test_responder_is_not_advised_to_use_the_commanders_keys(drill: Steppe
     drill.shared.execute(BOB, "mitigate fencing on")
     await drill.complete_batches(2)
     assert ["D to resolve" in text_of(console) for console in (ann, bob)] == [True, False]
+
+
+@pytest.mark.parametrize("keys", ["", "right left"], ids=["untouched", "moved-back"])
+async def test_open_mitigation_dialog_does_not_revert_a_teammates_change(drill: SteppedDrill, keys: str) -> None:
+    await drill.run_to_page()
+    console = open_console(drill, ANN)
+    index = [setting.name for setting in drill.shared.view.settings].index("fencing")
+    press(console, "m", *["down"] * index, *keys.split())
+    drill.shared.execute(BOB, "mitigate fencing on")
+    press(console, "enter")
+    assert drill.session.settings["fencing"] == "on"
+    press(console, "right", "enter")
+    assert drill.session.settings["fencing"] != "on"

@@ -124,7 +124,7 @@ def _setting_rows(
             ("  ", ""),
         ]
     ]
-    selected_value = state.dialog_value if is_selected else ""
+    selected_value = (state.dialog_value or setting.current) if is_selected else ""
     parts: list[Row] = []
     for value in setting.values:
         is_current = value == setting.current
