@@ -154,7 +154,17 @@ def build_drill_json(drill: SavedDrill) -> dict[str, Any]:
     changed = []
     for change in measure_effects(drill.log):
         rating, served_note = rate_setting(effects, *change.settings)
-        changed.append({**change._asdict(), "does": rating.json_value if rating else "", "why": served_note})
+        changed.append(
+            {
+                "settings": change.settings,
+                "before": change.violations_before,
+                "after": change.violations_after,
+                "served_before": change.served_before,
+                "served_after": change.served_after,
+                "does": rating.json_value if rating else "",
+                "why": served_note,
+            }
+        )
     report = {**asdict(drill), "changed": changed, "cure": effects.minimal_fix if effects is not None else ()}
     if drill.log.members:
         report["participants"] = list_participants(drill.log)
