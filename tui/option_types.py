@@ -1,8 +1,8 @@
 """Click parameter types for durations, ranges, rates and `--set`, parsed with the same rules as lab commands.
 
 Invariants:
-- A value that click accepts keeps its meaning. These types only add spellings.
-- An ambiguous value is rejected, and the error shows an unambiguous spelling of each reading.
+- A value that click's built-in types accept has the same meaning here. These types only accept more spellings.
+- An ambiguous value is rejected, and the error shows an unambiguous spelling for each possible meaning.
 """
 
 from __future__ import annotations
@@ -126,5 +126,5 @@ set_option = click.option(
 
 
 def corrected_spelling(text: str, known: Iterable[str]) -> str:
-    """Return the name in `known` that `text` is a variant spelling of, or `text` for the caller to reject."""
+    """Return the name in `known` of which `text` is a variant spelling. If there is none, return `text` unchanged."""
     return match_name(text, known) or text

@@ -28,7 +28,8 @@ RECENT_KEYS_MAX = 3
 class PreviewLine(NamedTuple):
     """A line below a prompt.
 
-    Cautions and warnings are highlighted. A warning in the first line is never truncated to fit the other lines.
+    The tones "caution" and "warning" are highlighted. If the first line of a preview is a "warning", it is shown in
+    full, even if later lines must be dropped.
     """
 
     text: str
@@ -119,7 +120,8 @@ class UiState(msgspec.Struct, frozen=True):
     Attributes:
         screen: The name of the current screen, which also determines the current mode.
         pane: The focused pane, from 1.
-        scroll: How many lines the focused pane is scrolled up from its end.
+        scroll: The scroll offset of the focused pane, in lines. A log counts it from its end, and other panes count it
+            from their top.
         zoom: Whether the focused pane is enlarged to replace the other panes.
         follow: Whether logs follow their newest line.
         armed: Whether keys may inject faults.

@@ -17,7 +17,8 @@ from tui.shell.mode_set import ModeSet
 def load_modes(*extra: Mode[Any]) -> ModeSet:
     """Return the built-in modes and `extra`. An extra mode replaces the built-in one of the same name.
 
-    The lab is the home mode and comes first. The help lists the keys of later modes before those of earlier ones.
+    The lab mode comes first, which makes it the home mode: its controller always runs. The help lists the keys of later
+    modes before those of earlier ones.
     """
     return ModeSet((LabMode(), DebuggerMode(), DrillMode(), DemoMode(), IncidentsMode(), *extra))
 

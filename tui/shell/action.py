@@ -26,7 +26,7 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         name: Unique among all modes.
         keys: The keys, by their names in Textual.
-        fallback_keys: Further keys, which apply only where no other action has them.
+        fallback_keys: Further keys, which apply only if no other active action is bound to them.
         key_label: The key as it is written on screen.
         scope: The set of keys that the action belongs to (see `tui.shell.keys`). The key is active while the current
             mode's `Mode.scopes` contains this name.
@@ -37,8 +37,8 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
             verb (its first word) supplies the default help text and the danger level.
         description: The help text, or "" to use that of the command.
         danger_override: The danger level (see `Verb.danger`) of an action that can lead to one of several commands.
-        role: Who may use it: "all", "operator" (a client that may send commands), "observer", "replay" (the viewer
-            of a recording), or "runner" (the user who started a local incident run).
+        role: Who may use it: "all", "operator" (a client that may send commands), "observer" (a read-only client),
+            "replay" (the viewer of a recording), or "runner" (the user who started a local incident run).
         keywords: Further words that find the action in the help.
     """
 
@@ -91,7 +91,10 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
         return True
 
     def is_offered(self, ui: UiState, scopes: Container[str]) -> bool:
-        """Return whether the action is listed. A disarmed key is shown grey; a key that the role lacks is hidden."""
+        """Return whether the action is listed in the footer and the help.
+
+        An action that is only disarmed is still listed, in grey. An action that the user's role cannot use is not.
+        """
         if self.scope not in scopes:
             return False
         return self.is_allowed(ui) or self.role == "runner" or (self.role == "operator" and not ui.observer)

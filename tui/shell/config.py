@@ -68,7 +68,7 @@ SETTINGS = {
     ),
     "packs": Setting("", 'a directory or a list of directories, such as ["~/incidents"]', str.strip),
 }
-# Released names of settings, accepted wherever the current name is. Within one source, the current name wins.
+# Maps former names of settings to the current ones. If one source sets both, the current name wins.
 ALIASES = {"signs": "glyphs", "leave": "quit"}
 
 
@@ -211,7 +211,10 @@ def _read_settings_file(path: Path, names: Collection[str]) -> tuple[dict[str, S
 
 
 def _join_directories(value: object, base: Path) -> str | None:
-    """Join one or more directories, which may be relative to `base`, as in `PATH`. Return None for any other value."""
+    """Join a directory, or a list of them, into one string in the format of `PATH`.
+
+    Relative directories are resolved against `base`. Return None if `value` is not a string or a list of strings.
+    """
     entries: list[Any] = value if isinstance(value, list) else [value]
     if not all(isinstance(entry, str) for entry in entries):
         return None

@@ -108,7 +108,10 @@ class Controller:
         return False
 
     def dismiss_dialog(self) -> bool:
-        """Close an open dialog because an unbound key was pressed. Return true to have the key looked up again."""
+        """Close an open dialog because a key without a binding was pressed.
+
+        Return true if the shell should then look up the key again, with the dialog closed.
+        """
         return False
 
     def click(self, click: Click) -> None:
@@ -125,7 +128,10 @@ class Controller:
         return ""
 
     def pane_text(self, lines: int) -> str:
-        """Return the focused pane for the clipboard, or "" to copy it as displayed. `lines` is its height."""
+        """Return the text of the focused pane for the clipboard, or "" to copy the pane as displayed.
+
+        `lines` is the height of the pane.
+        """
         return ""
 
     def title(self) -> str:
@@ -202,7 +208,7 @@ class Context:
         return cast("_C", self._controllers[mode.name])
 
     def create_initial_controllers(self) -> None:
-        """Create the controllers of the home mode and of the first screen."""
+        """Create the controllers of the first registered mode (the home mode) and of the mode that is shown first."""
         self.controller_of(self.modes.modes[0])
         self.controller_of(self.modes.current(self.store.ui))
 

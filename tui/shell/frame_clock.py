@@ -13,11 +13,11 @@ from collections.abc import Callable
 from typing import Protocol
 
 FPS = 12.0
-# The rate when only counters change. In a large cluster they always do, and faster than anyone can read.
+# The rate when only counters change. In a large cluster, counters change constantly and faster than anyone can read.
 FPS_COUNTERS_ONLY = 6.0
 FPS_UNFOCUSED = 5.0
 FPS_REDUCED_MOTION = 4.0  # with motion = "reduced"
-# After a key press. Key presses are rare, and users notice their latency.
+# The rate after a key press. Key presses are rare, and users notice their latency.
 FPS_AFTER_INPUT = 60.0
 # Key presses at most this far apart are auto-repeat, which is painted at the normal rate.
 AUTO_REPEAT_GAP_S = 0.06

@@ -101,7 +101,10 @@ def key_rows(
 
 
 def with_legend(rows: list[Row], legend: Legend, ui: UiState, query: str, width: int, visible: range) -> list[Row]:
-    """Add the legend beside the `visible` lines of the keys, if there is room for two columns."""
+    """Add the legend as a second column, if `width` allows it.
+
+    `rows` is the key list, and `visible` is the range of its rows that is on screen. The legend is put beside these.
+    """
     column = _key_list_width(width)
     if column == width:
         return rows

@@ -76,10 +76,10 @@ class Mode(Generic[ControllerT_co]):
         screens: The "module:Class" path of each `ModeScreen`, by screen name.
         overlays: The "module:Class" path of each `Overlay`, by the name given to `Dashboard.open`.
         panes: The module of each pane, by pane name. It defines a pure `rows(view, ui, width, height)`.
-        animated_panes: Panes that change as time passes, such as charts. With reduced motion, they change once a
+        animated_panes: Panes that change as time passes, such as charts. With reduced motion, they are repainted once a
             second.
-        matrix_panes: Panes with a cell for each pair of nodes. In a large cluster, they change twice a second.
-        stylesheet: A Textual CSS file with the layout of the screens. Those of base classes are loaded too.
+        matrix_panes: Panes with a cell for each pair of nodes. In a large cluster, they are repainted twice a second.
+        stylesheet: A Textual CSS file with the layout of the screens. The stylesheets of base classes are loaded too.
         actions: The mode's keys. The shell passes them to its `Controller.do`, whichever mode is current.
         topics: Help headings by `Action.group`, in display order.
         for_audience: Whether the screens are always shown to an audience. Toasts then stay longer and omit paths, the

@@ -65,7 +65,7 @@ class ModeSet:
         self.tabs = tuple(self._build_tab(action) for action in self.actions if action.group == TAB_GROUP)
 
     def _build_tab(self, action: Action) -> Tab:
-        """Build the tab of a screen. The tab is also highlighted for those of the mode's screens that have no tab."""
+        """Build the tab of a screen. The tab also stays highlighted on any screen of the same mode that has no tab."""
         mode = self._action_owners[action.name]
         with_tab = {other.name for other in mode.actions if other.group == TAB_GROUP}
         return Tab(

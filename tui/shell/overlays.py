@@ -159,7 +159,8 @@ class Overlay(CompleteFrames, ModalScreen[str]):
 def redirect_to_overlay(top: Screen[Any], pressed: ModeScreen.Pressed) -> bool:
     """Redirect a key to `top` if it is an overlay, and return whether it was.
 
-    When the user types `?disk` quickly, the `d` can reach the screen below before the help has opened.
+    A key can reach the screen below while an overlay is still opening. This happens, for example, if the user presses
+    `?` for the help and types a search word at once.
     """
     if not isinstance(top, Overlay):
         return False

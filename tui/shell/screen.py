@@ -5,7 +5,8 @@ that explain the current state), a status row and the key row. Everything except
 
 Invariants:
 - The bars have the same arrangement on every screen and at every size. Only the panes differ.
-- A small terminal shows one pane at a time, and tab cycles through them. Below the minimum size, a notice is shown.
+- A small terminal shows the focused pane, with secondary panes if there is room, and tab moves the focus. Below the
+  minimum size, a notice is shown.
 - A screen receives its data through `repaint` and reports input as messages. It never accesses the cluster.
 """
 
@@ -31,7 +32,7 @@ from tui.widgets.rows import RowPane
 from tui.widgets.themes import ThemeStyles
 
 MIN_SIZE = (60, 18)  # below this size, only the "terminal too small" notice is shown
-MULTI_PANE_SIZE = (100, 30)  # below this size, one pane is shown at a time
+MULTI_PANE_SIZE = (100, 30)  # below this size, only the focused pane and its secondary panes are shown
 WIDE_SIZE = (160, 45)  # from this size, the `WIDE_ONLY` panes are shown too
 
 PREVIEW_LINES_DEFAULT = 2  # the height of #narrator in the stylesheet
@@ -138,7 +139,7 @@ class ModeScreen(CompleteFrames):
         self.lay_out_now()
 
     def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
-        """Return the panes that fill the space left by the focused pane in the single-pane layout."""
+        """Return the panes that fill the space left by the `focused` pane on a small terminal."""
         return ()
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
@@ -170,7 +171,7 @@ class ModeScreen(CompleteFrames):
         return changed
 
     def _fit_preview(self, ui: UiState) -> None:
-        """Make room for the command line's preview, up to a quarter of the screen.
+        """Make room for the lines that preview the effect of a typed command, up to a quarter of the screen.
 
         The space does not shrink until the prompt closes, so that the prompt does not jump with every key.
         """
@@ -228,7 +229,11 @@ class ModeScreen(CompleteFrames):
         return changed
 
     def _status_bar_rows(self, view: View, ui: UiState, position: Position | None, width: int) -> list[Row]:
-        """Return the replay's chapter if there is one, the recent keys in presentation mode, or else `status`."""
+        """Return the content of the status row.
+
+        In a replay, it describes the current part of the recording. Otherwise it shows the recent key presses in
+        presentation mode, and the result of `status` outside that mode.
+        """
         if position is not None:
             return render_chapter_summary(position, ui, width)
         return recent_key_rows(ui, width) if ui.presenting else self.status(view, ui, width)

@@ -127,7 +127,7 @@ class Store:
         return responses
 
     def jump(self, view: ClusterView) -> None:
-        """Replace the view after a seek or a resync, and follow the log again."""
+        """Replace the cluster view after a seek or a gap in the events, and scroll the event log to its newest line."""
         self.view = view
         self.ui = replace(self.ui, follow=True)
         self.ui = self._reconcile(self.ui)

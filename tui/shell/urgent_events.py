@@ -31,7 +31,11 @@ COUNTER_EVENTS = (NodeState, DigestReported, LeaderCommit, OpsCounted, AckedCoun
 
 
 def is_key_result(event: Event) -> bool:
-    """Return whether `event` may be the result of a key press. A rumour counts only at its origin node."""
+    """Return whether `event` may be the result of a key press.
+
+    The start of a rumour (a test value that is spread by gossip) counts as such, but its arrival at other nodes does
+    not.
+    """
     return (
         isinstance(event, KEY_RESULT_EVENTS)
         or is_new_leader(event)

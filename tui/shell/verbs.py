@@ -1,4 +1,7 @@
-"""Finds the verb of a typed command, in the dialect of a built-in lab or of a lab of user-supplied nodes."""
+"""Finds the verb (the first word) of a typed command.
+
+A *dialect* defines the commands that one kind of lab accepts: the built-in lab, or a lab of user-supplied nodes.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Speeds up the dashboard's frames by writing only the changed lines of panes, bypassing Textual's compositor.
 
 The compositor normally combines all widgets into a frame. A `RowPane` can render its own lines, so that step is skipped
-when only whole lines of panes have changed and no other widget covers them. Textual renders every other frame.
+when only whole lines of panes have changed and no other widget covers them. Textual renders all remaining frames.
 """
 
 from __future__ import annotations

@@ -43,9 +43,10 @@ class Clipboard:
         self._command = command
 
     def copy(self, text: str, *, secret_name: str = "") -> None:
-        """Copy the text and report the result. Escape control characters, since it may be pasted into a terminal.
+        """Copy the text, with its control characters escaped, and report the result in a toast.
 
-        If the text is a secret, give the `secret_name` that the report uses instead. A secret is not saved to a file.
+        If the text is a secret, pass a `secret_name`. The toast then shows that name instead of the text, and the text
+        is not saved to a file.
         """
         text = escape_controls(text)
         if not text.strip():
@@ -72,7 +73,7 @@ class Clipboard:
     async def _send_to_clipboard_command(self, command: str, text: str, description: str, saved_note: str) -> None:
         """Pipe the text to the user's clipboard command. Raise `EnvironmentFailed` if the command fails.
 
-        The report names the text by `description`, and ends with the note `saved_note`.
+        The toast that reports the result refers to the text as `description`, and ends with `saved_note`.
         """
         try:
             failure = await _run_clipboard_command(shlex.split(command), text)

@@ -105,8 +105,8 @@ class TerminalOutputDriver(LinuxDriver):
     def _sigcont_application(self, *signalled: object) -> None:
         """Re-enter application mode only if that is safe. Textual would do so on every SIGCONT.
 
-        After SIGSTOP the driver still has the terminal and would start a second reader. A terminal that is closed, or
-        that the app has released for good, would be read forever.
+        After SIGSTOP, the driver is still in application mode, and entering it again would start a second input thread.
+        If the terminal is closed or the app is exiting, the new input thread would never stop.
         """
         if self._has_terminal and self._auto_restart and os.isatty(self.fileno):
             self.suspend_application_mode()

@@ -1,7 +1,7 @@
 """Reads a running app's screen as styled lines, for mirroring it to browsers.
 
 Invariants:
-- A `PrivateScreen` is never captured, and neither is any screen above it, through which it might be visible.
+- A `PrivateScreen` is never captured. Screens above it are not captured either, because they may be translucent.
 - Capturing does not change what the app writes to its terminal.
 """
 

@@ -31,7 +31,7 @@ class Subscriber(Protocol):
 
 
 class RenderBudget:
-    """Limits the rendering of a group of channels to `core_share` of one core. The channels take turns."""
+    """Limits the CPU time that a group of channels spends on rendering to the fraction `core_share` of one core."""
 
     def __init__(self, core_share: float) -> None:
         self._core_share = core_share

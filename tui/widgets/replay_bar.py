@@ -4,7 +4,7 @@ A *chapter* begins at a fault or another key event of the recording.
 
 Invariants:
 - A period without a leader always gets at least one cell.
-- A chapter summary shows as many complete statements as fit.
+- A chapter is described by a list of short statements. Its summary shows as many complete ones as fit.
 - During a search, matches replace the chapter marks. Invariant violations stay visible.
 """
 
@@ -52,7 +52,7 @@ def _column_at(at_us: Micros, length_us: Micros, width: int) -> int:
     return min(width - 1, max(0, at_us * (width - 1) // length_us)) if length_us else 0
 
 
-@lru_cache(maxsize=4)  # a long recording has thousands of chapters, and only the knob moves between frames
+@lru_cache(maxsize=4)  # a long recording has thousands of chapters, and the marks rarely change
 def _marks_by_column(
     outline: Outline, matches: SearchMatches | None, length_us: Micros, width: int, *, ascii: bool
 ) -> dict[int, Span]:
@@ -98,7 +98,10 @@ def _marks_by_column(
 
 
 def render_chapter_summary(position: Position, ui: UiState, width: int) -> list[Row]:
-    """Return the row with the current and the next chapter, or with the event that the user stepped to."""
+    """Return the row that describes the current and the next chapter.
+
+    If the user has stepped to a single event, describe that event instead.
+    """
     chapters = position.outline.chapters
     spans: list[Span] = [(f" {position.chapter} of {len(chapters)}  ", "key")]
     if ui.filter:
@@ -128,7 +131,7 @@ def _describe_match_count(hits: SearchMatches | None) -> str:
 
 
 def _join_fitting(statements: Sequence[str], max_width: int) -> str:
-    """Join the leading statements that fit in `max_width` cells."""
+    """Join as many of a chapter's descriptions (`statements`) as fit in `max_width` cells, starting with the first."""
     fits = [
         text for number in range(1, len(statements) + 1) if len(text := "; ".join(statements[:number])) <= max_width
     ]

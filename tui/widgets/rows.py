@@ -5,7 +5,7 @@ A *strip* (`Strip`) is Textual's type for one rendered line.
 Invariants:
 - Rendered lines are cached by row content, so a row that moves is not rendered again. All changes share one refresh.
 - Styles are resolved once per theme and name. Nothing is parsed while painting.
-- The pane knows nothing about clusters. It reports the clicked row and column, and the mode interprets them.
+- The pane knows nothing about clusters. It reports the clicked row and column, and the app interprets them.
 - Control characters in a row never reach the terminal.
 - A pane uses none of Textual's borders, padding or opacity, so its lines can be written unchanged.
 """
@@ -203,7 +203,10 @@ class RowPane(Widget):
         return [each for each in self.get_line_filters() if not isinstance(each, ANSIToTruecolor)]
 
     def render_escaped(self, lines: Collection[int], console: Console) -> list[str]:
-        """Render whole lines with escape sequences. Rows inside a border usually need no intermediate strip."""
+        """Render whole lines as text with terminal escape sequences.
+
+        Where possible, rows inside a border are converted directly, without building a strip first.
+        """
         if not self.framed or self.ascii_only or self._selection is not None or self._colour_filters():
             return [strip.render(console) for strip in self.render_strips(lines)]
         texts = []
@@ -361,7 +364,7 @@ def fill_to_width(row: Row, width: int) -> Row:
 
 @lru_cache(maxsize=64)
 def border_row(left_corner: str, right_corner: str, title: Row, footer: Row, width: int, style: str) -> Row:
-    """Build a top or bottom border: `╭─ head ───── foot ─╮`."""
+    """Build a top or bottom border: `╭─ title ───── footer ─╮`."""
     available = width - 8
     title = _clip_with_ellipsis(title, available)
     footer = _clip_with_ellipsis(footer, available - width_of(title))

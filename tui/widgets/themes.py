@@ -5,8 +5,8 @@ Invariants:
 - Hues come from the Okabe-Ito palette, which is colour-blind safe. State is shown by shape and letter as well.
 - The failure detector's suspicion levels (φ) use the cividis colour map. Contrast rises with each level, so the levels
   are readable without hue and in 256 colours.
-- Text and glyphs have a contrast of at least `MIN_CONTRAST`, also under the cursor and on badges. A colour with less
-  is adjusted minimally. Lines are exempt, and disabled keys have a lower minimum.
+- Text and glyphs have a contrast of at least `MIN_CONTRAST`, also in the selected row and on badges. A colour with less
+  contrast is adjusted just enough to reach it. Borders, separators and disabled keys have lower minimums.
 """
 
 from __future__ import annotations
@@ -163,7 +163,11 @@ class ThemeStyles:
         return result
 
     def style_for_span(self, text: str, name: str) -> Style:
-        """Return the style of a span. A blank cursor span gets the base style, or it would stripe every table."""
+        """Return the style for `text` with the style name `name`.
+
+        Tables use the style "cursor" for the column that marks the selected row. In the other rows, that column holds a
+        space. Such whitespace gets the base style, so that the column does not appear as a coloured stripe.
+        """
         return self.base if name == "cursor" and text.isspace() else self.style(name)
 
     def render_escaped(self, row: Row, console: Console) -> str:
@@ -252,7 +256,8 @@ def _resolve_colours(theme: Theme) -> dict[str, str]:
     }
 
 
-# The WCAG 2.1 minimum for text. Lines and disabled elements have the lower minimums in `_MIN_CONTRAST_OVERRIDES`.
+# The WCAG 2.1 minimum for text. Borders, separators and disabled keys have the lower minimums in
+# `_MIN_CONTRAST_OVERRIDES`.
 MIN_CONTRAST = 4.5
 _MIN_CONTRAST_OVERRIDES = {"line": 1.0, "frame": 1.0, "frame.lit": 3.0, "nodata": 3.0, "disabled": 3.0}
 

@@ -17,7 +17,7 @@ def format_focused_pane(pane: str, view: IncidentView, ui: UiState) -> str:
     """Return the text to copy while `pane` has the focus.
 
     - In the catalog: the details of the selected incident.
-    - In the comparison pane ("differences"): the comparison.
+    - In the comparison pane ("differences"): the comparison of the broken and the fixed run.
     - In the settings pane ("toggles"), or before the selected run has started: the selected setting as NAME=VALUE.
     - Otherwise: the `faultline run` command with the selected run's settings, seed and time scale.
     """

@@ -8,16 +8,16 @@ from scenarios.watch.run_view import ObservedProcess, RunView
 
 
 def ordered_processes(run: RunView) -> list[ObservedProcess]:
-    """Return the processes in display order, or none if the run has not announced them yet."""
+    """Return the processes in display order. The list is empty until the run has reported its processes."""
     description = run.description
     if description is None:
         return []
-    # `strikes` is false for a planned fault that the run's settings disable.
+    # `is_enabled` is false for a planned fault that the run's settings disable.
     targets = [
         *(fault.target for fault in run.faults),
         *(planned.target for planned in description.planned_faults if planned.is_enabled),
     ]
-    # `fault.who` resolves roles such as "kv.leader" to processes.
+    # `fault.affected` resolves roles such as "kv.leader" to processes.
     affected = [name for fault in run.faults if not re.search("[|>]", fault.target) for name in fault.affected]
     targeted = {*affected, *(name for target in targets for name in _processes_in_target(target))}
     clients = {member.name for member in description.processes if member.client}
@@ -35,6 +35,9 @@ def _natural_sort_key(name: str) -> tuple[str, int]:
 
 
 def _processes_in_target(target: str) -> list[str]:
-    """Return the processes that a fault's target names. For a partition, return the smaller side, or none if equal."""
+    """Return the names of the processes in a fault's target.
+
+    For a partition, return those on the smaller side. If the sides have the same size, return an empty list.
+    """
     sides = sorted((re.findall(r"[a-z0-9]+", side) for side in target.split("|")), key=len)
     return [] if len(sides) > 1 and len(sides[0]) == len(sides[1]) else sides[0]

@@ -3,6 +3,8 @@
 The view (`IncidentView`) holds the incident and its runs. The UI state (`IncidentState`) holds what the user has
 selected in it. If the selected item no longer exists, the selection moves to an existing item.
 
+The minimal fix is the smallest set of setting changes that fixes the incident.
+
 A side is a variant of the incident: "broken", or "canonical" for the fixed one. Panes 1 and 2 of the run screen show
 the two sides, so focusing one of these panes also selects its side.
 """
@@ -89,7 +91,7 @@ def _selected_setting(state: IncidentState, view: IncidentView, side: str, *, is
     - The setting no longer exists.
     - A run starts, the setting is not live (changeable during a run), and another setting is.
     - A run ends, and the setting had its default value in that run.
-    - A run ends with an incomplete minimal fix, and the setting is part of that fix.
+    - A run that used only part of the minimal fix ends, and the setting belongs to that fix.
 
     The new selection prefers, in this order: a live setting during a run, a setting of the minimal fix that the run
     lacked, any other setting of that fix, and a setting that differs between the variants.
@@ -123,7 +125,10 @@ def _selected_setting(state: IncidentState, view: IncidentView, side: str, *, is
 def _setting_key_labels(
     setting: SettingInfo | None, view: IncidentView, side: str, *, is_running: bool
 ) -> tuple[str, ...]:
-    """Return footer labels for the `t` key's next change, longest first, or none if the setting cannot change now."""
+    """Return the footer labels of the `t` key, which changes the selected setting, from longest to shortest.
+
+    The result is empty if the setting cannot be changed now.
+    """
     if setting is None or (is_running and not setting.is_live):
         return ()
     value = view.next_values(setting, side)[0]

@@ -5,8 +5,8 @@ broken run and a fixed run with the same seed. The time scale multiplies all of 
 
 Invariants:
 - Each run has its own runner process, controlled through a `RunSession`. Closing that session stops the run.
-- The two variants run in parallel, unless the spec marks the incident as timing-sensitive.
-- Both variants use the same seed, even if one is rerun or started later.
+- The two sides run in parallel, unless the spec marks the incident as timing-sensitive.
+- Both sides use the same seed, even if one is rerun or started later.
 - Every request names its incident, and the results are stored with that incident even if another one is selected.
 """
 
@@ -119,7 +119,7 @@ class IncidentRuns:
     def publish_preliminary_catalog(self) -> None:
         """Publish a catalog without specs or verdicts, to display until `load_catalog` finishes.
 
-        It includes the packs, because the selection moves off an incident that is not in the catalog.
+        It includes the incidents from user-supplied packs. Otherwise, one that is already selected would be deselected.
         """
         if not self.view.catalog:
             rows = (*load_report_rows(), *(entry.row for entry in scan_packs()[0]))
@@ -215,7 +215,10 @@ class IncidentRuns:
         await self.show_finished_runs(run_dir, *([] if other is None else [other]))
 
     async def find_recorded_pair(self, slug: str) -> tuple[Path, Path]:
-        """Return the directories of the latest pair with the expected verdicts. Raise `UsageError` if there is none."""
+        """Return the directories of the latest stored pair in which the broken run failed and the fixed run passed.
+
+        Raise `UsageError` if there is none.
+        """
         pair = await asyncio.to_thread(last_good_pair, self._runs_dir, slug)
         if pair is None:
             raise UsageError(f"no recorded runs of {slug}: run `faultline demo --rehearse` to record them")
@@ -245,8 +248,9 @@ class IncidentRuns:
 
         Args:
             manual: Freeze before each planned fault and ask the user what to inject.
-            hold_workload: Start the processes, but hold each side's workload until `start_workload`. The demo uses
-                this option, so the time scale is at least the one in the spec's [demo] section.
+            hold_workload: Start the processes, but delay each side's workload until `start_workload` is called. This
+                option is meant for the demo, so it also raises the time scale to the minimum in the spec's [demo]
+                section.
             without: The parts of the incident to leave out of the run: "faults", "workload" or both.
         """
         requested = [side for side in SIDES if side in sides]
@@ -430,7 +434,7 @@ class IncidentRuns:
         self._unanswered_commands[side, self._sessions[side].submit(text)] = text
 
     def start_workload(self, side: str) -> None:
-        """Start a held workload, now or as soon as the run's processes are ready."""
+        """Start a workload that `hold_workload` delayed, now or as soon as the run's processes are ready."""
         self._released_sides.add(side)
         if side in self._sessions:
             self._sessions[side].submit(GO)
@@ -514,7 +518,7 @@ def build_catalog_entry(incident: ListedIncident, runs_dir: Path, *, spec_loaded
 
 
 def build_incident_details(incident: ListedIncident) -> IncidentDetails:
-    """Extract what the screens need from an incident, which may have only a report and no spec."""
+    """Extract the details that the screens show. An incident that is not implemented has a description but no spec."""
     row = incident.row
     spec = incident.spec
     if spec is None:

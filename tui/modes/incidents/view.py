@@ -7,7 +7,8 @@ Terms:
 - A side is a variant of the incident, shown beside the other one: "broken", or "canonical" for the fixed variant.
 - In a manual run, the run freezes before each planned fault and the user decides what to inject.
 - A session is one start of the dashboard. Runs from earlier sessions are loaded from disk.
-- A pair is a broken run and a fixed run that are comparable, which requires the same seed.
+- A pair is a broken run and a fixed run that are comparable: they have the same seed, time scale and user actions, and
+  each uses the default settings of its side.
 - The minimal fix is the smallest set of setting changes that fixes the incident.
 """
 
@@ -30,7 +31,7 @@ from tui.state import ModeView
 SIDES = ("broken", "canonical")
 # Verdicts of a pair that reproduces the incident and its fix.
 EXPECTED_VERDICTS = {"broken": "FAIL", "canonical": "PASS"}
-# Positions on the run screen. Panes 1 and 2 are the run panels.
+# Pane numbers (`UiState.pane`) on the run screen. Panes 1 and 2 are the run panels.
 TIMELINE_PANE = 3
 COMPARISON_PANE = 6
 RUN_OVERHEAD_S = 1.5  # typical overhead of starting servers and processes and running the oracle
@@ -42,7 +43,7 @@ class CatalogEntry(msgspec.Struct, frozen=True):
     Attributes:
         number: The incident's number in the catalog.
         mechanism: The technique that the incident is about, such as fencing tokens.
-        implemented: False if the incident has only its original report, or its spec is invalid.
+        implemented: False if the incident has only a written description and no spec, or its spec is invalid.
         last_verdicts: The latest verdict of each variant.
         errors: For each variant whose latest run ended without a verdict, the reason.
         spec_error: The spec's validation error, or "".
@@ -149,7 +150,7 @@ class MidRunFix(NamedTuple):
 
     Attributes:
         assignment: The changed setting, such as "ttl=2s".
-        limitation: What the change could not repair, such as "holds taken before never expire".
+        limitation: What the change could not repair, such as data that was written before the change.
     """
 
     assignment: str = ""
@@ -251,11 +252,11 @@ class IncidentView(ModeView, frozen=True):
 
     @property
     def answers_to_repeat(self) -> tuple[str, ...] | None:
-        """The user's answers to the fault prompts of the broken run, for replay on both sides.
+        """The user's answers to the fault prompts of the broken run, so that both sides can be rerun with them.
 
-        None means that the spec's faults should be used instead.
-
-        Skipping every fault is not repeated, because comparing two healthy runs shows nothing.
+        None means that the spec's faults should be used. That is the case if there were no prompts, or if the user
+        accepted every planned fault. It is also the case if the user skipped every fault, because two runs without
+        faults would show no difference.
         """
         run = self.runs.get("broken")
         answers = run.answers if run is not None else ()
@@ -318,7 +319,7 @@ class IncidentView(ModeView, frozen=True):
         return setting.values_after(self.current_values(side).get(setting.name, setting.broken_value), tried)
 
     def shown_values(self, side: str) -> dict[str, str]:
-        """Return the setting values of the displayed run, or of a run that is starting, or else the defaults."""
+        """Return the setting values of a side's displayed or starting run, or the defaults if there is no such run."""
         run = self.runs.get(side)
         if run is not None and run.settings:
             return run.settings
@@ -337,10 +338,10 @@ class IncidentView(ModeView, frozen=True):
         return side in self.overrides and run is not None and run.is_over and self.current_values(side) == run.settings
 
     def seed_to_keep(self, sides: Sequence[str]) -> int:
-        """Return the seed that keeps the next run of `sides` comparable, or 0 if any seed will do.
+        """Return the seed that the next run of `sides` should use, or 0 if any seed will do.
 
-        If the other side has run, its seed is reused. If one side is rerun with changed settings, it can also keep its
-        own seed. Runs from earlier sessions are ignored.
+        If the other side has run, return its seed, so that the two runs are comparable. Otherwise, if a single side is
+        rerun with changed settings, return the seed of its previous run. Runs from earlier sessions are ignored.
         """
         modified = len(sides) == 1 and self.current_values(sides[0]) != self.shown_values(sides[0])
         compared = [*(side for side in self.runs if side not in sides), *(sides if modified else ())]

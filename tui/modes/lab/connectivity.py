@@ -2,6 +2,7 @@
 
 A side is a group of nodes in a network partition. The actual state of processes, links and sides comes from the
 supervisor. Roles and terms come from the status report that each node last sent (`NodeState`).
+Lab time is the lab's own clock, which accounts for freezes and slow motion.
 """
 
 from __future__ import annotations
@@ -53,7 +54,10 @@ def sorted_by_side(view: ClusterView, nodes: Iterable[NodeId]) -> list[NodeId]:
 
 
 def report_age_us(view: ClusterView, state: NodeState) -> Micros:
-    """Return the age of a node's report in lab time. Ages inside the report are as of sending, so add this to them."""
+    """Return the age of a node's report in lab time.
+
+    The ages within a report were measured when it was sent. Add the result to one of them to get its current value.
+    """
     return max(0, round((view.now_us - state.at_us) * view.plan.pace))
 
 

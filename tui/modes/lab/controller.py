@@ -1,7 +1,9 @@
 """The lab mode's controller: turns keys into commands, confirmations, prompts and changes of the selection.
 
 A *roster* is a snapshot of the nodes, roles and faults, against which commands are validated. A *dialect* is the set of
-targets and settings that commands may name. The fault keys work only while they are *armed*.
+targets and settings that commands may name. The fault keys work only while they are *armed* (enabled).
+
+The *φ chart* plots the suspicion level φ that one node (the observer) computes for another (the peer).
 
 Invariants:
 - The view changes only in response to events, never because a command was sent.
@@ -208,7 +210,7 @@ class LabController(Controller):
             self._store.dispatch(CursorMoved(by, self._nodes_in_order()))
 
     def _move_chart_pair(self, *, observer_offset: int = 0, peer_offset: int = 0) -> None:
-        """Select a neighbour of the φ chart's observer or peer. The chart then stops selecting the pair itself."""
+        """Move the φ chart's observer or peer by an offset in the node list. This ends their automatic selection."""
         from tui.modes.lab.panes.detector.pair import selected_pair  # not needed for the first frame
 
         pair = selected_pair(self._store.view, self._store.ui)
@@ -455,7 +457,10 @@ def validate_command(text: str, roster: Roster, dialect: Dialect = LAB) -> Valid
 
 
 def _predict_consequence(command: Command, roster: Roster, dialect: Dialect) -> str | None:
-    """Return the warning that the user must confirm, if any. User-supplied nodes have no known quorum to lose."""
+    """Return the warning that the user must confirm, if any.
+
+    For user-supplied nodes, the quorum is unknown, so there is no warning about losing it.
+    """
     if not dialect.is_own:
         return consequence(command, roster)
     resolved = command.resolved(roster)

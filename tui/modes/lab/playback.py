@@ -144,7 +144,10 @@ class PlaybackController:
         return True
 
     def pause_at_end(self) -> None:
-        """Pause at the end of the recording. Seek there too, because the clock can arrive before the last event."""
+        """Pause if playback has reached the end of the recording.
+
+        Also seek to the end, because the playback clock can get there before the last event has been applied.
+        """
         playback = self._playback
         if playback.playing and playback.position_us >= playback.length_us:
             self._store.jump(playback.seek(playback.length_us))

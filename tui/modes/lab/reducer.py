@@ -96,7 +96,10 @@ def newest_own_fault(view: ClusterView, client_name: str) -> FaultView | None:
 
 
 def describe_undo(view: ClusterView, client_name: str) -> StatusText:
-    """Describe the fault or tuning that `u` would undo; the short form omits the effect of undoing it."""
+    """Describe the fault or setting change that the undo key would revert.
+
+    For a fault, the full text also describes the effect of undoing it, and the short text does not.
+    """
     newest = newest_own_fault(view, client_name)
     tuning = view.undoable_tuning(client_name)
     if tuning is not None and (newest is None or tuning.at_us >= newest.fault.at_us):

@@ -15,17 +15,18 @@ class LabState(ModeState, frozen=True):
     Attributes:
         cursor: The selected node.
         marked: The nodes that faults target instead of the selected one.
-        order: The sort order of the nodes: "side", "id" or "commit".
+        order: The sort order of the nodes: "side" (by side of a network partition), "id" (by node number) or "commit"
+            (by commit index).
         layout: The topology layout: "ring" or "grid".
-        line: The selected log line while `UiState.follow` is off: its start time in µs, and its index among the lines
-            that start then.
-        rumour: The index of the selected rumour, newest first.
+        line: The selected log line while `UiState.follow` is off: its time in µs, and its index among the lines with
+            the same time.
+        rumour: The index of the selected rumour (a test value that is spread by gossip), where 0 is the newest.
         fault: The id of the selected fault, or 0 for the newest.
-        observer_node: The monitoring node on the φ chart, whose monitored peer is then `cursor`. If it is "", the chart
-            selects both nodes automatically.
+        observer_node: The node whose failure detector the φ chart plots. The chart shows this node's suspicion level
+            (φ) for the node `cursor`. If `observer_node` is "", the chart selects both nodes automatically.
         chart_span: The index in `CHART_SPANS_S` of the period that the φ chart shows.
         recording: Whether the lab is being recorded.
-        undo: A description of what `u` would undo.
+        undo: A description of what the undo key would revert.
     """
 
     cursor: NodeId = "n1"

@@ -1,4 +1,7 @@
-"""The keys and footer of the Live and Faults screens: the lab keys that suit any program, and the final check."""
+"""The keys and footer of the Live and Faults screens for user-supplied nodes.
+
+They are the lab's keys that apply to any program, and a key that ends the run with the final checks.
+"""
 
 from __future__ import annotations
 

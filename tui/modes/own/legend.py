@@ -11,7 +11,10 @@ from tui.widgets.legend import Legend, Symbol, node_symbol, symbols_from_table
 
 
 def fault_legend(unsupported: tuple[str, ...] = ()) -> Legend:
-    """Return the legend of the Faults screen, without the `unsupported` kinds of fault or those of built-in nodes."""
+    """Return the legend of the Faults screen.
+
+    It omits the fault kinds in `unsupported`, and those that apply only to faultline's built-in nodes.
+    """
     meanings = {kind: text for kind, text in FAULT_MEANINGS.items() if kind not in ("skew", "disk", *unsupported)}
     return {"Faults": [*symbols_from_table(FAULT_GLYPHS, meanings), Symbol("#2", "key", "fault number, as in :heal 2")]}
 

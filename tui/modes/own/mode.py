@@ -1,6 +1,7 @@
 """Registers the screens, panes and keys for user-supplied nodes.
 
-A mode keeps the name of the built-in mode that it extends, so that `Context.controller` finds it under either class.
+Each mode here inherits its `name` from the built-in mode that it extends. `Context.controller` therefore finds its
+controller when given either the built-in class or the subclass.
 """
 
 from __future__ import annotations
@@ -58,7 +59,11 @@ class OwnMode(LabMode):
 
 
 class OwnTimelineMode(DebuggerMode):
-    """The message timeline of user-supplied nodes: that of `run`, or else of the session. `write` saves exports."""
+    """The message timeline of user-supplied nodes.
+
+    It shows `run` if that is given, and otherwise the messages of the dashboard's session. `write` saves exported
+    files.
+    """
 
     panes = {
         **DebuggerMode.panes,

@@ -10,7 +10,8 @@ class OwnState(ModeState, frozen=True):
     """The scroll positions of the Live screen.
 
     Attributes:
-        stderr_until_us: While the STDERR pane is scrolled, the time of its newest line. Later lines do not move it.
+        stderr_until_us: The time of the newest line when the user began to scroll the STDERR pane. Later lines are
+            hidden while the pane is scrolled, so that its content does not move.
         stderr_scroll: How many lines the STDERR pane is scrolled up, or 0 if it follows new lines.
         checker_scroll: How many rows the CHECKER pane is scrolled down.
     """

@@ -84,9 +84,10 @@ def measure_timeline(
 
 
 def _seek_steady_traffic(terminal: Terminal) -> str:
-    """Go to the end of the run, and return the arrow key that scrolls through thousands of rows of steady traffic.
+    """Move the cursor next to a long sequence of routine messages, and return the arrow key that scrolls through it.
 
-    The timeline collapses such traffic into one row. If the run ends with a collapsed row, expand it first.
+    The cursor first goes to the end of the run. If the last row is a collapsed group of messages, the group is expanded
+    and the result is the down key. Otherwise, the result is the up key.
     """
     terminal.type(END)
     terminal.read_for(KEY_PAUSE_S)  # the screen may still show an earlier collapsed row as selected

@@ -22,7 +22,7 @@ from cluster.sim.rng import SeededRng
 
 # The one-way latency of a healthy link, which is typical of a data center.
 LATENCY_US: Final[Micros] = 200
-_GENERATION: Final = 1
+_GENERATION: Final = 1  # the gossip generation (start count) of every node, which never changes here
 
 StepListener = Callable[[NodeId, GossipReady], None]
 

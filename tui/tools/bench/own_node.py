@@ -2,7 +2,8 @@
 
 Usage: own_node.py idle|ring|flood
 
-- `ring`: each node passes a fixed number of tokens on to the next, with as little work per message as possible.
+- `idle`: the node only responds to requests.
+- `ring`: each node sends `_TOKENS` messages to the next node, and forwards every such message that it receives.
 - `flood`: n1 sends to n2 as fast as it can, and n2 reads slowly.
 """
 

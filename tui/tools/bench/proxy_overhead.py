@@ -29,7 +29,7 @@ from cluster.telemetry.traffic import RUNNING
 from tui.tools.bench.baselines.etcd import run_put_load
 from tui.tools.bench.baselines.interface import LoadResult
 
-IN_FLIGHT: Final = 64  # puts, when measuring throughput; latency is measured with one
+IN_FLIGHT: Final = 64  # concurrent puts when throughput is measured; latency is measured with one put at a time
 
 SERVER_FILE: Final = Path(cluster.__file__).parent / "examples" / "etcd.toml"
 _ROUND_US: Final[Micros] = 500 * MS
@@ -55,7 +55,10 @@ class Overhead(msgspec.Struct, frozen=True):
 
 
 async def measure_overhead(for_us: Micros) -> Overhead:
-    """Measure latency and throughput for `for_us` each on each lab. Raise `EnvironmentFailed` if etcd fails."""
+    """Measure the latency and the throughput of both labs. Each of these four measurements lasts `for_us`.
+
+    Raise `EnvironmentFailed` if etcd fails.
+    """
     spec = build_server_spec(str(SERVER_FILE), workload=NO_WORKLOAD)
     count = max(1, for_us // _ROUND_US)
     try:

@@ -1,8 +1,11 @@
-"""The team drill part of `bench share`: key-to-screen latency with eight responders, and the batches that are voided.
+"""The team drill part of `bench share`: measures key-to-screen latency with eight responders (simulated trainees).
 
 It runs `faultline drill --share` on real processes. Each simulated responder searches the logs, scrolls and opens
 dialogs without a break. A key's latency ends when a frame that shows its effect has arrived over loopback, so it
 excludes the browser's own drawing.
+
+A drill runs its workload repeatedly, in *batches*. A batch is *voided* (not scored) if its result is unusable, usually
+because the machine was overloaded. The benchmark also counts these batches.
 """
 
 from __future__ import annotations
@@ -48,8 +51,9 @@ class TeamResults(NamedTuple):
 
     Attributes:
         runs: The number of batch runs, including reruns.
-        voided: The runs that were not scored.
-        host_cpu_percent: The CPU use of the host's process, without the service, in percent of a core.
+        voided: The number of batch runs that were voided.
+        host_cpu_percent: The CPU use of the `faultline drill` process, in percent of a core. It excludes the processes
+            of the service under test.
     """
 
     incident: str
@@ -97,7 +101,7 @@ class _Responder:
             await self._changed.wait()
 
     async def investigate(self) -> None:
-        """Repeat a sequence of keys from the second batch until the drill ends."""
+        """Wait for the second batch, and then repeat a sequence of keys until the drill ends."""
         await self.wait_until(lambda: self.shows("batch 2 of"))
         while not self.has_ended:
             await self._press_for("/", "Search all batches")
@@ -143,7 +147,10 @@ class _Responder:
 
 
 def measure_team_drill(progress: Progress, incident: str, batches: int) -> TeamResults:
-    """Run a level 3 drill of `batches` batches at time scale 1. Raise `EnvironmentFailed` if it does not complete."""
+    """Run a drill of `batches` batches at the highest difficulty (level 3) and at normal speed.
+
+    Raise `EnvironmentFailed` if it does not complete.
+    """
     progress(f"a team drill of {incident} with {RESPONDERS_MAX} responders, for {batches} batches")
     with tempfile.TemporaryDirectory(prefix="faultline-bench-") as directory:
         try:

@@ -120,7 +120,10 @@ def generate_transactions(database: DatabaseSpec, transaction_count: int, seed: 
 
 
 def generate_single_cycle(transaction_count: int) -> Iterator[str]:
-    """Yield the lines of a history whose only cycle includes every transaction: each misses the next one's append."""
+    """Yield the lines of a history whose dependency graph is one cycle through all transactions.
+
+    Each transaction reads a key without seeing the next transaction's append to it.
+    """
     for number in range(transaction_count):
         steps: list[Step] = [("append", number, 1), ("r", (number + 1) % transaction_count, None)]
         yield _format_record(2 * number, "invoke", number % CLIENTS, steps)

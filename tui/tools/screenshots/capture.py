@@ -25,8 +25,8 @@ from tui.state import UiState
 from tui.terminal.snapshot import has_pending_work, render_frame, render_text
 from tui.tools.screenshots.svg import render_svg
 
-# The app counts as idle after this many event loop iterations without work. A single one can occur between a message
-# and its effect.
+# The app counts as idle after this many event loop iterations without work. One is not enough, because an iteration
+# without work can occur between a message and its effect.
 _IDLE_ITERATIONS = 2
 
 

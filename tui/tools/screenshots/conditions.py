@@ -47,7 +47,10 @@ def has_stale_leader(view: ClusterView) -> bool:
 
 
 def has_conflicting_entries(view: ClusterView) -> bool:
-    """Check for a partition in which a new leader has committed an entry of its own term."""
+    """Check for a partition in which a new leader has committed an entry of its own term.
+
+    That entry conflicts with any entry that the old leader has appended at the same index.
+    """
     leader = max(
         (n.state for n in view.nodes.values() if n.state and n.state.role == "leader"),
         key=lambda s: s.term,
@@ -76,7 +79,7 @@ def rumour_stopped_by_partition(view: ClusterView) -> bool:
 
 
 def has_split_gossip_views(view: ClusterView) -> bool:
-    """Check for a partition with as many different gossip views of the set of live nodes as it has sides."""
+    """Check for a partition in which the sides disagree on which nodes are alive, with one opinion per side."""
     return len(view.sides) > 1 and count_live_sets(view) == len(view.sides)
 
 

@@ -1,12 +1,12 @@
 """`BrowserConsole`: one participant's console on a team drill, with its own focus, selection, search and dialogs.
 
-It combines the shell's store and keyboard with the drill's controller, and acts as their `Dashboard`. It knows nothing
-about connections: its owner passes input to it and asks it for frames.
+It reuses the `Store`, the `Keyboard` and the drill's controller from the terminal dashboard, and implements the
+`Dashboard` protocol for them. It knows nothing about connections: its owner passes input to it and asks it for frames.
 
 Invariants:
 - The keyboard knows only the actions in the role's allow-list.
 - The console has no code that quits, suspends, copies, or reads or writes a file.
-- A console follows the drill only when it receives input or is drawn, so an unused one costs no CPU time.
+- A console reads the drill's state only when it receives input or is drawn, so an unused one costs no CPU time.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ class BrowserConsole:
     Attributes:
         size: The columns and rows of the screen, at least 80 by 24.
         on_change: Called when the screen has changed for a reason of this console's own, such as a key or a toast.
-        on_bell: Called when a page needs the user's attention.
+        on_bell: Called when an alert needs the user's attention.
     """
 
     def __init__(
@@ -107,7 +107,11 @@ class BrowserConsole:
         return self.screen.draw(self._view, self.store.ui, size or self.size, self._toast)
 
     def draw_watching(self, other: BrowserConsole) -> list[Row]:
-        """Return the screen of `other`, laid out for this console's size, above this console's own bottom rows."""
+        """Return the screen of `other`, for an instructor who watches that responder.
+
+        The screen is laid out for this console's size. The rows at the bottom (messages and keys) are this console's
+        own.
+        """
         self.sync()
         width, height = self.size
         bottom = self.screen.draw_bottom(self._view, self.store.ui, self.size, self._toast)
@@ -157,7 +161,10 @@ class BrowserConsole:
         self._toast = ()
 
     def _end_input(self) -> None:
-        """Stop a page from scrolling past its end, so that scrolling back takes effect at once, and request a frame."""
+        """Limit the scroll offset of a full-screen text, such as the help, and request a frame.
+
+        Without the limit, the offset could pass the end of the text, and scrolling back would have no effect at first.
+        """
         state = self.store.ui.of(TeamState)
         for box in self.row_panes(state.page) if state.top and state.page != "watch" else ():
             top_max = max(
@@ -167,7 +174,7 @@ class BrowserConsole:
         self.on_change()
 
     def _explain_unused_key(self, key: str) -> None:
-        """Say why a key of another role or of the terminal console does nothing."""
+        """Explain why a key does nothing, if it belongs to another role or works only in a terminal."""
         action = self._all_modes.for_key(key, self.store.ui)
         if action is None or action.scope == "instructor":
             return

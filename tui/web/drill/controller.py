@@ -1,4 +1,8 @@
-"""The mode and the controller of a browser console: the drill mode with the team's pages and the instructor's keys."""
+"""The mode and the controller of a browser console: the drill mode with the team's pages and the instructor's keys.
+
+A *page* is a full-screen text that covers the console, such as the help. The *debrief* is the screen that shows the
+results after the drill.
+"""
 
 from __future__ import annotations
 
@@ -92,7 +96,10 @@ class TeamController(DrillController):
             self.open_page("watch", responders[number - 1].member.name)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
-        """Also close the pages when the debrief opens, and keep the page state in step with the drill."""
+        """Correct the UI state as the drill's controller does, and update `TeamState` from the drill.
+
+        When the debrief opens, close any open page.
+        """
         ui = super().reconcile(before, ui)
         has_started = self._store.get(TeamView).has_started
         state = replace(ui.of(TeamState), has_started=has_started, is_paused=self._console.view.is_held)
@@ -121,7 +128,10 @@ class TeamController(DrillController):
             self.open_page(state.previous_page)
 
     def dismiss_dialog(self) -> bool:
-        """Also close a text page, so that a key that the page does not use acts on the console."""
+        """Close the open dialog or text page, so that the pressed key acts on the console.
+
+        Return true if the key should then be looked up again.
+        """
         if self._state.page in _TEXT_PAGES and self._state.has_started:
             self._close_page()
             return True
@@ -137,7 +147,11 @@ class TeamController(DrillController):
     # ---- commands ---------------------------------------------------------------------------------------------------
 
     def _execute_typed_line(self, line: str) -> None:
-        """Let only listed queries and permitted actions open a pane or a dialog. The drill rejects the other lines."""
+        """Execute a typed command.
+
+        A command can open a pane or a dialog only if it is in `ALLOWED_QUERIES` or the member's role permits it. Any
+        other command goes directly to the drill, which rejects it.
+        """
         verb, _ = split_command(line)
         if verb in ALLOWED_QUERIES or self._member.may_perform(verb):
             super()._execute_typed_line(line)

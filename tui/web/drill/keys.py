@@ -11,6 +11,7 @@ from tui.state import UiState
 from tui.web.drill.view import TeamState
 
 TOPICS = {"instructor": "Instructor", "team": "Team", **drill_keys.TOPICS}
+# The instructor's group in the footer: action names and their priorities. A narrow footer keeps the lowest numbers.
 _INSTRUCTOR_KEYS = {
     "watch-responder": 0,
     "show-overview": 0,
@@ -117,7 +118,7 @@ ACTIONS = (
 
 
 def scopes(ui: UiState) -> frozenset[str]:
-    """Return the active key scopes, which depend on the open page."""
+    """Return the active key scopes (sets of keys). They depend on which full-screen page, such as the help, is open."""
     state = ui.of(TeamState)
     if state.page == "guide" and not state.has_started:
         return frozenset({"global", "rows", "waiting"})

@@ -101,7 +101,10 @@ def _arrange_console(view: DrillView, ui: UiState, size: tuple[int, int], height
 
 
 def _arrange_single(view: DrillView, ui: UiState, width: int, height: int) -> list[Band]:
-    """Show the focused pane. On the console, the alerts stay above it unless it is zoomed or a dialog."""
+    """Lay out a small screen, which shows the focused pane below the ALERTS pane.
+
+    A zoomed pane, a dialog or a pane of the debrief is shown alone.
+    """
     focused = find_focused_pane(ui)
     if ui.zoom or focused not in PANES:
         return [_band(width, height, {focused: 1})]

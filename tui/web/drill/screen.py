@@ -1,6 +1,9 @@
 """`Screen`: draws a browser console as rows of styled text, using the pane functions of the terminal console.
 
-It needs no Textual app. A browser console is therefore cheap, and has no palette, clipboard or shell to protect.
+It needs no Textual app. A browser console therefore uses few resources, and gives a remote user no access to the host's
+command palette, clipboard or shell.
+
+A *page* is a full-screen text that covers the console, such as the help. A *band* is a row of panes of equal height.
 """
 
 from __future__ import annotations
@@ -46,7 +49,7 @@ _TITLES = {
     "roster": "PARTICIPANTS",
     "activity": "TEAM ACTIVITY",
 }
-# The key that opens a pane that cannot be focused.
+# For each pane that cannot be focused, the key that opens it.
 _OPENING_KEYS = {"pins": "p", "service": "o", "activity": "t"}
 
 

@@ -1,7 +1,8 @@
 """`SharedDrill`: the state of a team drill that all consoles share, and the only way in which they change it.
 
 Invariants:
-- A view that leaves this module contains no host path, and before the debrief only the instructor's has the answer.
+- No view that this module provides contains a file path of the host's machine.
+- Until the debrief (the results after the drill), only the instructor's view reveals the incident and its root cause.
 - Every command is checked against the role of the member who sent it.
 """
 
@@ -118,7 +119,7 @@ class SharedDrill:
         self.run.update_view()
 
     def dismiss_instructor(self, member: Member) -> None:
-        """Resume the drill if this instructor, whose link was revoked, was the last one who could resume it."""
+        """Remove an instructor whose link was revoked. If no other instructor remains, resume a paused drill."""
         if (instructor := self._instructors.pop(member, None)) is not None:
             instructor.leave()
             self.run.update_view()

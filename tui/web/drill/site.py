@@ -2,7 +2,8 @@
 
 Invariants:
 - A link determines the member. Nothing that a browser sends can change its name or role.
-- A named member has one console, which outlives the member's tabs. Each observer tab has a console of its own.
+- Each member other than an observer has one console, which is kept when the member's tabs close. Observers are
+  anonymous and read-only, and each of their tabs has its own console.
 - The drill's changes reach the consoles one at a time, so that a key press never waits for all of them to be drawn.
 """
 
@@ -27,9 +28,10 @@ from tui.web.messages import Page
 from tui.web.viewer import Handler, Viewer
 from tui.widgets.themes import ThemeStyles
 
-TABS_MAX: Final = 4  # of one named member
+TABS_MAX: Final = 4  # per member, except for observers
 OBSERVERS_MAX: Final = 20
-OBSERVERS_CORE_SHARE: Final = 0.2  # for drawing all observers' consoles, which must not delay the responders
+# The fraction of a CPU core for drawing all observers' consoles, limited so that they do not delay the responders.
+OBSERVERS_CORE_SHARE: Final = 0.2
 OBSERVERS_LABEL: Final = "observers"
 POST_MORTEM_FILE: Final = "post-mortem.md"
 TIMELINE_FILE: Final = "timeline.md"
@@ -210,7 +212,7 @@ class DrillSite:
                     await asyncio.sleep(REDRAW_GAP_S)
 
     def _invalidate(self, changed: _Display) -> None:
-        """Redraw a console, and those that are watching it."""
+        """Redraw a console, and the consoles of any instructors who are watching its screen."""
         self.last_input = object()
         changed.channel.invalidate()
         for display in self._named.values():

@@ -13,7 +13,8 @@ from scenarios.drill.team import Member, Role
 from tui.modes.drill.view import NO_DRILL, DrillView
 from tui.state import ModeState, ModeView
 
-# "guide" introduces the role, and is the waiting room before the start. "overview" and "watch" are the instructor's.
+# "guide" introduces the user's role, and is shown until the drill starts. Only the instructor can open "overview",
+# which reveals the facts about the incident (the ground truth), and "watch", which shows a responder's screen.
 Page = Literal["", "guide", "help", "team", "overview", "watch"]
 OBSERVER = Member("observer", Role.OBSERVER)
 

@@ -55,7 +55,7 @@ class ShareController(Controller):
 
 
 class MirrorMode(Mode[ShareController]):
-    """Adds a read-only link that mirrors the dashboard to `links`. Its dialog opens when the dashboard starts."""
+    """Adds a link to `links` that shows a read-only mirror of the dashboard. A dialog shows the link at startup."""
 
     name = "share"
     screens = {}

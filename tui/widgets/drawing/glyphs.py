@@ -14,8 +14,11 @@ from __future__ import annotations
 
 from tui.widgets.drawing.node_glyphs import NODE_GLYPHS
 
-# The purpose of each style. Computed families: side.a … side.d, term.0 … term.5, phi.0 … phi.9, phi.<upper>/<lower>,
-# and detector.<name>.
+# Maps each style name to its purpose. These computed names are valid too:
+# - side.a … side.d: the sides of a network partition.
+# - term.0 … term.5: Raft terms, modulo six.
+# - phi.0 … phi.9: suspicion levels. phi.<upper>/<lower> gives the levels of a cell's upper and lower half.
+# - detector.<name>: a failure detector.
 STYLES: dict[str, str] = {
     **dict.fromkeys(NODE_GLYPHS, "the state of a node"),
     "": "plain text",

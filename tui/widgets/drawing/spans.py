@@ -51,7 +51,10 @@ def clip(row: Iterable[Span], width: int) -> Row:
 
 
 def truncate_at_clause(text: str, max_width: int) -> str:
-    """Truncate text at the end of a clause, since half a number misleads. Without one, leave the text to `clip`."""
+    """Truncate text at the end of a clause, so that no number or word is cut in half.
+
+    If no clause ends shortly before `max_width`, return the text unchanged. The caller then truncates it with `clip`.
+    """
     if len(text) <= max_width:
         return text
     ends = [

@@ -1,6 +1,7 @@
 """The incident catalog pane: incidents by family, with their latest verdicts and a marker on the running one.
 
-A run that ended without a verdict is shown next to the previous verdict and does not replace it.
+If the latest run ended without a verdict, the pane keeps the previous verdict and shows the error beside it.
+A side is a variant of the incident: "broken", or "canonical" for the fixed one.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, pad, window_around
 
 NAME_WIDTH = 30
-VERDICT_WIDTH = 15  # "VACUOUS, ERROR"
+VERDICT_WIDTH = 15  # fits "VACUOUS, ERROR"
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:

@@ -142,7 +142,7 @@ def _render_bars(curve: Curve, values: Sequence[float], chart_height: int, *, as
 
 
 def _with_error_glyphs(glyphs: Sequence[Span]) -> list[Span]:
-    """Mark the start of each bad stretch with a glyph, so that color is not the only signal."""
+    """Put a glyph at the start of each sequence of bad values, so that color is not the only signal."""
     before = ["", *(style for _, style in glyphs)]
     return [
         ("✖" if style == "bad" != last and glyph != " " else glyph, style)

@@ -1,7 +1,8 @@
 """The comparison pane, which explains the result once an incident's broken and fixed runs have both finished.
 
-From top to bottom, it shows the root cause, a table of the values that differ between the runs, the totals, the
-settings of the fix, and the lesson. `scenarios.watch.differences` computes the differences; this module lays them out.
+From top to bottom, it shows the root cause, a table of the values that differ between the runs, the totals (counters
+for a whole run), the settings of the fix, and the lesson that the incident teaches. `scenarios.watch.differences`
+computes the differences; this module lays them out.
 
 Invariants:
 - A column that does not fit is omitted and counted, never truncated.
@@ -33,7 +34,7 @@ _PROSE_WIDTH_MAX = 118  # preferred maximum width of prose, including its label
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render the comparison, or nothing unless both runs have verdicts and are comparable."""
+    """Render the comparison of the two runs, or nothing if `view` has none."""
     comparison = view.differences
     if comparison is None:
         return []
@@ -61,7 +62,11 @@ def preferred_height(view: IncidentView, width: int) -> int:
 def _drop_blank_lines(
     sections: tuple[list[list[Span]], ...], height: int, blank_lines_min: int = 0
 ) -> tuple[list[list[Span]], ...]:
-    """Remove blank lines until the sections fit, but keep `blank_lines_min` of them below the table."""
+    """Remove blank lines until the sections fit in `height` lines.
+
+    `sections` holds the lines above the table, the table, and the lines below it. At least `blank_lines_min` blank
+    lines are kept below the table.
+    """
     above, table, below = (list(part) for part in sections)
     for part in (above, below):
         while (
@@ -118,9 +123,9 @@ def render_plain_text(comparison: Differences, width: int) -> list[str]:
 
 
 def render_table(comparison: Differences, width: int) -> list[list[Span]]:
-    """Render the rows that differ between the runs, or the final texts of a collaborative editing incident.
+    """Render the table rows that differ between the runs. Return no lines if only the totals differ.
 
-    Return no lines if only the totals differ.
+    For a collaborative editing incident, render the final text of each editor instead.
     """
     if not comparison.rows:
         return (

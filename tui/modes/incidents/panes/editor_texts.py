@@ -55,7 +55,10 @@ def _render_title(
 
 
 def _first_visible_line(texts: dict[str, str], ranges: dict[str, list[TextRange]], text_height: int) -> int:
-    """Return the index of the first line to show. The texts wrap identically until they diverge, so one is enough."""
+    """Return the index of the first line to show, so that the point where the texts diverge is visible.
+
+    The same index applies to all editors, because their texts wrap identically up to that point.
+    """
     divergence, _ = common_affix_lengths(min(texts.values()), max(texts.values()))
     divergence_line = sum(end <= divergence for _, end in next(iter(ranges.values())))
     return max(0, min(divergence_line, max(map(len, ranges.values())) - text_height))

@@ -5,7 +5,8 @@ The incident panes use them for labels and narration. Similar faults are describ
 Terms:
 - The fault type "cut" is a partition.
 - A link fault affects the network between processes rather than a process.
-- The window is the interval in which a fault triggers the incident's bug.
+- The vulnerable window ("the window") is the interval in which a fault triggers the incident's bug.
+- A side is a group of nodes: one part of a partition, or one end of the affected links.
 """
 
 from __future__ import annotations
@@ -97,7 +98,10 @@ def describe_faults(run: RunView, *, with_position: bool = True, with_duration: 
 
 
 def _sort_by_injection(faults: Sequence[ObservedFault]) -> list[ObservedFault]:
-    """Order faults by injection time. Near-simultaneous faults follow spec order, which lists the main one first."""
+    """Order faults by injection time.
+
+    Faults that start within `SIMULTANEOUS_NS` keep their order in the incident spec, which lists the main fault first.
+    """
     simultaneous: list[list[ObservedFault]] = []
     for fault in faults:
         if simultaneous and fault.started_ns - simultaneous[-1][0].started_ns <= SIMULTANEOUS_NS:
@@ -137,7 +141,7 @@ def format_as_command(run: RunView, fault: ObservedFault, *, compact: bool = Fal
 
 
 def short_fault_name(kind: str) -> str:
-    """Return the display name of a fault kind (`kind`, as in the spec), abbreviated if it is long."""
+    """Return the display name of a fault kind from the incident spec, abbreviated if it is long."""
     return SHORT_FAULT_NAMES.get(kind, fault_name(kind))
 
 
@@ -157,7 +161,7 @@ def join_texts_that_fit(texts: Sequence[str], max_width: int) -> str:
 
 
 def classify_target(run: RunView, fault: ObservedFault) -> FaultTarget:
-    """Classify the target of a fault. Of a partition into two sides, the smaller side counts as isolated."""
+    """Classify the target of a fault. If a partition has two sides, the smaller one counts as isolated."""
     target = effective_target(run, fault)
     sides = [side.split() for side in target.split(" | ")]
     if len(sides) == 2 and fault.fault_type == "cut":
@@ -194,7 +198,7 @@ def describe_target(run: RunView, fault: ObservedFault) -> str:
 
 
 def _abbreviate_side(names: Sequence[str]) -> str:
-    """Abbreviate one side of a link fault to fit a lane label: `db4 db5 db6` becomes "db4–6"."""
+    """Abbreviate the node names on one side of a link fault: `db4 db5 db6` becomes "db4–6"."""
     matches = [_NUMBERED_NAME.fullmatch(name) for name in names]
     numbers = [int(match[2]) for match in matches if match is not None]
     is_consecutive = len(numbers) == len(names) > 1 and numbers == list(range(numbers[0], numbers[0] + len(names)))

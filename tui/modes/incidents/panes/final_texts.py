@@ -58,9 +58,10 @@ def _editor_labels_by_text(text_by_editor: Mapping[str, str]) -> dict[str, str]:
 def _excerpt_offsets(
     broken_texts: Mapping[str, str], fixed_texts: Mapping[str, str], context_width: int
 ) -> dict[str, int]:
-    """Map each text to the offset at which its excerpt starts, about `context_width` characters before the divergence.
+    """Map each text to the offset at which its excerpt starts.
 
-    A fixed run's excerpt starts at the same words as the broken run's, or at the same offset if it lacks those words.
+    A broken run's excerpt starts about `context_width` characters before the divergence. A fixed run's excerpt starts
+    at the same words. If its text lacks those words, it starts at the same offset.
     """
     diverging_texts = broken_texts if len(broken_texts) > 1 else {**broken_texts, **fixed_texts}
     first = min(diverging_texts, default="")

@@ -113,9 +113,10 @@ def _describe_offer(run: RunView, offer: PendingFault) -> str:
 
 
 def summarize_manual_faults(run: RunView) -> str:
-    """Summarize the user's faults: "You paused w1 for 2.5 s, inside the window".
+    """Summarize the user's faults, as in "You paused w1 for 2.5 s, inside the window".
 
-    Return "" if the run never prompted, had no faults, or had actions other than faults and setting changes.
+    "The window" is the interval in which a fault triggers the incident's bug. Return "" if the run never prompted the
+    user or had no faults, or if the user did anything other than inject faults and change settings.
     """
     faults = tuple(fault for fault in run.faults if fault.fault_type != "set")
     if not (run.answers and faults) or any(fault.fault_type not in PAST_TENSE for fault in faults):

@@ -5,7 +5,9 @@ The narrator picks the most important current fact from the run's events, and su
 Terms:
 - A side is a variant of the incident: "broken", or "canonical" for the fixed one.
 - A rule is a property that the incident's oracle checks. Each violation names the rule that it breaks.
-- In a manual run, the user chooses the faults. A fault that the user injected has a negative `step`.
+- In a manual run, the user chooses the faults. A fault's `step` is its index in the spec's fault plan, or -1 for a
+  manual fault.
+- The minimal fix is the smallest set of setting changes that fixes the incident.
 - Coverage conditions are the events that must occur for a run to pass. A run that misses one is inconclusive.
 """
 
@@ -32,12 +34,13 @@ from tui.widgets.narration import wrap_narration
 
 Sentence = tuple[str, str]  # text and style
 UNMET_CONDITIONS_MAX = 2  # coverage conditions to name; the rest are counted
-TWO_ROWS_LENGTH = 150  # what fits in two 80-column rows; longer text omits the rule names, which the verdict pane lists
+# The characters that fit in two rows of 80 columns. A longer narration omits the names of the violated rules.
+TWO_ROWS_LENGTH = 150
 NARRATED_FAULT_MIN_MS = 300.0  # shorter faults are not narrated, because the text would only flicker
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render the manual prompt or the narration."""
+    """Render the narration, or the fault prompt while a manual run waits for the user."""
     frozen_run = next(
         (
             view.runs[side]
@@ -154,7 +157,7 @@ def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: 
 
 
 def _choose_fault_to_narrate(active_faults: Sequence[ObservedFault]) -> ObservedFault:
-    """Pick the fault to narrate: the newest, or among near-simultaneous ones the first in the spec."""
+    """Return the newest fault. If several started almost together, return the one that the spec lists first."""
     newest = active_faults[-1]
     simultaneous = [
         fault for fault in active_faults if fault.step >= 0 and newest.started_ns - fault.started_ns <= SIMULTANEOUS_NS
@@ -354,7 +357,10 @@ def _violated_rules(run: RunView, outcome: Outcome) -> list[str]:
 
 
 def _describe_missing_settings(incident: IncidentDetails, outcome: Outcome) -> str:
-    """Name the settings of the minimal fix that the run lacked, or else the fixed variant's other missing settings."""
+    """Name the settings of the minimal fix that the run lacked.
+
+    If the run had all of them, name the other settings in which it differs from the fixed variant.
+    """
     if lacking := incident.missing_fix_settings(outcome):
         return (
             f" The fix also needs {join_names(lacking, 3)}."

@@ -25,7 +25,7 @@ from tui.state import Span, UiState
 FILLED_STYLE_SUFFIX = "+caret"  # style modifier: use the color as the background
 CELL_WIDTH_MAX = 12
 PADDED_WIDTH_MIN = 7  # a cell at least this wide starts with a space
-# Pairs of cell height and minimum width. In a three-line cell, the last line is the gap.
+# Pairs of cell height and minimum width. The last line of a three-line cell is blank, to separate it from the next.
 CELL_SIZES = ((3, 9), (2, 7), (1, 0))
 
 
@@ -38,7 +38,10 @@ class GridLayout(msgspec.Struct, frozen=True):
 
 
 def find_grid_layout(names: Sequence[str], width: int, height: int) -> GridLayout | None:
-    """Return the largest layout that fits below a title line, or None if a name and glyph per cell do not fit."""
+    """Return the layout with the largest cells that fits below a title line.
+
+    Return None if there is not enough room to give every cell a name and a glyph.
+    """
     min_width = max(map(len, names), default=0) + 2
     for cell_height, size_min_width in CELL_SIZES:
         for cell_width in range(CELL_WIDTH_MAX, max(min_width, size_min_width) - 1, -1):
@@ -78,7 +81,7 @@ def render_grid(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: i
 
 
 def _render_correct_count(correct_count: int, node_count: int) -> Span:
-    """Render the number of nodes with a correct value, in green with a check mark only if that is all of them."""
+    """Render the number of nodes with a correct value. If all nodes have one, use green and add a check mark."""
     return (
         (f"{node_count} of {node_count} ✓", "good")
         if correct_count == node_count

@@ -57,7 +57,7 @@ def render_ring(run: RunView, ui: UiState, width: int, height: int) -> list[list
 def _thin_outline(points: list[tuple[Point, int]]) -> list[tuple[Point, int]]:
     """Drop repeated cells and corner cells, leaving a line one cell thick.
 
-    Each item of `points` is a cell on the circle and its angle, counted in `ANGLE_STEPS` per full turn.
+    Each item of `points` is a terminal cell on the circle and its angle. A full circle is `ANGLE_STEPS` units.
     """
     line: list[tuple[Point, int]] = []
     for place, step in points:
@@ -86,7 +86,7 @@ def _is_removed(run: RunView, name: str) -> bool:
 
 
 def _draw_server(run: RunView, ui: UiState, canvas: Canvas, name: str, position: tuple[int, int]) -> None:
-    """Draw a server's glyph on the ring, and its name and received row count outside."""
+    """Draw a server's glyph on the ring. Beside the ring, write its name and the number of rows that it received."""
     x, y = position
     glyph, style = process_glyph(run.processes.get(name, ObservedProcess(name)), run, ascii=ui.ascii)
     received = run.rows.get(name, {}).get(1)

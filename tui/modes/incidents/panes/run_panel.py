@@ -1,13 +1,14 @@
 """The run panel, which shows one incident run: a state line, counters, a table or diagram, and charts.
 
-The broken and fixed runs (the two sides) each have a panel. Functions take the `run` to draw, and `all_runs`, the runs
-whose panels must line up with each other.
+A side is a variant of the incident: "broken", or "canonical" for the fixed one. Each side has a panel. Functions take
+the `run` to draw, and `all_runs`, the runs whose panels must line up with each other.
 
 The [view] section of the incident spec defines the content (see `scenarios.spec.view`). A typical table has one row
 per order and a column such as "charges". A column can have a condition, such as `bad = "> 1"`, that colors its values.
 
 Invariants:
-- Red means that a value meets a condition, not that the run failed. The verdict appears only on the state line.
+- Red marks a value that meets its `bad` condition, and does not mean that the run failed. The verdict appears only on
+  the state line.
 - A red value also has a glyph, for terminals without color.
 - Corresponding rows are at the same height in both panels.
 - If not all rows fit, the most relevant ones are shown (see `_select_rows`). A zoomed panel can scroll to the others.
@@ -34,7 +35,7 @@ from tui.widgets.drawing.spans import duration, fit, group_digits, pad, width_of
 
 COLUMN_GAP = 2
 CHART_HEIGHT_RESERVED = 3  # rows that the grid diagram (see `node_grid`) leaves for each chart, if possible
-OMITTED_COUNT_WIDTH = 4  # "  +2"
+OMITTED_COUNT_WIDTH = 4  # the width of the count of hidden columns, such as "  +2"
 NAME_WIDTH_MAX = 24
 RACK_WIDTH_MIN = 15  # minimum width of one rack in the server rack diagram; less would truncate the server states
 
@@ -98,7 +99,7 @@ def _render_preview(view: IncidentView, side: str, width: int, height: int) -> l
 def _render_diagram_or_table(
     run: RunView, all_runs: list[RunView], ui: UiState, width: int, height: int
 ) -> list[list[Span]]:
-    """Render the incident's diagram, or else a table, or else record counts."""
+    """Render the incident's diagram or table. If the spec has neither, count the records that the processes wrote."""
     if (diagram := render_diagram(run, all_runs, ui, width, height)) is not None:
         return diagram
     return _render_table(run, all_runs, ui, width, height) if run.view.column else _render_record_counts(run)
@@ -326,7 +327,10 @@ def _has_pending_value(run: RunView, row_name: str) -> bool:
 
 
 def _differs_between_sides(all_runs: list[RunView], row_name: str) -> bool:
-    """Return whether both runs have verdicts and rate one of the row's values differently (bad, neutral or good)."""
+    """Return whether a value in the row is rated differently (bad, neutral or good) in the two runs.
+
+    Return False until both runs have verdicts.
+    """
     if len(all_runs) < 2 or any(run.outcome is None for run in all_runs):
         return False
     return any(
@@ -340,7 +344,7 @@ def _has_style(run: RunView, row_name: str, style: str) -> bool:
 
 
 def _render_record_counts(run: RunView) -> list[list[Span]]:
-    """Render the record counts by kind, for an incident that defines no table or diagram."""
+    """Render how many records of each kind the processes wrote. This is shown if the spec has no table or diagram."""
     counts = sorted((key, count) for key, count in run.record_counts.items() if not key.startswith("trace/"))
     counts = counts or sorted(run.record_counts.items())  # traces are shown only if there is nothing else
     return [[(f" {key.replace('.jsonl:', '  '):<32}", "dim"), (str(count), "")] for key, count in counts]

@@ -59,7 +59,10 @@ def describe_run_state(view: IncidentView, side: str, verb: str = "running", *, 
 
 
 def _describe_progress(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> str:
-    """Describe progress ("running 9 of about 21 s") against the expected duration, or else the spec's limit."""
+    """Describe a run's elapsed time, as in "running 9 of about 21 s".
+
+    The total is the expected duration or, if that is unknown, the spec's time limit.
+    """
     run = view.runs[side]
     assert run.description is not None
     expected_s = view.expected_duration_s.get(side, 0.0)

@@ -1,7 +1,8 @@
 """The one-line summary below the title of the incident screens.
 
 In the catalog, it lists the main keys. On the run screen, it shows the first of these that applies:
-1. The faults that the broken and fixed runs share, if both have finished and are comparable.
+1. The faults that the broken and fixed runs share, if both have finished and are comparable. Comparable runs have
+   the same seed, time scale and user actions, and each uses the default settings of its variant.
 2. The settings that the user changed for a finished run, and the result.
 3. A fix that the user applied in the middle of a run, too late to prevent the failure.
 4. The unmet coverage conditions of an inconclusive run that has both user actions and violations. Coverage conditions
@@ -166,7 +167,11 @@ def _describe_setting_changes(changes: dict[str, tuple[str, str]], max_width: in
 
 
 def _classify_result(view: IncidentView, outcome: Outcome) -> str:
-    """Return "not fixed" unless the run passed, "partial fix" if it had only part of the minimal fix, else "fixed"."""
+    """Return "not fixed", "partial fix" or "fixed" for a run with changed settings.
+
+    A run that did not pass is "not fixed". A run that passed is a "partial fix" if it used some but not all settings of
+    the minimal fix, which is the smallest set of changes that fixes the incident.
+    """
     if outcome.verdict != "PASS":
         return "not fixed"
     lacking = view.incident.missing_fix_settings(outcome) if view.incident is not None else []

@@ -83,7 +83,10 @@ def _render_titles(
 
 
 def _render_title(run: RunView, row_names: Sequence[str], column_index: int, ui: UiState) -> list[Span]:
-    """Render a tile's title with the number of bad rows, or else of good rows, or else of rows with a value."""
+    """Render a tile's title with one count of rows.
+
+    It counts the bad rows. If there are none, it counts the good rows, and without those, the rows that have a value.
+    """
     column = run.view.column[column_index]
     process = run.processes.get(column.title)
     glyphs = [
@@ -100,7 +103,7 @@ def _table_value(run: RunView, row_name: str, column_index: int) -> object:
 
 
 def _choose_glyph(run: RunView, row_names: Sequence[str], column_index: int, glyph_width: int) -> Span:
-    """Return the glyph for a group of rows. A bad value takes priority, then a missing one."""
+    """Return the glyph of the worst value in a group of rows. A bad value is worst, followed by a missing value."""
     candidates = [(*value_mark(run, name, column_index), _table_value(run, name, column_index)) for name in row_names]
     glyph, style, value = next((candidate for candidate in candidates if candidate[1] == "bad"), None) or min(
         candidates, key=lambda candidate: candidate[2] is not None

@@ -1,6 +1,7 @@
 """The timeline pane of an incident run: one horizontal lane for each fault, the vulnerable window and each process.
 
-The vulnerable window is the interval, defined in the incident spec, in which a fault triggers the bug.
+The vulnerable window is the interval, defined in the incident spec, in which a fault triggers the bug. A record is an
+entry that a process writes to its own log file.
 
 Invariants:
 - A process lane shows the state reported by the runner (up, paused or down), with marks for the process's records.
@@ -42,11 +43,11 @@ FAULT_LANES_MAX = 3
 TICK_INTERVALS_S = (0.5, 1, 2, 5, 10, 20, 60, 120)
 TICK_WIDTH = 8  # minimum distance between two axis labels
 ABBREVIATION_LENGTH_MIN = 3  # letters that an abbreviated process name keeps
-MANUAL_SUFFIX = " (you)"
+MANUAL_SUFFIX = " (you)"  # follows the label of a fault that the user injected
 MANUAL_LABEL_WIDTH = LABEL_WIDTH - 1 - len(MANUAL_SUFFIX)
 TRACE_ROWS_MIN = 3  # free rows that are needed to list the selected process's trace events
 PROCESS_LANES_MIN = 3  # the lane of the vulnerable window is shown only if this many process lanes still fit
-# Symbol, style and meaning. A narrow legend drops entries from the end; the window has its own labelled lane.
+# Each entry is (symbol, style, meaning). A narrow legend drops entries from the end.
 LEGEND = (
     ("─", "follower", "up"),
     ("‖", "paused", "paused"),
@@ -58,7 +59,7 @@ LEGEND = (
     ("○", "learner", "exited"),
     ("◌", "starting", "not started"),
 )
-DEMO_LEGEND_ENTRIES = 6  # the leading entries of `LEGEND`, which also occur in the demo's timeline
+DEMO_LEGEND_ENTRIES = 6  # the demo's timeline shows only this many entries of `LEGEND`
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -97,7 +98,11 @@ def render_legend(width: int, entry_count: int = len(LEGEND), *, ascii: bool = F
 
 
 def _lane_priorities(runs: list[RunView]) -> dict[str, int]:
-    """Map process names to priorities: 0 (highest) with a bad value in the table, 1 with events. Omit the others."""
+    """Map process names to the priority of their lanes, where a lower number is more important.
+
+    A process with a bad value in the run's table has priority 0, and any other process for which `has_events` is true
+    has priority 1. The remaining processes are idle and are omitted.
+    """
     priorities = {process.name: 1 for run in runs for process in run.processes.values() if has_events(run, process)}
     bad = (
         name for run in runs for name, cells in run.rows.items() if any(rank_of_cell(run, name, i) < 0 for i in cells)
@@ -171,9 +176,10 @@ def _render_side(
 
 
 def _render_trace_events(run: RunView, process_name: str, axis: TimeAxis, height: int) -> list[list[Span]]:
-    """Render the latest events that process `process_name` reported about itself (its trace events), if there is room.
+    """Render the latest trace events of process `process_name`, if there is room.
 
-    A gap between their times reveals a pause.
+    A trace event is a timestamped note that a process writes about its own progress. A long gap between two of them
+    reveals a pause.
     """
     marks = [mark for mark in run.trace_events if mark.process == process_name]
     if height < TRACE_ROWS_MIN or not marks:
@@ -259,7 +265,7 @@ def merge_typed_words(faults: Iterable[ObservedFault]) -> list[ObservedFault]:
 
 
 def _fault_lane_label(run: RunView, faults: list[ObservedFault], max_width: int) -> str:
-    """Name a lane's first fault and count the others. Use the compact form before truncating."""
+    """Name a lane's first fault and count the others. Abbreviate the label, or truncate it if that is not enough."""
     more = len({format_as_command(run, fault) for fault in faults}) - 1
     full = format_as_command(run, faults[0]) + (f" and {more} more" if more else "")
     compact = format_as_command(run, faults[0], compact=True) + (f" +{more}" if more else "")

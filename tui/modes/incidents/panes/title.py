@@ -1,4 +1,7 @@
-"""The title row of the incident screens: the incident, the state of its broken and fixed runs, and the screen tabs."""
+"""The title row of the incident screens: the incident, the state of its broken and fixed runs, and the screen tabs.
+
+A side is a variant of the incident: "broken", or "canonical" for the fixed one.
+"""
 
 from __future__ import annotations
 
@@ -42,10 +45,11 @@ def _build_parts(
 ) -> list[list[Span]]:
     """Return the parts of the title, most important first.
 
-    Three options shorten the title:
-    - `brief` omits the INCIDENT badge and other details. For a comparable pair, it also omits "broken" and "fixed".
-    - `compact` writes progress as "2/12 s".
-    - An empty `verb` omits the word "running".
+    Each of three options shortens a different part of the title:
+    - `brief` omits the INCIDENT badge and the seed of each run. If the two finished runs can be compared, it also omits
+      the labels "broken" and "fixed" before their verdicts.
+    - `compact` abbreviates the elapsed time of a run from "9 of about 21 s" to "9/~21 s".
+    - `verb` is the word before the elapsed time. Pass "" to omit it.
     """
     badge = [waiting_badge(ui)] if ui.waiting and (ui.screen == "incidents" or not view.awaits_input) else []
     if ui.screen == "incidents" or view.incident is None:
@@ -94,7 +98,7 @@ def _build_parts(
 
 
 def _change_marker(view: IncidentView, side: str) -> str:
-    """Return a star if the run of this variant (`side`) used settings other than the variant's defaults."""
+    """Return a star if the side's run used settings other than its defaults, else ""."""
     run = view.runs.get(side)
     changed = run is not None and any(
         run.settings.get(setting.name, setting.default_value(side)) != setting.default_value(side)

@@ -7,6 +7,8 @@ The incident spec rates values with conditions such as `bad = "> 1"` (see `scena
   both the broken and the fixed run, or if the run passed.
 - Plain text otherwise.
 
+A fault counts as *handled* in a row that has both a warning and a good value. The warning can then be shown as ✓.
+
 The module also marks counters, which are single values for the whole run, and draws gauges (bars beside numbers).
 A *mark* is a (glyph, style) pair.
 """
@@ -25,7 +27,7 @@ _MARK_BY_RANK = {-1: ("✖", "bad"), 0: ("", ""), 1: ("✓", "good")}  # by rank
 
 
 def plain_value_mark(run: RunView, row_name: str, column_index: int) -> Span:
-    """Return the mark of one table value: ✓, ✖, ▒ or none. Ignore whether the fault was handled."""
+    """Return the mark of one table value: ✓, ✖, ▒ or none. The mark stays ▒ even if the fault was handled."""
     rank = rank_of_cell(run, row_name, column_index)
     return (
         CAUSED_BY_FAULT_MARK if rank < 0 and _is_caused_by_fault(run, row_name, column_index) else _MARK_BY_RANK[rank]
@@ -55,13 +57,13 @@ def value_mark(run: RunView, row_name: str, column_index: int) -> Span:
 
 
 def is_fault_handled(run: RunView, row_name: str, column_index: int) -> bool:
-    """Return whether a bad value is an effect of the fault and a good value in its row shows that it was handled."""
+    """Return whether a value is bad because of the fault, and another value in the same row is good."""
     bad = rank_of_cell(run, row_name, column_index) < 0 and _is_caused_by_fault(run, row_name, column_index)
     return bad and any(rank_of_cell(run, row_name, other) > 0 for other in run.rows[row_name])
 
 
 def _is_caused_by_fault(run: RunView, row_name: str, column_index: int) -> bool:
-    """Return whether a bad value occurs in both runs, or in a run that passed. A counter has the name ""."""
+    """Return whether a bad value occurs in both runs, or in a run that passed. For a counter, `row_name` is ""."""
     return (row_name, column_index) in run.bad_in_both or (run.outcome is not None and run.outcome.verdict == "PASS")
 
 

@@ -96,7 +96,11 @@ class RunScreen(ModeScreen):
         return max((len(run.processes) + min(3, len(run.faults)) for run in view.runs.values()), default=0)
 
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
-        """Return a pane's subtitle: a key hint, the timeline's legend, or a run's settings with changed ones first."""
+        """Return the text that follows a pane's title.
+
+        The comparison pane gets a key hint, and the timeline gets its legend. A run panel gets the run's settings,
+        starting with those that the user changed.
+        """
         assert isinstance(view, IncidentView)
         if pane == "differences":
             return (("   enter ", "key"), ("all rows", "dim"))
@@ -144,7 +148,10 @@ class RunScreen(ModeScreen):
             below.height = "1fr"
 
     def _timeline_height(self, lane_count: int, available_lines: int = 0) -> int:
-        """Return the timeline's height. `available_lines` is the space that a comparison leaves, or 0 without one."""
+        """Return the timeline's height.
+
+        `available_lines` is the height that the comparison pane leaves free, or 0 if that pane is hidden.
+        """
         limit = available_lines or (TIMELINE_LINES_MAX_WIDE if self.has_class("-wide") else TIMELINE_LINES_MAX)
         return min(limit, TIMELINE_OVERHEAD_LINES + max(1, lane_count))
 

@@ -5,7 +5,7 @@ group shows each measurement as a range, such as `310–450 ms`. In a large clus
 their *subject*, the node that they are about.
 
 A group stops accepting lines:
-- At a landmark: an operator action, a new leader or a check result.
+- When a line reports an operator action, a new leader or a check result.
 - After more than `GROUP_GAP_MAX_US` without a similar line.
 - When one of its nodes starts a group of the opposite kind, such as CLEAR after SUSPECT.
 
@@ -30,7 +30,7 @@ GROUP_GAP_MAX_US: Micros = 1_000_000
 REORDER_MAX_US: Micros = 100_000
 SHOW_DURATION_MIN_US: Micros = 1_000_000  # groups that span this long show their duration
 LARGE_CLUSTER_MIN = 16  # the minimum size of a large cluster
-# A line of the first kind ends the reporting node's open groups of the other kinds.
+# Maps a kind of line to its opposite kinds. Such a line closes the reporting node's groups of the opposite kinds.
 _OPPOSITE_KINDS: dict[str, frozenset[str]] = {
     "SUSPECT": frozenset({"CLEAR"}),
     "CLEAR": frozenset({"SUSPECT"}),
@@ -38,7 +38,7 @@ _OPPOSITE_KINDS: dict[str, frozenset[str]] = {
     "PAUSE": frozenset({"UP"}),
     "DOWN": frozenset({"START", "UP", "READY"}),
 }
-# A number that is not part of a name. The unit is that of `duration` and `seconds`.
+# Matches a number that is not part of a name, and captures its unit if that is "ms" or "s".
 _NUMBER = re.compile(r"(?<![\w.])\d+(?P<fraction>\.\d+)?(?!\w)(?=(?P<unit> m?s\b)?)")
 _MEASUREMENT_PLACEHOLDER = "\0"
 
@@ -146,7 +146,10 @@ def _group_cached(lines: tuple[LogLine, ...], is_large_cluster: bool) -> tuple[L
 
 
 def _sort_by_event_time(groups: Iterable[LineGroup]) -> list[LineGroup]:
-    """Sort groups by event time, moving none by `REORDER_MAX_US` or more."""
+    """Sort groups by the time of their first line.
+
+    A group is never moved in front of one that is newer by `REORDER_MAX_US` or more.
+    """
     ordered: list[LineGroup] = []
     for entry in groups:
         index = len(ordered)

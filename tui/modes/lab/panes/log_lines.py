@@ -1,6 +1,7 @@
 """Filters and selects the entries of the event log, for the EVENTS and JOURNAL panes.
 
-An entry is a `LineGroup`: one log line, or several similar ones that are shown as one.
+An entry is a `LineGroup`: one log line, or several similar ones that are shown as one. Parameters named `lines` hold
+entries.
 """
 
 from __future__ import annotations
@@ -15,12 +16,12 @@ from tui.modes.lab.state import LabState
 from tui.state import UiState
 from tui.widgets.drawing.spans import format_clock
 
-# (start time, index among the lines with that time). A key stays valid while new events arrive.
+# Identifies an entry by its start time and its index among the entries with that time. New events do not change it.
 LineKey = tuple[Micros, int]
 
 
 def filtered_groups(view: ClusterView, ui: UiState) -> tuple[LineGroup, ...]:
-    """Return the grouped lines that match the filter, oldest first."""
+    """Return the entries that match the filter, oldest first."""
     matches = build_line_filter(view, ui)
     return group_lines(
         view.log if not ui.filter.split() else filter(matches, view.log),
@@ -42,12 +43,15 @@ def build_line_filter(view: ClusterView, ui: UiState) -> Callable[[LogLine], boo
 
 
 def server_name_width(view: ClusterView) -> int:
-    """Return the width of the longest server name with a count of other reporters, as in `etcd1+2`. 0 if no servers."""
+    """Return the width of the column that names the reporting server, or 0 if the lab has no named servers.
+
+    The width allows for a count of further servers that reported the same event, as in `etcd1+2`.
+    """
     return max((len(server.name) + 2 for server in view.servers), default=0)
 
 
 def line_keys(lines: Sequence[LineGroup]) -> list[LineKey]:
-    """Return the `LineKey` of each line."""
+    """Return the `LineKey` of each entry."""
     occurrences = Counter[Micros]()
     keys = []
     for line in lines:
@@ -57,9 +61,9 @@ def line_keys(lines: Sequence[LineGroup]) -> list[LineKey]:
 
 
 def selected_index(lines: Sequence[LineGroup], ui: UiState) -> int:
-    """Return the index of the selected line, or of the next older one if that line is gone.
+    """Return the index of the selected entry, or of the next older one if the selected entry is gone.
 
-    While the pane follows new events (`ui.follow`), the newest line is selected.
+    While the pane follows new events (`ui.follow`), the newest entry is selected.
     """
     state = ui.of(LabState)
     if ui.follow or not lines:
@@ -71,6 +75,9 @@ def selected_index(lines: Sequence[LineGroup], ui: UiState) -> int:
 
 
 def key_after_move(lines: Sequence[LineGroup], ui: UiState, offset: int) -> LineKey | None:
-    """Return the key of the line `offset` places further, or None past the newest line (follow new events again)."""
+    """Return the key of the entry that is `offset` places after the selected one.
+
+    Return None if that is past the newest entry. The pane then follows new events again.
+    """
     index = (len(lines) if ui.follow else selected_index(lines, ui)) + offset
     return line_keys(lines)[max(0, index)] if index < len(lines) else None

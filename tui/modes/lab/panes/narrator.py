@@ -65,7 +65,7 @@ VIOLATION_HEADLINES = {
     "expectations": "Expectation failed",
 }
 
-# What to watch while a degrading fault is active, by fault kind.
+# The expected effect of a fault that degrades the cluster, such as added latency, by fault kind.
 EFFECT_OF_FAULT = {
     "slow": "writes wait for a majority to respond; the leader is stable while latency is below the election timeout",
     "loss": "Raft retries until it gets a response, and gossip spreads through other peers",
@@ -78,13 +78,13 @@ EFFECT_OF_FAULT = {
 }
 
 TUNING_SHOWN_FOR_US = 5_000_000
-# The detectors that use a setting, for the settings that not all of them depend on.
+# Maps a setting to the failure detectors that use it. A setting that is not listed applies to all detectors.
 DETECTORS_BY_SETTING = {
     "threshold": ("akka", "normal", "cassandra"),
     "acceptable-pause": ("akka", "normal"),
     "timeout": ("timeout",),
 }
-# The effects of raising and of lowering a setting. The settings that are not listed change the detector's tolerance.
+# The effects of raising and of lowering a setting. `EFFECT_OF_TOLERANCE` applies to the settings that are not listed.
 EFFECT_OF_TUNING = {
     "fanout": (
         "Gossip spreads faster and sends more messages.",
@@ -135,7 +135,7 @@ def overrides_screen_narration(view: ClusterView) -> bool:
 
 
 def situation_key(view: ClusterView) -> Hashable:
-    """Return a value that changes only when the narrated situation does, and not with backlogs or elapsed times."""
+    """Return a value that identifies the narrated situation. It ignores changing numbers, such as elapsed times."""
     rule, (text, _) = _first_matching_rule(view)
     if rule is _narrate_no_write_commits:
         stalled = [
@@ -353,7 +353,7 @@ def _describe_unexpected_exit(view: ClusterView, down: list[NodeId]) -> str:
         return ""
     if not exit.crashed:
         return f" ({exit.description})"
-    if exit.exit_code is not None:  # `how` would add the last line of its standard error
+    if exit.exit_code is not None:  # `description` would add the last line of its standard error
         return f" (exit code {exit.exit_code})"
     return f" ({exit.signal or 'not started'})"
 

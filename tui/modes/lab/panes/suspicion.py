@@ -10,8 +10,8 @@ from cluster.telemetry.events import Belief, NodeState
 from cluster.telemetry.memoize import memoize_last_per_node
 from cluster.telemetry.view import ClusterView
 
-NO_EVIDENCE = -1
-# Below this φ, in tenths, no upcoming suspicion is shown.
+NO_EVIDENCE = -1  # in place of a φ value: the node has no data about the peer
+# A peer counts as near conviction only from this φ, in tenths.
 NOTABLE_PHI_TENTHS = 5
 
 

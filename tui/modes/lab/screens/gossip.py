@@ -10,7 +10,7 @@ from tui.shell.painter import Pane
 
 BARS_HEIGHT = 6  # the rows above and below the panes: title, summary, narration, status and keys
 SPREAD_HEIGHT_STACKED = 12  # height of the GOSSIP pane ("wave") when a small terminal shows two panes
-LIVENESS_HEIGHT_MIN = 5  # minimum height of the LIVENESS pane ("beliefs") as the second of these
+LIVENESS_HEIGHT_MIN = 5  # minimum height of the LIVENESS pane ("beliefs") in that layout
 
 
 class GossipScreen(LabScreen):

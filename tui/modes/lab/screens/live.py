@@ -110,12 +110,16 @@ class LiveScreen(LabScreen):
 
 
 def _phi_pane_width(node_count: int, screen_width: int) -> int:
-    """Return the width of the φ pane: numbers if they fit, else two cells per node, or one beyond 16 nodes."""
+    """Return the width of the pane with the matrix of suspicion levels (φ).
+
+    The pane is sized to show numbers if the screen is wide enough. Otherwise each node gets two cells, or one cell in a
+    cluster of more than 16 nodes.
+    """
     max_width = max(PHI_WIDTH_MIN, screen_width * 3 // 10)
     widths = (6 * node_count + 8, 4 * node_count + 8, 2 * node_count + 12) if node_count <= 16 else (node_count + 10,)
     return max(PHI_WIDTH_MIN, next((width for width in widths if width <= max_width), max_width))
 
 
 def _node_table_height(node_count: int) -> int:
-    """Return the height of the node table, including its frame, its heading and two side headings."""
+    """Return the height of the node table, including its border, its heading and two headings for partition sides."""
     return node_count + 5

@@ -1,1 +1,4 @@
-"""The panes for user-supplied nodes. They show only what the router observes; node output is untrusted text."""
+"""The panes for user-supplied nodes.
+
+They show only what is observed by the router, which relays the nodes' messages. Node output is untrusted text.
+"""

@@ -44,7 +44,7 @@ def format_rate(per_s: float) -> str:
 
 
 def _describe_link(link: LinkTraffic | None, fault: LinkFault | None) -> Span:
-    """Return a link's rate, after the glyph of its fault. For a link with held messages, return their number."""
+    """Return a link's fault glyph, if any, and its message rate. If messages are held, show their number instead."""
     if link is not None and link.held:
         return f"‖{link.held}", "accent"
     rate = format_rate(link.sent_per_s) if link is not None and link.sent_per_s else ""

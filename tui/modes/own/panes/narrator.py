@@ -31,7 +31,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def narration_rows(narration: Narration, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return the fact, and the next step in a row of its own, so that long evidence cannot displace it."""
+    """Return the rows of a narration. The next step has its own row, so that a long text cannot displace it."""
     if not narration.next_step or (narration.is_command and ui.observer):
         return fit(wrap_narration(narration.text, narration.style, ui, width, height), width, height, ascii=ui.ascii)
     fact = wrap_narration(narration.text, narration.style, ui, width, height - 1)

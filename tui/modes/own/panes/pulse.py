@@ -1,4 +1,8 @@
-"""The summary bar: the check status, the leader, held messages and their rules, client operations and the program."""
+"""The summary bar for user-supplied nodes.
+
+It shows the workload, the verdict, the leader, the number of held messages, the rules that intercept messages, the
+number of client operations, and the nodes' program.
+"""
 
 from __future__ import annotations
 

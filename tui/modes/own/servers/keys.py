@@ -1,4 +1,8 @@
-"""The keys, fault menu and footer for servers: those for message nodes that suit a byte stream, and `reject`."""
+"""The keys, fault menu and footer for a lab of real servers, such as etcd.
+
+They are the keys for user-supplied nodes that also apply to TCP connections. One more key, `reject`, creates a
+partition that resets connections.
+"""
 
 from __future__ import annotations
 
@@ -9,10 +13,10 @@ from tui.shell.keys import GENERAL_KEYS
 from tui.shell.mode import Footer
 from tui.state import UiState
 
-# TCP would hide packet loss, duplication and reordering from a server.
+# The menu omits packet loss, duplication and reordering, because TCP would hide them from a server.
 DEGRADE_MENU = tuple(choice for choice in MENUS["degrade"] if choice.label in ("latency", "throttle"))
 
-# Help texts that replace those for message nodes, by action name.
+# Help texts that replace those for user-supplied nodes, by action name.
 _DESCRIPTIONS = {
     "cut": "Partition the marked servers (default: a minority that includes the leader). Their connections stall.",
     "isolate": "Isolate the target from all other servers. Clients can still reach it.",

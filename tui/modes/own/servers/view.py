@@ -8,7 +8,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.own.view import node_state, traffic_of
 
 UNRESPONSIVE_GLYPH = "?"
-# By program name, for a server without a `client` URL.
+# Maps a program's name to its client protocol. It is used if the server's definition has no `client` URL.
 _PROTOCOL_BY_PROGRAM = {"etcd": "etcd", "redis-server": "redis", "valkey-server": "redis"}
 
 
@@ -29,7 +29,7 @@ def servers_in_state(view: ClusterView, *states: str) -> list[str]:
 
 
 def describe_server_state(view: ClusterView, node: NodeId) -> str:
-    """Name a server's state, with the term that its role probe reported: `follower t3`."""
+    """Name a server's state, with the term that the server reported when its role was probed: `follower t3`."""
     state = server_state(view, node)
     traffic = traffic_of(view, node)
     if state == "follower" and not traffic.role:

@@ -25,13 +25,16 @@ _MESSAGE_ID = re.compile(r"m[0-9]+\Z")
 
 
 def is_query(line: str) -> bool:
-    """Return whether a line reads the trace. Every other line is for the lab, including `step` and `drop`."""
+    """Return whether a command line is a query about the trace.
+
+    All other lines, including `step` and `drop`, are commands for the lab.
+    """
     name = debug_commands.command_name(line)
     return name in QUERY_USAGES or _POSITION.match(name) is not None
 
 
 def with_message_id(line: str, message_id: int) -> str:
-    """Insert `message_id` into a command for a single message that does not name one."""
+    """Insert `message_id` into a command such as `drop`, if the command needs a message ID and has none."""
     verb, *arguments = line.split()
     first = arguments[0].lower() if arguments else ""
     verb = verb.lower()

@@ -65,7 +65,10 @@ class OwnTimelineController(DebuggerController):
     # ---- causes -------------------------------------------------------------------------------------------------
 
     def _go_to_cause(self) -> None:
-        """Select the selected row's direct cause. If that is a timer or a client, which has no row, show a notice."""
+        """Move the selection to the direct cause of the selected row.
+
+        If the cause is a timer or a client, show a notice instead, because these have no row.
+        """
         cause = causality.find_direct_cause(self._view, self._store.ui)
         if cause is not None and isinstance(cause.claim, Handled) and isinstance(cause.claim.input, Origin):
             self.show_notice(cause.text)

@@ -97,7 +97,10 @@ ACTIONS = (
 
 
 def scopes(ui: UiState) -> frozenset[str]:
-    """Return the debugger's scopes without its branch keys. A live lab also has the interception keys."""
+    """Return the active key scopes (sets of keys).
+
+    They are the debugger's scopes, except "branches". In a live lab, the "interception" scope is active too.
+    """
     shared = debugger_keys.scopes(ui) - {"branches"}
     return shared | {"interception"} if ui.of(DebuggerState).source == "lab" else shared
 

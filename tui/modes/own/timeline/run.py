@@ -74,7 +74,10 @@ class OwnTimeline(LiveTimeline):
         self._events = []
 
     async def refresh(self) -> None:
-        """Extend the trace, and redraw the timeline if it is visible or lags by `HIDDEN_LAG_STEPS` steps."""
+        """Add the new events to the trace, and redraw the timeline.
+
+        A hidden timeline is redrawn only once it is `HIDDEN_LAG_STEPS` steps behind the trace.
+        """
         async with self._debugger_lock:
             run = self._extend_trace()
             branch = self.view.branch

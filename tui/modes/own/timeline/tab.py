@@ -51,7 +51,11 @@ class OwnTimelineTab(TimelineTab):
         return load_timeline(path, self._write)
 
     def _add_events(self, events: tuple[Event, ...]) -> None:
-        """Pass events to the trace. Redraw at once after an intervention or in a frozen lab, where the user waits."""
+        """Pass events to the trace.
+
+        New messages are drawn at once if the lab is frozen or the user has just intervened, because the user is then
+        waiting to see them.
+        """
         assert self._timeline is not None, "events are received only while tracing"
         self._timeline.add_events(events)
         self._expects_messages |= any(

@@ -26,7 +26,7 @@ from tui.tools.bench.baselines.sandbox import ServerProcesses
 LEADER_TIMEOUT_S: Final = 15.0
 # The same timing as etcd: a 100 ms heartbeat and a one-second election timeout.
 PROFILE: Final = "lan"
-STATE_INTERVAL_US: Final = 100 * MS
+STATE_INTERVAL_US: Final = 100 * MS  # the time between a node's status reports
 
 
 class Faultline:

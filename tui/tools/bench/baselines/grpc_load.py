@@ -1,6 +1,6 @@
 """A minimal gRPC load generator for the etcd baseline of `bench raft`.
 
-It keeps a fixed number of unary calls in flight over one HTTP/2 connection. Each such place is a *slot*, which starts
+It keeps a fixed number of unary calls in flight over one HTTP/2 connection. A *slot* has one call in flight, and starts
 its next call when the previous one ends (a closed loop).
 
 A general-purpose client uses more CPU per call than etcd does. This one supports a single method, encodes the header

@@ -2,7 +2,8 @@
 
 Invariants:
 - The servers exit with this process, even if it is killed (see `tether`).
-- The next benchmark removes any directory left by a killed one, whose lock the kernel has released.
+- Each directory is locked while it is in use. If a benchmark is killed, the next one finds its directory unlocked and
+  removes it.
 """
 
 from __future__ import annotations
@@ -43,7 +44,8 @@ class ServerProcesses:
     ) -> subprocess.Popen[str]:
         """Start one server, with its standard error in a file of its own.
 
-        `use_pipes` makes its standard input and output pipes. With `isolated`, it does not get the user's environment.
+        With `use_pipes`, the server's standard input and output are connected to pipes. With `isolated`, the server
+        does not inherit the user's environment variables.
         """
         environment = _environment(server_environment() if isolated else os.environ)
         pipe = subprocess.PIPE if use_pipes else subprocess.DEVNULL

@@ -39,7 +39,8 @@ class SilenceRecorder:
     def record_heartbeat(self, peer: NodeId, now_us: Micros) -> Silence | None:
         """Record a heartbeat, and return the silence that it ends, or None for the peer's first heartbeat.
 
-        The silence excludes the time just after the observer's own pause, during which convictions are suspended.
+        An observer does not convict for a short time after its own pause. If the heartbeat arrives in that time, the
+        silence is measured only up to the end of the pause.
         """
         silence = None
         if peer in self._windows:
@@ -55,7 +56,7 @@ class SilenceRecorder:
         return silence
 
     def record_local_pause(self, duration_us: Micros, resumed_us: Micros) -> None:
-        """Discount a pause of the observer itself."""
+        """Record that the observer itself was paused, so that the pause does not count as a silence of its peers."""
         self._arrivals_us = {peer: arrival_us + duration_us for peer, arrival_us in self._arrivals_us.items()}
         self._resumed_us = resumed_us
 
@@ -78,7 +79,10 @@ def conviction_limit_us(silence: Silence, policy: DetectPolicy) -> Micros:
 
 
 def count_convictions(silences: Sequence[Silence], policies: Iterable[DetectPolicy]) -> list[int]:
-    """Count the silences that each policy convicts. Each policy must be at least as tolerant as the one before it."""
+    """Return, for each policy, the number of silences in which it convicts the peer.
+
+    `policies` must be ordered from the shortest limit to the longest.
+    """
     counts = []
     for policy in policies:
         silences = [silence for silence in silences if silence.length_us >= conviction_limit_us(silence, policy)]

@@ -6,6 +6,8 @@ A trial has three phases: a warm-up on a healthy network, a period under the con
 a series of crashes. Loss and jitter continue during the crashes; pauses do not.
 
 A *round* is one gossip interval.
+
+An *observer* is a node that monitors a peer. It *convicts* the peer when it marks the peer down.
 """
 
 from __future__ import annotations
@@ -25,8 +27,8 @@ from tui.tools.bench.gossip_cluster import GossipCluster
 WARM_UP_ROUNDS: Final = 40
 # Nodes crash one at a time until there are this many detection times. Each crash yields one per surviving node.
 DETECTION_SAMPLES: Final = 200
-# A crashed node stays down until its last heartbeat has reached everyone. The outage is also too long to count as a
-# heartbeat interval, so it does not affect later crashes.
+# The rounds for which a crashed node stays down. This is long enough for its last heartbeat to reach every node. It is
+# also long enough that the detectors leave the gap out of their statistics, so it does not affect later crashes.
 _DOWN_ROUNDS: Final = 2 * MAX_INTERVAL_FACTOR
 _RECOVERY_ROUNDS: Final = 10  # the wait after a crashed node is revived
 # One node is paused at a time, with this many rounds between the pauses.

@@ -57,7 +57,10 @@ class Spread(NamedTuple):
 
 
 class CaseResult(msgspec.Struct, frozen=True):
-    """The summary of all trials of one case. `where` is "live" or "simulated"; `ratio` is mean over expected rounds."""
+    """The summary of all trials of one case.
+
+    `where` is "live" or "simulated". `ratio` is `rounds_mean` divided by `rounds_expected`.
+    """
 
     where: str
     nodes: int

@@ -159,7 +159,10 @@ def _measure_keys(progress: Progress, pilot: Pilot, node_count: int, presses: in
 
 
 def _key_presses(selected: str, node_count: int, round_number: int) -> Iterator[tuple[str, str, ScreenCondition]]:
-    """Yield (label, keys, expected effect) for one round on the selected node. The next press undoes each fault."""
+    """Yield (label, keys, expected effect) for each key press of one round.
+
+    `selected` is the selected node. Each press that injects a fault is followed by one that undoes it.
+    """
     down = round_number // max(1, node_count - 1) % 2 == 0  # move down the table, then back up
     if node_count > 1:
         yield "screen: cursor", "j" if down else "J", lambda now: selected_node(now) not in ("", selected)

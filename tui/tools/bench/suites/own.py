@@ -28,7 +28,7 @@ from tui.tools.bench.proxy_overhead import IN_FLIGHT, measure_overhead
 from tui.tools.bench.report import Progress, Report, Target, table
 
 _NODE = Path(__file__).parents[1] / "own_node.py"
-_CLIENT_RATE = 200.0
+_CLIENT_RATE = 200.0  # requests per second
 _RUN_MIN_US: Micros = 2 * SECOND  # the router reports its counters twice per second
 
 PARAMETERS: list[click.Parameter] = [

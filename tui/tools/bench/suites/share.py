@@ -84,7 +84,11 @@ class Cost(NamedTuple):
 
 
 class Delivery(NamedTuple):
-    """What the reading viewers received. The rates are those of the viewer that received the least."""
+    """The data that the viewers received, without the one that never reads.
+
+    The rates are those of the viewer that received the least. `disconnected` counts the viewers that lost their
+    connection.
+    """
 
     frames_per_s: float
     kilobytes_per_s: float

@@ -46,7 +46,10 @@ _WORKLOAD_LABELS = {"as drawn": "default"}  # the JSON report keeps the keys of 
 
 
 class WorkloadRound(msgspec.Struct, frozen=True):
-    """One round of one workload: the CPU time, and the outcome of each seed. `field` names a counter of `Outcome`."""
+    """One round of one workload: the CPU time, and the outcome of each seed.
+
+    The methods take the name of a counter in `Outcome`, and return its rate per CPU second or its sum over all seeds.
+    """
 
     cpu_s: float
     outcomes: tuple[Outcome, ...]

@@ -1,7 +1,8 @@
 """The PHI CHART pane: how one observer's failure detectors react to one peer's heartbeats.
 
 The observer is the node that monitors the peer. φ is a detector's suspicion level, which rises while no heartbeat
-arrives. To convict a peer is to mark it down. An outage is a period in which a node was paused or unreachable.
+arrives. To convict a peer is to mark it down. A silence is the time between two heartbeats. An outage is a period in
+which a node was paused or unreachable.
 
 From top to bottom, on one time axis: the φ curves (see `plot`), the heartbeat arrivals, the peer's actual state, and a
 lane for each detector that is filled while that detector convicts the peer. The legend and the settings follow.
@@ -33,7 +34,7 @@ LABEL_WIDTH = 12  # the row names, left of the time axis
 VALUE_WIDTH = 11  # the current values, right of the time axis
 TIME_COLUMNS_MIN = 20
 PLOT_ROWS_MIN = 3
-# The heading, the heartbeats, the peer's state, the four detectors and the time axis.
+# One row each for the heading, the heartbeats, the peer's state, the four detectors and the time axis.
 FIXED_ROWS = 8
 # Minimum heights for the settings, for the legend, for captions above the bars, and for bars of two rows.
 SETTINGS_HEIGHT_MIN = 13
@@ -41,7 +42,7 @@ LEGEND_HEIGHT_MIN = 16
 CAPTIONS_HEIGHT_MIN = 26
 THICK_BARS_HEIGHT_MIN = 38
 TICK_INTERVALS_US = (SECOND // 2, SECOND, 2 * SECOND, 5 * SECOND, 10 * SECOND, 20 * SECOND)
-TICK_WIDTH_MIN = 9
+TICK_WIDTH_MIN = 9  # minimum distance between two ticks of the time axis, in columns
 
 
 class _Layout(NamedTuple):
@@ -160,7 +161,7 @@ def _draw_peer_state(
 def _draw_lane(
     canvas: Canvas, axis: TimeAxis, layout: _Layout, ui: UiState, detector: str, history: PairHistory
 ) -> None:
-    """Draw a thin line while the detector tolerates a long silence, and a bar from its conviction on."""
+    """Draw one detector's lane: a thin line during a long silence, and a bar once the detector convicts the peer."""
     y = layout.first_bar_row(DETECTOR_ORDER.index(detector))
     style = f"detector.{detector}"
     sample = history.samples[-1]
@@ -193,7 +194,10 @@ def _draw_bar(canvas: Canvas, axis: TimeAxis, y: int, ui: UiState, columns: rang
 def _label_bar(
     canvas: Canvas, axis: TimeAxis, y: int, columns: range, style: str, texts: Sequence[str], may_overflow: bool = True
 ) -> None:
-    """Write the first of `texts` that fits inside a bar. If none does, `may_overflow` puts the last one on its left."""
+    """Write the first of `texts` that fits inside a bar.
+
+    If none fits and `may_overflow` is set, write the last text to the left of the bar.
+    """
     x = axis.left_x + columns.start
     if text := next((text for text in texts if len(text) + 2 <= len(columns)), ""):
         canvas.put(x + 1, y, text, f"{style}+inverse")
@@ -245,7 +249,7 @@ def _draw_time_axis(canvas: Canvas, axis: TimeAxis, layout: _Layout, *, ascii: b
 
 
 def _render_heading(view: ClusterView, ui: UiState, pair: NodePair, sample: PeerSample, width: int) -> Row:
-    """Return the pair with the keys that change it, and the observer's current verdict on the right."""
+    """Return the heading: the observer and the peer, the keys that change them, and the current verdict."""
     left: list[Span] = [
         (" observer ", "dim"),
         (pair.observer, "title"),
@@ -262,7 +266,7 @@ def _render_heading(view: ClusterView, ui: UiState, pair: NodePair, sample: Peer
 
 
 def _verdict_spans(view: ClusterView, ui: UiState, pair: NodePair, sample: PeerSample) -> tuple[Span, list[Span]]:
-    """Return the verdict, and the values behind it in order of importance."""
+    """Return the observer's verdict (whether it convicts the peer), and the supporting values, most important first."""
     process = view.nodes[pair.observer].process
     if process != "up":
         return (f"{pair.observer} is {process}", "warn"), []
@@ -293,7 +297,7 @@ def _render_legend(ui: UiState, pair: NodePair, width: int) -> Row:
 
 
 def _render_settings(ui: UiState, tuning: Tuning, width: int) -> Row:
-    """Return the observer's settings, after the key that changes them if it fits."""
+    """Return the observer's detector settings. If there is room, start with the key that changes them."""
     fields = ("detector", "threshold", "acceptable-pause", "timeout", "fanout", "interval")
     key: list[Span] = [] if ui.observer else [(" s", "key"), (" tune: ", "dim")]
     spans: list[Span] = []

@@ -26,7 +26,10 @@ DETECTOR_ORDER = ("akka", "normal", "timeout", "cassandra")
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return the narration: the pair's latest long silence, unless the general narration matters more."""
+    """Return the narration, which describes the pair's latest long silence.
+
+    Fall back to the lab's general narration if there is no recent long silence, or if that narration is more important.
+    """
     pair = selected_pair(view, ui)
     if pair is not None and not narrator.overrides_screen_narration(view):
         since_us = lab_us(view, view.now_us) - FOLLOW_AFTER_END_US
@@ -54,7 +57,7 @@ def latest_long_silence(history: PairHistory, since_us: Micros = 0) -> Silence |
 
 
 def describe_silence(history: PairHistory, pair: NodePair, silence: Silence) -> str:
-    """Describe a silence, its cause, the deciding detector's verdict, and when the others would suspect the peer."""
+    """Describe a silence, its cause, the deciding detector's verdict, and when the others would convict the peer."""
     is_ongoing = silence is history.silences[-1]
     outage = find_overlapping_outage(history.peer_outages, silence.start_us, silence.end_us)
     state = outage.kind if outage is not None else "running"

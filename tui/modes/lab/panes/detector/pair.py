@@ -43,7 +43,7 @@ def selected_pair(view: ClusterView, ui: UiState) -> NodePair | None:
 
 @memoize_last
 def most_notable_pair(view: ClusterView) -> NodePair | None:
-    """Return the pair that shows the newest outage or else a recent false suspicion, if there is one."""
+    """Return the pair for the newest outage or, without one, for a recent false suspicion. Otherwise return None."""
     since_us = lab_us(view, view.now_us) - FOLLOW_AFTER_END_US
     outages = [
         (not ended_us, began_us, pair)
@@ -90,7 +90,7 @@ def _latest_process_outages(view: ClusterView) -> list[_Outage]:
 
 
 def _latest_partition_outage(view: ClusterView) -> list[_Outage]:
-    """Return the latest partition that silenced a node, if there was one."""
+    """Return the latest partition that blocked a node's heartbeats, as a list of at most one outage."""
     ended_us = 0
     for partition in reversed(view.partitions):
         if (pair := _find_separated_pair(view, partition)) is not None:
@@ -100,7 +100,7 @@ def _latest_partition_outage(view: ClusterView) -> list[_Outage]:
 
 
 def _find_separated_pair(view: ClusterView, partition: Connectivity) -> NodePair | None:
-    """Return an observer and a peer whose heartbeats cannot reach it, preferring an observer on the largest side."""
+    """Return a pair in which the peer's heartbeats cannot reach the observer. Prefer observers on the largest side."""
     sides = [known for side in partition.sides if (known := [node for node in side if node in view.nodes])]
     if len(sides) > 1:
         running = [node for node in sides[0] if view.nodes[node].process == "up"]

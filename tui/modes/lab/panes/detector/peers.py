@@ -1,6 +1,6 @@
-"""The PEERS pane beside the φ chart: one node's (the observer's) current suspicion level φ for every node.
+"""The PEERS pane beside the φ chart, which lists one node's current suspicion level (φ) for every other node.
 
-Below the list are the observer's heartbeat statistics for the peer that the chart shows.
+That node is called the observer. Below the list are its heartbeat statistics for the peer that the chart shows.
 """
 
 from __future__ import annotations

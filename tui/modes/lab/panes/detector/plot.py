@@ -21,7 +21,7 @@ from tui.widgets.drawing.canvas import Canvas
 
 # The height of the threshold line, as a share of the plot's height.
 THRESHOLD_HEIGHT_FRACTION = 0.7
-# The glyphs of a curve: horizontal, vertical, the two corners of a rise (lower first), and of a fall (upper first).
+# The six glyphs of a curve: horizontal, vertical, bottom and top corner of a rise, top and bottom corner of a fall.
 HEAVY_LINE = "━┃┛┏┓┗"
 LIGHT_LINE = "─│╯╭╮╰"
 HEAVY_LINE_ASCII = "######"
@@ -180,7 +180,7 @@ class Plot:
             previous = level
 
     def _label_curve(self, detector: str, levels: Sequence[int | None]) -> None:
-        """Write the detector's name beside the newest high rise of its curve that has free space next to it."""
+        """Write the detector's name beside the most recent peak of its curve that has free space next to it."""
         style = f"detector.{detector}"
         for column, y in self._rising_cells(levels):
             x = self._axis.left_x + column

@@ -105,7 +105,7 @@ def find_overlapping_outage(outages: Sequence[Outage], start_us: Micros, end_us:
 
 
 def _drop_unconfirmed_convictions(view: ClusterView, pair: NodePair, silences: list[Silence]) -> list[Silence]:
-    """Remove the computed convictions of each silence in which the observer did not actually convict the peer.
+    """Remove the computed convictions of each silence for which the observer's own verdicts contradict them.
 
     An observer that is starved of CPU time does not count its own pauses as silence, so it may not convict. If a
     heartbeat arrives before the next report, that report does not show the pause. `_find_convictions` then computes a

@@ -1,12 +1,13 @@
 """The LAG pane: a matrix of how out of date each node's gossip state is for each peer.
 
-A row is an observer, and a column is a subject: a peer whose gossip state the observer keeps a copy of. The lag is the
-number of heartbeats by which the observer's copy trails the newest copy that any node has reported. A node's generation
-increases each time it restarts, and heartbeats are comparable only within one generation.
+A row is an observer, and a column is a subject: a peer whose gossip state the observer keeps a copy of. That state
+consists of a heartbeat counter and versioned keys. The lag is the number of heartbeats by which the observer's copy
+trails the newest copy that any node has reported. A node's generation increases each time it restarts, and heartbeats
+are comparable only within one generation.
 
 Invariants:
-- Nodes report at different times, so heartbeats sent after an observer's report do not count as lag. This allowance is
-  limited to `REPORT_AGE_MAX_US`.
+- Nodes report at different times. Heartbeats that were sent up to `REPORT_AGE_MAX_US` after an observer's latest report
+  therefore do not count as lag.
 - An observer that cannot report (paused, down or silent) is hatched, never shown as zero.
 """
 
@@ -37,7 +38,8 @@ from tui.widgets.drawing.spans import count, duration, fit, merge_spans, pack_in
 # Lags, in heartbeats, shown as a warning and as an error: 0.5 s and 2 s at the usual 100 ms interval.
 WARN_HEARTBEATS = 5
 BAD_HEARTBEATS = 20
-# The most report age that is discounted from a lag. Reports are up to 250 ms apart.
+# The longest time after an observer's report in which new heartbeats are not counted as lag. Reports are normally up
+# to 250 ms apart.
 REPORT_AGE_MAX_US = 500_000
 # Special cell values. Larger is worse, so a cell that several nodes share can take the maximum.
 OLD_KEYS = 1_000_000  # the lag is at most one heartbeat, but the observer has an old version of the subject's keys
@@ -95,7 +97,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _observers_by_row(layout: ColumnLayout, free_rows: int) -> list[tuple[NodeId, ...]]:
-    """Return the observers of each row. A row never spans two sides."""
+    """Return the observers of each row. Observers on different sides of a partition never share a row."""
     observers_per_row = 1
     while True:
         groups = [

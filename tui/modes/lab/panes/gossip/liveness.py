@@ -137,7 +137,11 @@ def _describe_actual_state(view: ClusterView, name: NodeId) -> str:
 
 
 def _style_of_opinions(view: ClusterView, opinions: PeerOpinions) -> str:
-    """Return "bad" if a running node is suspected on its own side, or a crashed node is seen as alive."""
+    """Return the style for a node's opinions.
+
+    It is "bad" if a running node is suspected by a node on the same side of the partition, or if a crashed node is seen
+    as alive.
+    """
     node = view.nodes[opinions.subject]
     if node.process != "up":
         return "bad" if opinions.seen_alive_by and node.process == "down" else "warn"

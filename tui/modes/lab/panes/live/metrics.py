@@ -4,7 +4,7 @@ A *sparkline* is a one-row bar chart of a metric over time. A *check* is an inva
 
 Invariants:
 - All sparklines cover the same period, and end at the current time.
-- Violated checks come before passing ones, and lost writes come first.
+- Violated checks are listed before passing ones. The check for lost writes is the first of the violated checks.
 """
 
 from __future__ import annotations
@@ -29,6 +29,7 @@ VALUE_WIDTH = 7
 SPARKLINES_MIN = 4
 # A fault that expires within this time is highlighted.
 EXPIRES_SOON_US = 3_000_000
+# The checks whose violation a client can notice: no acknowledged write is lost, and the history is linearizable.
 _CLIENT_VISIBLE_CHECKS = ("acked", "linearizable")
 
 

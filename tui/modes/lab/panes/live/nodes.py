@@ -127,8 +127,8 @@ class _RowInputs(NamedTuple):
     Attributes:
         phi_tenths: The highest suspicion level φ that any running node reports for this node, in tenths.
         threshold_tenths: The φ at which a node is suspected, in tenths.
-        commit_lag: The number of entries behind the highest commit index. None for the current leader, which appears
-            to trail only when its report is older than a follower's.
+        commit_lag: The number of entries behind the highest commit index. It is None for the current leader, which
+            cannot really lag, although its report may be older than a follower's.
         fault_column: The content of the fault column.
     """
 
@@ -281,7 +281,7 @@ def _render_node_row(node: NodeView, inputs: _RowInputs, columns: tuple[tuple[st
 
 
 def _fit_parts(parts: Sequence[Span], max_width: int) -> Row:
-    """Keep the first part and as many further whole parts as fit, because a truncated duration would mislead."""
+    """Keep the first part, and the further parts that fit completely. A truncated duration would be misleading."""
     kept = [*parts]
     while len(kept) > 1 and width_of(kept) - 1 > max_width:  # ignore the trailing space
         kept.pop()

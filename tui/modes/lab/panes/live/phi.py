@@ -29,11 +29,11 @@ from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, duration, fit, width_of
 
-LEVEL_COUNT = 10
+LEVEL_COUNT = 10  # φ is mapped to this many levels, each with a shade (see `suspicion_level`)
 NO_DATA = -1  # in place of a level: the observer has no current report
 SELF = -2  # in place of a level: the observer is the subject
 LABEL_WIDTH = 4
-FULL_MATRIX_NODES_MAX = 16
+FULL_MATRIX_NODES_MAX = 16  # a larger cluster is drawn with half blocks, two observers per row
 NUMBER_WIDTH_MIN, NUMBER_WIDTH_MAX = 4, 6  # width of a column that shows φ as a number
 FOOTER_ROWS = 5  # legend, current suspicions and three verdicts
 # The glyph for each level, so that the matrix is readable without colour. Level 8 is the threshold.
@@ -242,7 +242,7 @@ def _render_half_block(upper_level: int, lower_level: int, ui: UiState) -> Span:
 
 
 def _render_suspicions_and_verdicts(view: ClusterView, ui: UiState, width: int) -> list[Row]:
-    """Return the current suspicions, the next expected one, and the latest verdicts with their accuracy."""
+    """Return the current suspicions, the next expected one, and the latest verdicts, marked as correct or false."""
     lines: list[Row] = [
         row for row in (_describe_suspects(view, width), _describe_next_conviction(view, ui, width)) if row
     ] or [((" no node is suspected", "dim"),)]

@@ -4,7 +4,8 @@ Invariants:
 - A column is the same log index in every lane, up to the mark (┃) that follows the lane's last committed entry.
   The mark takes one cell, so it shifts the later entries.
 - `!` marks only entries that conflict with the current leader's log.
-- `ui.scroll` counts entries back from the newest. The window moves in steps of ten, so growing lanes do not jitter.
+- The *window* is the range of visible log indexes. It ends `ui.scroll` entries before the newest entry, and moves in
+  steps of ten entries so that growing lanes do not jitter.
 """
 
 from __future__ import annotations
@@ -24,8 +25,9 @@ from tui.widgets.drawing.spans import count, duration, fit, width_of, window_aro
 from tui.widgets.log_cells import COMMIT_MARK, first_overwritten_index, render_entries, term_style
 
 AXIS_TICK_ENTRIES = 10
-VISIBLE_ENTRIES_MIN = 4  # a lane with fewer visible entries, none committed, shows its tail instead
-TAIL_ENTRIES = 8  # entries shown of a lane that ends before the window
+# If a lane has fewer entries than this in the window, and none of them is committed, it shows the end of its log.
+VISIBLE_ENTRIES_MIN = 4
+TAIL_ENTRIES = 8  # the number of entries shown for a log that ends before the window
 # The columns to the right of the lanes: key, width, and the minimum pane width at which each is shown.
 STATUS_COLUMNS = (("next", 6, 100), ("match", 6, 48), ("vote", 5, 70), ("timer", 14, 48))
 HEADINGS = {"next": "next", "match": "match", "vote": "vote", "timer": "lease / timer"}
@@ -43,7 +45,7 @@ class _Layout(NamedTuple):
     status_columns: tuple[tuple[str, int], ...]
     display_states: dict[NodeId, str]
     leader: NodeState | None
-    progress: dict[NodeId, PeerProgress]  # by the leader of each node's own side
+    progress: dict[NodeId, PeerProgress]  # as tracked by the leader on each node's side of a partition
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -82,7 +84,10 @@ def _lay_out(view: ClusterView, ui: UiState, voters: Sequence[NodeId], width: in
 
 
 def _progress_by_voter(view: ClusterView, voters: Sequence[NodeId]) -> dict[NodeId, PeerProgress]:
-    """Return each voter's progress as tracked by the leader of its side, which may be stale."""
+    """Return each voter's replication progress, as tracked by the leader on its side of the partition.
+
+    That leader may be stale, that is, it may lead an older term.
+    """
     by_node: dict[NodeId, PeerProgress] = {}
     for side in sorted({view.nodes[v].side for v in voters}):
         leader = leader_of_side(view, side)

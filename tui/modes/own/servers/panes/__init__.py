@@ -1,1 +1,1 @@
-"""The panes that differ between servers and message nodes."""
+"""The panes for real servers, such as etcd, that replace those for user-supplied nodes."""

@@ -1,1 +1,1 @@
-"""The panes that replace those of the debugger that describe Raft."""
+"""The timeline's panes for user-supplied nodes. They replace the debugger's Raft-specific panes."""

@@ -14,7 +14,10 @@ from tui.widgets.drawing.spans import count, fit, wrap_to_rows
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return the notice, the running command, or a description followed by the next step in a row of its own."""
+    """Return a description of the selected row, and a key hint below it.
+
+    A pending notice, or the name of a command that is still running, is shown instead of both.
+    """
     row = selection.selected_row(view, ui)
     notice = selection.debugger_state(ui).notice
     next_step = ""

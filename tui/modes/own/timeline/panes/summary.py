@@ -1,4 +1,4 @@
-"""The summary bar of the timeline: the leaders and violations at the selected step, and the waiting messages."""
+"""The timeline's summary bar: the leaders and violations at the selected step, and the messages that await delivery."""
 
 from __future__ import annotations
 
