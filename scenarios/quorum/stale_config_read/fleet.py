@@ -18,7 +18,7 @@ Process args:
 Settings:
     read: The read mode.
         - "serializable": The member responds from its local state.
-        - "min_version": The same, but the service tries the next member if the version is below its minimum.
+        - "at_least_told": The same, but the service tries the next member if the version is below its minimum.
         - "lease": The read relies on the leader's lease, and therefore on its clock.
         - "linearizable": The leader confirms the read with a quorum.
     asks: The members that a service contacts. It starts with the one in its own rack, if that one is included.
@@ -39,7 +39,7 @@ from scenarios.quorum.stale_config_read.admin import BACKEND, KEY
 
 READ_MODE_BY_SETTING = {
     "serializable": SERIALIZABLE,
-    "min_version": SERIALIZABLE,
+    "at_least_told": SERIALIZABLE,
     "lease": LEASE,
     "linearizable": LINEARIZABLE,
 }
@@ -75,7 +75,7 @@ class Fleet:
         endpoints = process.setting("asks")
         member_count = MEMBER_COUNT if endpoints == "nearest" else MEMBER_COUNT - 1
         first = (service["member"] - 1) % member_count + 1
-        min_version = service["told"] if read_mode == "min_version" else 0
+        min_version = service["told"] if read_mode == "at_least_told" else 0
         details = {"service": service["service"], "asks": f"{BACKEND}{first}"}
         index = process.history.invoke("get", {**details, "rack": service["member"], "told": min_version})
         try:

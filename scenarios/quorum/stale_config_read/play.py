@@ -47,7 +47,7 @@ METAMORPHIC = (
     ),
     MetamorphicCase(
         name="reads with a minimum version",
-        overrides={"read": "min_version"},
+        overrides={"read": "at_least_told"},
         expect="FAIL",
         min_violations=10,
         why=(

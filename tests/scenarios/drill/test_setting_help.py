@@ -9,10 +9,8 @@ import pytest
 
 import scenarios
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.actions import parse_action
-from scenarios.drill.factory import plan_drill
 from scenarios.drill.observer import RunObserver
-from scenarios.spec.model import IncidentSpec, SettingSpec, parse_spec, resolve_settings
+from scenarios.spec.model import IncidentSpec, SettingSpec, parse_spec
 from scenarios.watch.messages import RecordLines
 
 TEMPLATE_FILE = Path(scenarios.__file__).parent / "template" / "incident.toml"
@@ -36,12 +34,6 @@ def test_help_names_every_value(spec: IncidentSpec) -> None:
 def test_help_that_relies_on_the_order_of_values_is_detected() -> None:
     setting = SettingSpec("read", ("any", "lease", "10"), "any", "lease", "any member, or the leader (lease)")
     assert list_unnamed_values(setting) == ["any"]
-
-
-def test_released_name_of_a_renamed_value_is_accepted() -> None:
-    action = parse_action("set read at_least_told", STALE_READ, plan_drill(STALE_READ, 7, 2).choices)
-    assert action.argument == "read=min_version"
-    assert resolve_settings(STALE_READ, "broken", ["read=at_least_told"])["read"] == "min_version"
 
 
 def test_log_shows_the_display_name_of_a_field_and_also_matches_its_stored_name() -> None:
