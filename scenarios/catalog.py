@@ -1,10 +1,12 @@
 """Discovers and loads incidents.
 
 An incident is a directory with a spec (`incident.toml`), a workload module (`play.py`) and an oracle (`oracle.py`).
-A built-in incident also has a row in `seed.toml`, which holds the report on which each incident is based (see
-`scenarios.original_reports`).
-Any other incident comes from a pack, a directory outside the installation (see `scenarios.packs`). A pack is *named* if
-the user gave its path on the command line, and *configured* if it is in a configured pack directory.
+A built-in incident also has a number and a row in `seed.toml`. The row holds the failure report on which the incident
+is based (see `scenarios.original_reports`).
+
+In this module, a *pack* is an incident whose directory is outside the installation (see `scenarios.packs`). A pack is
+*named* if the user gave its path on the command line, and *configured* if it was found in a directory that the user's
+configuration lists.
 
 A slug is an incident's unique name, such as `stale-lock-holder`.
 
@@ -15,7 +17,7 @@ Invariants:
 - Only `resolve_incident` and `register_pack` accept a path. The other functions take a slug, which may come from a
   result file, and find only the packs that the user has named or configured.
 - Packs have no incident number, cannot take the slug of a built-in incident, and are not in `load_specs`. They
-  therefore do not change which incident a number selects, or which one a training drill picks from its seed.
+  therefore do not change which incident a number selects, or which one a training drill picks at random.
 - Listing incidents runs no pack code.
 """
 
@@ -306,9 +308,10 @@ def _display_path(file: Path) -> str:
 
 
 def resolve_incident(text: str) -> str:
-    """Return the slug for a number, name or path that the user typed, and register a path as a pack.
+    """Return the slug for a number, name or path that the user typed. A path is also registered as a pack.
 
-    A known name takes precedence over a directory of that name. Unknown text is returned for `find_entry` to reject.
+    A known name takes precedence over a directory of that name. Unknown text is returned unchanged, and `find_entry`
+    rejects it later.
     Never pass text from a file: naming a path allows the code in it to run.
     """
     slug_by_number = {f"{row.n:02}": row.slug for row in load_report_rows()}
@@ -387,7 +390,10 @@ def _slug_conflict_error(entry: CatalogEntry, directory_by_slug: dict[str, Path]
 
 
 def scan_packs() -> tuple[tuple[CatalogEntry, ...], tuple[str, ...]]:
-    """Read the specs of the named and configured packs. Return the entries by family, and the remaining errors."""
+    """Read the specs of the named and configured packs.
+
+    Return their entries, sorted by family and slug, and the errors that belong to no entry.
+    """
     roots = REGISTRY.search_path()
     errors = [f"{error} (see `faultline config`)" for error in missing_directory_errors(roots)]
     directories = list(REGISTRY.named.values())

@@ -3,9 +3,10 @@
 Chapters are built only from the events that `ChapterEventFilter` selects, so the whole recording need not be replayed.
 
 Invariants:
-- An event starts a chapter only after a quiet period: `OPERATOR_QUIET_US` for an operator action, and the longer
-  `QUIET_US` for a consequence, such as a new leader. The first election stays in the first chapter.
-- A violation needs no quiet period, unless the current chapter also started with a violation.
+- An event starts a chapter only after a *quiet period*, in which no noteworthy event occurred. An operator action needs
+  a quiet period of `OPERATOR_QUIET_US`. Any other event, such as an election, needs the longer `QUIET_US`.
+- The first election does not start a chapter.
+- A violation (a failed check) needs no quiet period, unless the current chapter also started with a violation.
 - Seeking to a chapter shows the first effect of its cause: the node is already down, or the links already blocked.
 """
 
@@ -63,9 +64,9 @@ class Chapter(msgspec.Struct, frozen=True):
 
     Attributes:
         at_us: The start time, relative to the start of the lab.
-        event_count: The number of events replayed at the start of the chapter.
-        descriptions: Descriptions of its events, in order.
-        is_violation: Whether it starts with a violation.
+        event_count: The number of events to replay when seeking to the chapter.
+        descriptions: The descriptions of the chapter's events, in order.
+        is_violation: Whether the chapter starts with a violation.
     """
 
     at_us: Micros
@@ -79,7 +80,10 @@ class Chapter(msgspec.Struct, frozen=True):
 
 
 class LeaderSpan(msgspec.Struct, frozen=True):
-    """A period with one leader (of `term`) or none (`term` is 0). `at_us` is its start, relative to the lab's start."""
+    """A period in which one leader holds the Raft term `term`, or in which there is no leader (`term` is 0).
+
+    `at_us` is the start of the period, relative to the start of the lab.
+    """
 
     at_us: Micros
     term: int
@@ -127,7 +131,7 @@ class Position(msgspec.Struct, frozen=True):
 
 
 class ChapterEventFilter:
-    """A stateful predicate that selects the events needed for chapters. Repeated check statuses are dropped."""
+    """A predicate that selects the events needed for chapters. It skips a check's status if that is unchanged."""
 
     def __init__(self) -> None:
         self._check_states: dict[str, str] = {}
@@ -264,9 +268,10 @@ class _OutlineBuilder:
         self._leader_spans.append(LeaderSpan(at_us, term))
 
     def _note_lost_leader(self, now_us: Micros, *, has_successor: bool = False) -> None:
-        """Add a description of the last loss of a leader, if it is noteworthy.
+        """Add a description of the most recent loss of a leader, in either of two cases.
 
-        It is noteworthy if there has been no leader for `QUIET_US`, or if no recent event explains the loss.
+        - There has been no leader for `QUIET_US` since the loss.
+        - A successor has just been elected (`has_successor`), and no event shortly before the loss explains it.
         """
         if self._lost_leader is None or self._view.closed:
             return
@@ -288,7 +293,8 @@ class _OutlineBuilder:
     def _describe_election_delay(self, at_us: Micros) -> str:
         """Return the delay before a new leader was elected, such as " after 320 ms without a leader", or "".
 
-        If the previous leader had not stepped down, the delay counts from the operator action of the current chapter.
+        The delay is measured from the loss of the previous leader. If that leader has not stepped down, the delay is
+        measured from the operator action that preceded the election, such as a partition.
         """
         if len(self._view.leader_terms) < 2 or not self._open_chapters:
             return ""
@@ -387,7 +393,7 @@ def _describe_check_change(before: ClusterView, view: ClusterView, event: e.Chec
 
 
 def _describe_missed_expectation(before: ClusterView, view: ClusterView, event: e.CommandDone) -> str:
-    """Describe a missed expectation. Rejected commands are omitted, because they change nothing."""
+    """Describe an `expect` command whose condition did not hold. Return "" for any other command result."""
     return f"missed: {event.text}" if event.outcome is CommandOutcome.MISSED else ""
 
 

@@ -1,8 +1,11 @@
 """The control protocol between the supervisor and its nodes, workload clients and attached clients.
 
+A *workload client* is a process that generates load. An *attached client* is a dashboard or CLI process, and is called
+a "seat" on the wire. An *operator* is an attached client that may send commands.
+
 Each party has one Unix stream socket in the run directory (mode 0700), which carries `cluster.net.wire` frames in both
-directions. The first frame must be `Hello`. On the wire, an attached client (a dashboard or CLI process) is called a
-"seat". The module also defines the startup configuration of each process: `LabSpec`, `NodeSpec` and `WorkloadSpec`.
+directions. The first frame must be `Hello`. The module also defines the startup configuration of each process:
+`LabSpec`, `NodeSpec` and `WorkloadSpec`.
 """
 
 from __future__ import annotations
@@ -53,7 +56,8 @@ class WorkloadSpec(msgspec.Struct, frozen=True):
     seed: int
     rate: float
     timeout_us: Micros = 1_000_000
-    # Incremented when `reset` restarts the client, so that its process numbers and values do not repeat.
+    # Incremented when the `reset` command restarts the client, so that the client reuses no written value and no
+    # `HistoryLine.process` number.
     incarnation: int = 0
     clients: int = 4  # the number of clients that share the load
     policy: ClientPolicy = ClientPolicy()
@@ -63,7 +67,7 @@ class WorkloadSpec(msgspec.Struct, frozen=True):
 # ---- lab startup (from the UI process to the supervisor, before any socket exists) ----------------------------------
 
 
-# Node seeds are derived from this one by multiplication, and must fit in msgpack's 64-bit integers.
+# The largest `LabSpec.seed`. Node seeds are derived from it by multiplication, and must fit in 64 bits.
 SEED_MAX = 2**32 - 1
 
 
@@ -74,7 +78,7 @@ class OwnSpec(msgspec.Struct, frozen=True, kw_only=True):
     workload: str = "lin-kv"
     python_path: bytes = b""  # the user's PYTHONPATH, which faultline overrides for its own processes
     log_dir: str = ""  # for the nodes' stderr; "": temporary, in the run directory
-    for_us: Micros = 0  # lab time after which the run finishes; 0: at the `finish` command
+    for_us: Micros = 0  # the run's length in lab time; 0: run until the `finish` command
     latency_us: Micros = 0
     latency_distribution: str = "constant"
     topology: str = "grid"
@@ -97,7 +101,7 @@ class OwnSpec(msgspec.Struct, frozen=True, kw_only=True):
 class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
     """The configuration of a lab. Zero and empty values select a default."""
 
-    nodes: int = 5  # 0: those of the data directory, or 5
+    nodes: int = 5  # 0: the number of nodes in an existing data directory, or 5 for a new one
     voters: int = 0  # 0: min(nodes, 5)
     members: tuple[NodeId, ...] = ()  # node names, from an existing data directory
     # From an existing data directory.
@@ -184,7 +188,7 @@ class SetTuning(msgspec.Struct, frozen=True, array_like=True, tag="set-tuning"):
 
 
 class SetTracing(msgspec.Struct, frozen=True, array_like=True, tag="record"):
-    """Turns on or off the debugger's trace: the inputs that a node handles (turns), and lost messages."""
+    """Enables or disables the debugger's trace, which records each input that a node handles and each lost message."""
 
     on: bool
 
@@ -239,7 +243,8 @@ class Batch(msgspec.Struct, frozen=True, array_like=True, tag="batch"):
 class TraceBatch(msgspec.Struct, frozen=True, array_like=True, tag="turns"):
     """A batch of one node's debugger trace. The supervisor saves it and forwards it to subscribed clients.
 
-    `body` comes from `turn_reports.encode_turn_reports`. `missed` counts earlier records dropped for lack of space.
+    `body` comes from `turn_reports.encode_turn_reports`. `missed` is the number of earlier trace records that were
+    dropped for lack of space.
     """
 
     node: NodeId
@@ -250,8 +255,8 @@ class TraceBatch(msgspec.Struct, frozen=True, array_like=True, tag="turns"):
 class BreakpointReached(msgspec.Struct, frozen=True, array_like=True, tag="caught"):
     """`node` has stopped at a breakpoint, before handling `message` from `sender`.
 
-    If `message` is None, it stopped after an input whose effect matched, such as a role change.
-    Also forwarded to clients that subscribe to the trace.
+    If `message` is None, the breakpoint matched an effect, such as a role change, and the node stopped after that
+    effect. The supervisor forwards this message to the attached clients that subscribe to the trace.
     """
 
     node: NodeId
@@ -337,12 +342,12 @@ class HistoryLine(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """One record of a Jepsen-style history.
 
     Attributes:
-        process: The logical client. A workload client continues under a new number after an "info".
+        process: The number of the logical client. A workload client takes a new number after each "info" record.
         kind: "invoke" (started), "ok" (succeeded), "fail" (had no effect) or "info" (outcome unknown).
         f: "read", "write" or "cas".
         value: `[new]` for a write, `[expected, new]` for a CAS; for a read, `[]` at invoke and `[value or None]` at ok.
         node: The node that responded, or else the one that received the request.
-        is_json: Whether this is an operation of a workload other than a register. `value` is then one JSON text.
+        is_json: Whether `value` holds a single JSON text, as it does in every workload except the register workload.
         is_final: Whether this is a final read, sent after the workload stopped and all faults were healed.
     """
 
@@ -399,7 +404,10 @@ class SubscribeTrace(msgspec.Struct, frozen=True, array_like=True, tag="listen")
 
 
 class Goodbye(msgspec.Struct, frozen=True, array_like=True, tag="bye"):
-    """Detaches a client. The lab stops if `end` is set, or if the last operator detaches and `keep` is off."""
+    """Detaches a client. The lab stops if `end` is set, or if the last operator detaches without `LabSpec.keep`.
+
+    The `keep` command has the same effect as `LabSpec.keep`.
+    """
 
     end: bool = False
 

@@ -1,7 +1,8 @@
 """Detects damaged events in a recording: ones that decode, but have an unknown role, state or node, or a wrong time.
 
-Only values that could break the lab's state (the view) or the dashboard are checked: lookup keys, limits and the size
-of retained data. Every event from a real lab passes. A timestamp far ahead of all later ones is treated as corruption.
+A recording stores its events in *batches*. Replaying them builds the *view*, the lab state that the dashboard shows.
+Only values that could break the view or the dashboard are checked, such as names that are used as dictionary keys and
+the sizes of strings. Every event from a real lab passes.
 """
 
 from __future__ import annotations
@@ -22,8 +23,8 @@ from cluster.telemetry.view import LINE_CHARS_MAX
 
 # Events arrive out of order, and a paused node reports late, but all timestamps come from one machine's clock.
 CLOCK_TOLERANCE_US: Micros = 60 * SECOND
-# The last batch has no later one to be compared with, so it may be this far ahead of the earlier batches. A lab may
-# have been frozen for hours before it stopped.
+# How far the last batch of a recording may be ahead of the earlier batches. The limit is high because a lab may have
+# been frozen for hours before it stopped.
 LAST_TIME_TOLERANCE_US: Micros = 24 * 3_600 * SECOND
 
 # The longest text in any event is the response to a `get`: a value and a few words.
@@ -57,7 +58,7 @@ def validate_batch(
 def find_batches_with_wrong_times(time_ranges: Sequence[tuple[Micros, Micros]]) -> frozenset[int]:
     """Return the indexes of the event batches with implausible times, given each batch's oldest and newest time.
 
-    A time is implausible if it is long before the lab started, or far ahead of both the earlier and the later batches.
+    A time is implausible if it is long before the lab started, or far ahead of all other batches.
     """
     if len(time_ranges) < 2:
         return frozenset()

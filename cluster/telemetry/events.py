@@ -1,13 +1,13 @@
 """The telemetry events that a lab's nodes and supervisor report. Screens, monitors and recordings consume them.
 
 Recordings store each event's tag and field order, and `faultline export` writes its name and field names, so none
-of these may change. A renamed class is listed in `exported_names`, and a renamed field keeps its stored name through
-`msgspec.field(name=...)`.
+of these may change. If a class is renamed, the module `exported_names` keeps its old name. A renamed field keeps its
+old name through `msgspec.field(name=...)`.
 
 Invariants:
 - `at_us` is the machine's monotonic clock, which all processes share, read where the event occurred.
 - A `NodeEvent` is one node's local view. A `TruthEvent` is a fact that the supervisor knows, such as a fault.
-- Periodic events may be dropped and are then counted. Events that the safety checks depend on are never dropped
+- Periodic events may be dropped, and the drops are counted. Events that the safety checks depend on are never dropped
   silently: their loss is reported as `TelemetryLost`.
 """
 
@@ -65,7 +65,7 @@ class Belief(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class TermRun(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """Consecutive log entries with the same term, from `first_index` up to the next run."""
+    """Consecutive log entries with the same term. They extend from `first_index` to the next `TermRun`."""
 
     first_index: int
     term: int
@@ -133,7 +133,7 @@ class VoteReported(msgspec.Struct, frozen=True, array_like=True, tag="vote"):
 
 
 class SuspicionChanged(msgspec.Struct, frozen=True, array_like=True, tag="verdict"):
-    """The active failure detector of `node` started (`convicted`) or stopped suspecting the peer `subject`."""
+    """The failure detector of `node` started suspecting the peer `subject` (if `convicted`), or stopped doing so."""
 
     node: NodeId
     at_us: Micros
@@ -145,7 +145,7 @@ class SuspicionChanged(msgspec.Struct, frozen=True, array_like=True, tag="verdic
 
 
 class ShadowSuspicion(msgspec.Struct, frozen=True, array_like=True, tag="shadow"):
-    """A shadow failure detector, which runs only for comparison, would have convicted `subject`."""
+    """A shadow failure detector, which runs only for comparison, would have suspected `subject`."""
 
     node: NodeId
     at_us: Micros
@@ -155,7 +155,7 @@ class ShadowSuspicion(msgspec.Struct, frozen=True, array_like=True, tag="shadow"
 
 
 class RumourLearned(msgspec.Struct, frozen=True, array_like=True, tag="rumour"):
-    """`node` received a rumour (a value that demonstrates gossip) from the peer `sender`. It started at `origin`."""
+    """`node` received a rumour from the peer `sender`. A rumour is a test value that the node `origin` gossips."""
 
     node: NodeId
     at_us: Micros
@@ -263,17 +263,17 @@ class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
     kind: str = BUILT_IN  # or `traffic.OWN`, in which case the Raft and gossip fields have no meaning
     workload: str = ""  # of user-supplied nodes, such as "lin-kv"
     program: str = ""  # the command line of user-supplied nodes, for display
-    log_dir: str = ""  # where their stderr is kept after the run
-    consistency: tuple[str, ...] = ()  # the models for their transactions; empty for the default
+    log_dir: str = ""  # where the stderr of user-supplied nodes is kept after the run
+    consistency: tuple[str, ...] = ()  # the consistency models to check transactions against; empty for the default
     # If the lab runs a server file, one entry per node. `program` is then the file's path, and `workload` may be "".
     servers: tuple[ServerInfo, ...] = ()
 
 
 class TuningChanged(msgspec.Struct, frozen=True, array_like=True, tag="tuning"):
-    """The gossip and failure detector settings of all nodes after a "tune", "undo" or "reset", which is the `cause`.
+    """The gossip and failure detector settings of all nodes, after a command that can change them.
 
-    The values may be the same as before. `changes` is what the `tune` command requested. For an "undo", it is what the
-    reverted `tune` command had requested.
+    `cause` is that command: "tune", "undo" or "reset". The values may be the same as before. For "tune", `changes`
+    lists the requested changes. For "undo", it lists the changes that are being reverted.
     """
 
     at_us: Micros
@@ -299,10 +299,10 @@ class FaultBegan(msgspec.Struct, frozen=True, array_like=True, tag="fault+"):
 
     Attributes:
         kind: The command verb.
-        text: The canonical command, with roles resolved to nodes.
+        text: The command in normalized form, with node names in place of roles such as `leader`.
         requested_text: The command as typed.
         until_us: The deadline, or 0 for none.
-        changed_us: When an active fault lost some of its targets. `at_us` remains its start time.
+        changed_us: The time at which targets were removed from an active fault. `at_us` remains the fault's start time.
     """
 
     at_us: Micros
@@ -326,7 +326,7 @@ class FaultEnded(msgspec.Struct, frozen=True, array_like=True, tag="fault-"):
 
     Attributes:
         reason: "expired", "undone", "healed", "done", or one of the constants above.
-        residue: The effects that cannot be undone, or "".
+        residue: A description of the effects that outlast the fault, such as "the data on disk is lost", or "".
     """
 
     at_us: Micros
@@ -348,11 +348,12 @@ RECORDER = "recorder"
 
 
 class CommandDone(msgspec.Struct, frozen=True, array_like=True, tag="cmd"):
-    """The response to a command. `answer` is one line for display; the last three fields mirror `CommandResult`.
+    """The response to a command. `outcome`, `value` and `fault` are as in `CommandResult`.
 
     Attributes:
         client_name: The name of the client that submitted the command.
         text: The command.
+        answer: A one-line response for display.
     """
 
     at_us: Micros

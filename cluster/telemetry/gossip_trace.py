@@ -1,10 +1,10 @@
 """Traces the gossip and failure detector state of a node for the debugger, identically in live and simulated runs.
 
-A turn is one node's handling of one input. Each turn reports only what it changed. The whole state is reported when
-tracing starts and every `SNAPSHOT_ROUNDS` gossip rounds, so that a reader recovers from missing records.
+A *turn* is one node's handling of one input. For each turn, the tracer returns *reports*, which are state updates or
+events such as a new suspicion. An update normally contains only what the turn changed. When tracing starts, and every
+`SNAPSHOT_ROUNDS` gossip rounds, it contains the whole state, so that the debugger can recover from lost reports.
 
-A *report* is one such change, or an event such as a new suspicion. A *subject* is a peer that the failure detector
-monitors. A node's *generation* increases each time the node restarts.
+A *subject* is a peer that the failure detector monitors. A node's *generation* increases each time the node restarts.
 """
 
 from __future__ import annotations
@@ -38,7 +38,8 @@ class GossipUpdate(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     Attributes:
         heartbeats: The (node, generation, heartbeat) of each node whose generation or heartbeat changed.
-        endpoints: The state of each node whose generation or keys changed or, if `is_complete`, of all nodes.
+        endpoints: The gossip state of each node whose generation or keys changed.
+        is_complete: Whether `endpoints` covers all nodes, including the unchanged ones.
     """
 
     heartbeats: tuple[tuple[NodeId, int, int], ...]
@@ -52,7 +53,8 @@ class DetectorUpdate(msgspec.Struct, frozen=True, array_like=True, gc=False):
     Attributes:
         now_us: The time on the node's own clock.
         arrivals: The nodes for which the detector counted a heartbeat.
-        subjects: The state of each peer with a new heartbeat or suspicion status or, if `is_complete`, of all peers.
+        subjects: The state of each subject with a new heartbeat or suspicion status.
+        is_complete: Whether `subjects` covers all subjects, including the unchanged ones.
     """
 
     now_us: Micros

@@ -45,7 +45,8 @@ class PeerReport(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """What a report says about one peer. Times are in milliseconds on the observer's clock.
 
     Attributes:
-        silence_ms: As in `PeerSample`.
+        silence_ms: As `PeerSample.silence_us`, in milliseconds.
+        mean_ms, std_ms: The mean and the standard deviation of the heartbeat intervals in the window.
         arrival_ages_ms: How long before the report each heartbeat arrived, oldest first.
     """
 
@@ -62,11 +63,13 @@ class PeerSample(msgspec.Struct, frozen=True):
     Attributes:
         lab_us: The lab time of the report.
         epoch: The start number of the observer's process. A restart empties the observer's windows.
-        silence_us: The time since the last heartbeat, less the observer's own pauses; `NO_HEARTBEAT` before the first.
-        std_us: The window's standard deviation, before `tuning.std_floor_us` is applied.
+        silence_us: The time since the last heartbeat, excluding any time for which the observer was paused. It is
+            `NO_HEARTBEAT` if no heartbeat has arrived yet.
+        mean_us: The mean of the heartbeat intervals in the window.
+        std_us: The standard deviation of those intervals, before the minimum `tuning.std_floor_us` is applied.
         alive: False if the observer suspects the peer.
         arrivals_us: The lab times of the heartbeats that arrived since the observer's previous report.
-        tuning: The observer's own settings. They can differ from the lab's if it restarted after a `set` command.
+        tuning: The failure detector and gossip settings that the observer used, which can differ from the lab's.
     """
 
     lab_us: Micros

@@ -1,4 +1,4 @@
-"""The debugger's trace inputs and messages for user-supplied nodes, which report nothing themselves.
+"""The types with which the debugger's trace describes user-supplied nodes, which emit no trace themselves.
 
 The *router* is the process that carries the messages between those nodes, so it observes them from outside. For a
 built-in node, a *turn* (`turns.Turn`) is one input together with the messages sent in response. The router sees a
@@ -88,8 +88,9 @@ class Delivered(msgspec.Struct, frozen=True, gc=False):
 
 
 class Emitted(msgspec.Struct, frozen=True, gc=False):
-    """The input of a turn that only sends messages. `message` is the first of them; `Turn.sent` has them all.
+    """The router saw a node send messages. This takes the place of the input in the turn that records them.
 
+    `message` is the first of the messages, and `Turn.sent` has them all.
     `is_edit` is true if an operator changed the body of the message.
     """
 

@@ -85,7 +85,7 @@ def _quorum_of_side(view: ClusterView, blocked: dict[Pair, int], side: frozenset
 
 
 def _largest_connected_group(voters: list[NodeId], blocked: dict[Pair, int]) -> list[NodeId]:
-    """Return the largest set of `voters` that one of them reaches in both directions."""
+    """For each voter, find the voters that it reaches in both directions, and return the largest such group."""
     if not blocked:
         return voters
     return max((reachable_both_ways(voter, voters, blocked) for voter in voters), key=len, default=[])
@@ -161,5 +161,5 @@ def reachable_voters(view: ClusterView, blocked: dict[Pair, int], node: NodeId) 
 
 
 def largest_voter_group(view: ClusterView, blocked: dict[Pair, int]) -> list[NodeId]:
-    """Return the largest set of running voters that any candidate could get votes from."""
+    """Return the running voters that the best-connected running voter reaches in both directions, including itself."""
     return _largest_connected_group([voter for voter in voters_of(view) if is_running(view.nodes[voter])], blocked)

@@ -86,7 +86,7 @@ class Reporter:
         self._load_initial_view(initial)
 
     def _load_initial_view(self, initial: ClusterView) -> None:
-        """Record what happened before this client attached: nodes may be up and a leader elected."""
+        """Record the state from before the first event was fed: nodes may already be up, and a leader elected."""
         self._initial_nodes = initial.lab.nodes if initial.lab else ()
         self._ready |= {name: node.since_us for name, node in initial.nodes.items() if node.process == "up"}
         self._leaders += [
@@ -185,7 +185,7 @@ class Reporter:
             self._rejected.append(entry)
 
     def _record_repetition(self, event: e.CommandDone, entry: ReportEntry) -> None:
-        """Record one execution of a command that `every` repeats.
+        """Record one execution of a command that is repeated by the script command `every`.
 
         The command is listed under `refused` at most once, and only if none of its executions succeeded.
         """
@@ -196,7 +196,11 @@ class Reporter:
             self._rejected_repetitions.setdefault(event.client_name, entry)
 
     def _record_check(self, event: e.CheckStatusChanged, previous: e.CheckStatusChanged | None) -> None:
-        """Record a violated check. Do not list an invariant's violation again if `previous` reported the same one."""
+        """Record a check's status if it is a violation.
+
+        `previous` is the check's preceding status. An invariant's violation is not listed again if its evidence is
+        unchanged.
+        """
         if event.state != "violated":
             return
         self.violated = True
@@ -356,7 +360,7 @@ class Reporter:
         return max((state.gossip_rounds for state in states), default=0)
 
     def _convergence_ms(self) -> float | None:
-        """Return how long a rumour (a gossiped test value) took to reach all nodes, for the newest one that did."""
+        """Return the spread time of the newest rumour (a gossiped test value) that has reached all nodes, or None."""
         complete = [r for r in self.view.rumours if len(r.learned) == len(self.view.nodes)]
         return _spread_ms(complete[-1]) if complete else None
 

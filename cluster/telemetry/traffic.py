@@ -50,15 +50,21 @@ class MessageRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     Attributes:
         id: The message's number, which commands write as `m1207`.
-        sender: The node, client or service that wrote the message. It differs from `src` in a forwarded request.
+        sender: The node, client or service that sent the message.
+        src, dest: The addresses in the message. When a node forwards a request, `src` differs from `sender`.
         body: The start of the body's JSON text.
         size_bytes: The size of the whole message, which is one line of JSON.
         changed_us: When the message entered `state`.
         reason: Why it was dropped: "partition", "loss", "down", "overflow" or "manual".
         fault: The ID of the fault that dropped or delayed it, or 0.
         cause: The ID of the message that caused it, or 0.
-        cause_kind: "request" (it is the response), "input" (the sender's preceding input), "timer" (the sender had no
-            recent input), "client" (a new client request), "duplicate" (a fault copied `cause`) or "manual".
+        cause_kind: Why the message was sent.
+            - "request": It is the response to `cause`.
+            - "input": `cause` is the last message that the sender received.
+            - "timer": The sender had received no message recently.
+            - "client": It is a new client request.
+            - "duplicate": A fault copied `cause`.
+            - "manual": An operator created it.
         is_manual: Whether an operator held, released, dropped, edited, duplicated or sent it.
     """
 
@@ -150,7 +156,7 @@ class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"
 
     Attributes:
         links: The links that have carried a message, or the busiest `LINKS_MAX` of them.
-        server_messages: The messages that are neither from nor to a client.
+        server_messages: The messages that are neither from nor to a client. Here "server" means any node or service.
         node_messages: The messages between two different nodes.
         late: The responses that arrived after the client's timeout.
         stale_leaders: The nodes that still act as leader although another has succeeded them, with their terms.
@@ -191,7 +197,10 @@ class StderrLogged(msgspec.Struct, frozen=True, array_like=True, tag="stderr"):
 
 
 class StdinWritten(msgspec.Struct, frozen=True, array_like=True, tag="stdin"):
-    """Bytes written to the stdin of a node's process number `epoch`. Only recordings contain this event."""
+    """Bytes written to a node's stdin. Only recordings contain this event.
+
+    `epoch` is the start number of the node's process, which increases with every restart.
+    """
 
     at_us: Micros
     node: NodeId
@@ -220,7 +229,12 @@ class Intervened(msgspec.Struct, frozen=True, array_like=True, tag="manual"):
 
 
 class InterceptionChanged(msgspec.Struct, frozen=True, array_like=True, tag="intercept"):
-    """The active `hold` and `break` rules, as commands, and the ID of the message at which the lab is stopped, or 0."""
+    """The rules that intercept messages have changed, or the lab has stopped at a message.
+
+    Attributes:
+        rules: The text of each active `hold` (withhold messages) and `break` (stop at a message) command.
+        stopped_at: The ID of the message at which the lab is stopped, or 0.
+    """
 
     at_us: Micros
     rules: tuple[str, ...] = ()
@@ -228,11 +242,11 @@ class InterceptionChanged(msgspec.Struct, frozen=True, array_like=True, tag="int
 
 
 class RunChecked(msgspec.Struct, frozen=True, array_like=True, tag="checked"):
-    """The results of the final checks that `ClusterView.checks` does not hold.
+    """Additional results of the final checks. The status of each check is in `ClusterView.checks`.
 
     Attributes:
         vacuous: Why the run proves nothing even if all checks pass, or "".
-        witness: The operations that prove the workload checker's violation.
+        witness: If the workload's checker found a violation, the operations that prove it.
         notes: Advice and remarks for the report.
         metrics: Measurements by name, such as "server_messages_per_op". A name ends with its unit if it has one.
     """

@@ -4,7 +4,7 @@ A *turn* is the handling of one input by one node. It passes through these stage
 1. The node captures it as a plain tuple (`RawTurn`), which is cheap, and encodes a batch with `encode_turn_reports`.
 2. The supervisor records and forwards the batch without decoding it.
 3. The debugger decodes each turn to a `TurnReport` with `decode_turn_reports`.
-4. `cluster.causes` merges the turns of all nodes, and only then numbers the steps and messages.
+4. `cluster.causes` merges the turns of all nodes into one trace, and assigns sequence numbers.
 
 Encoded batches are untrusted: invalid input raises only `ProtocolError`.
 """
@@ -34,8 +34,8 @@ class TurnReport(msgspec.Struct, frozen=True, gc=False):
     Attributes:
         at_us: The time on the machine's clock.
         node_time_us: The time on the node's clock.
-        input: The input handled. An entry that only gives the node's initial state has `START` (a new process) or
-            `RECORD` (tracing began on a running process) instead.
+        input: The input that the node handled. A node's first traced turn has no input and only reports the initial
+            state. This field is then `turns.START` for a new process, or `turns.RECORD` if tracing began later.
         raft_state: The node's state after the turn, in the order of `turns.FIELDS`, or empty if nothing changed.
         sent: The messages sent, each with its receiver.
         write_tokens: The tokens that identify the disk writes that the turn issued.

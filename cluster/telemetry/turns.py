@@ -1,8 +1,10 @@
 """The records of a debugger trace. In a *turn*, one node handles one input, changes its state and sends messages.
 
+A *step* is one event of a run, such as a message delivery or a fault. Steps are numbered in order, and step 0 is the
+initial state. Each turn belongs to the step that caused it. Most steps have one turn, but a fault may have none, and a
+node that resumes after a pause may take several.
+
 Invariants:
-- A *step* is one event of a run, such as a message delivery, numbered as in the simulator. Step 0 is the initial state.
-- A step contains the turns that its event causes, usually one.
 - Every message, timer, disk write and request gets an increasing number when it is created.
 - A turn records the number of its trigger, such as the message handled, so causality is never inferred from timestamps.
 - Records contain no reference cycles, so the garbage collector need not track them (`gc=False`).
@@ -37,8 +39,9 @@ Value = int | str | None
 TraceReport = RaftEvent | GossipTraceReport
 
 # The node fields whose changes a turn records. Times are true times, without the node's clock skew.
-# `durable_index`: the last persisted entry. `election_due_us`: the election timer's deadline. `leader_heard_us`: the
-# last contact with a leader.
+# - `durable_index`: the index of the last persisted entry
+# - `election_due_us`: the election timer's deadline
+# - `leader_heard_us`: the time of the last contact with a leader
 FIELDS: Final = (
     "role",
     "term",
@@ -174,14 +177,14 @@ class FieldChange(msgspec.Struct, frozen=True, gc=False):
 
 
 class Turn(msgspec.Struct, frozen=True, gc=False):
-    """The handling of one input by one node. A step usually has at most one turn; a resumed node may have several.
+    """The handling of one input by one node.
 
     Attributes:
         input_kind: The input kind: one of `MESSAGE_KINDS`, or `START`, `TIMER`, `DISK` and so on.
         trigger: The number of the message, timer, disk write or request that the node handled.
-        writes: The tokens that identify the disk writes that it issued. A later `Persisted` input carries the token of
-            the last completed write.
-        reports: The protocol events that it emitted, and the changes to its gossip and failure detector state.
+        writes: The tokens that identify the disk writes that the node issued. A later `Persisted` input carries the
+            token of the last completed write.
+        reports: The protocol events that the node emitted, and the changes to its gossip and failure detector state.
     """
 
     step: int
@@ -247,7 +250,7 @@ class GapCause(StrEnum):
 
 
 class TraceInterrupted(msgspec.Struct, frozen=True, gc=False):
-    """Turns of `node` are missing after its last recorded one. Its next RECORD or START turn restores its state."""
+    """The trace lacks some turns of `node`. The node's state is unknown until its next `RECORD` or `START` turn."""
 
     step: int
     node: NodeId

@@ -1,8 +1,9 @@
 """`ClusterView`, the immutable state of a lab at one moment, and its parts.
 
 *Machine time* is the host's monotonic clock. *Lab time* stops while the lab is frozen, and runs slower in slow motion.
-A *side* is a group of nodes that a partition separates from the others. A *tuning* is a change to the gossip and
-failure detector settings, made with the `tune` command. A *rumour* is a value that is spread to demonstrate gossip.
+A *side* is a group of nodes that a partition separates from the others. A `Tuning` holds the gossip and failure
+detector settings, which the `tune` command changes. A *rumour* is a test value that is spread by gossip. An *observer*
+is a node whose failure detector monitors a peer.
 
 Invariants:
 - Only `fold(view, event)` produces a new view.
@@ -42,9 +43,9 @@ from cluster.telemetry.traffic import OWN, TrafficView
 LOG_LINES_MAX = 1_000
 # Short enough that the whole view fits in the single protocol frame that an attaching client receives.
 LINE_CHARS_MAX = 600
-# The kinds of log lines that explain later lines, such as a fault. Other lines are evicted first, unless these kinds
-# fill the older half of the log. A flood of suspicions therefore cannot evict the partition that caused it. STANDS is a
-# freeze, and LIGHT is a change of check status.
+# The kinds of log lines that explain later lines, such as a fault. When the log is full, lines of other kinds are
+# evicted first, so that a flood of suspicions does not evict the partition that caused it. A key event is evicted only
+# if key events fill the older half of the log. STANDS is a freeze, and LIGHT is a change of check status.
 KEY_EVENT_KINDS = frozenset(
     {"LAB", "FAULT", "HEAL", "STANDS", "LEADER", "LIGHT", "REFUSED", "MISSED", "LOST", "TUNE", "MANUAL"}
 )
@@ -105,7 +106,8 @@ class PastFault(msgspec.Struct, frozen=True):
 class LeaderTerm(msgspec.Struct, frozen=True):
     """One node's leadership in one term. `ended_us` is 0 while it lasts.
 
-    The term ends when a successor is elected, which may be before the node notices and sets `resigned_us`.
+    The leadership ends when the node steps down or exits, or when a successor is elected. A partitioned leader may
+    notice its successor late, so `resigned_us` can be later than `ended_us`.
     """
 
     node: NodeId
@@ -185,7 +187,7 @@ class LogLine(msgspec.Struct, frozen=True):
     subject: NodeId = ""  # the node that a suspicion concerns
     pid: int = 0  # the process that the line is about, or 0
     public_text: str = ""  # `text` without PIDs and user names; "" if it contains none
-    node_text: str = ""  # `text` as the node sees it, such as without "(false positive)"; "" if that is the same
+    node_text: str = ""  # `text` without what the node cannot know, such as "(false positive)"; "" if unchanged
 
 
 class Sample(msgspec.Struct, frozen=True, array_like=True):
@@ -353,7 +355,7 @@ class ClusterView(msgspec.Struct, frozen=True):
         return self.tunings[-1].tuning if self.tunings else None
 
     def undoable_tuning(self, client: str) -> TuningChanged | None:
-        """Return the client's newest tuning that has not been reverted, or None."""
+        """Return the event of the client's newest `tune` command that has not been reverted, or None."""
         return next((event for event in reversed(self.undoable_tunings) if event.by == client), None)
 
     def tuning_at(self, at_us: Micros) -> Tuning | None:

@@ -3,7 +3,7 @@
 The history uses Jepsen's record kinds: `invoke`, followed by `ok`, `fail` (no effect) or `info` (unknown outcome).
 
 Invariants:
-- The schedule does not slow down with the cluster. Operations that could not start in time are skipped, not queued.
+- Operations are scheduled at a fixed rate. If the cluster is slow, those that cannot start on time are skipped.
 - After an operation with an unknown outcome, the client continues under a new process number in the history, because
   that operation may still be pending.
 - A read without a response is recorded as `fail`, since it has no effect. A write without a response is `info`.
@@ -41,7 +41,8 @@ from cluster.workload.router import Router
 
 _SCAN_ATTEMPTS = 12
 _SCAN_RETRY_DELAY_S = 0.25
-# An operator's write is retried. More than one attempt enables the session that deduplicates the retries.
+# The policy for an operator's `put` command, which is retried. With more than one attempt, the client opens a session,
+# which lets the store recognize a retry and apply the write only once.
 _OPERATOR_POLICY = ClientPolicy(attempts=2)
 
 
@@ -133,7 +134,10 @@ class Client:
                 self._tasks.create_task(self._run_once(message))
 
     async def _count_acknowledged(self, request: int) -> None:
-        """Scan this client's own keys and report lost writes, or an incomplete result if every attempt fails."""
+        """Read the keys that only this client writes, and report the number of lost writes to the supervisor.
+
+        If the keys cannot be read in `_SCAN_ATTEMPTS` attempts, the report is marked as incomplete.
+        """
         # Take the snapshot first: a write acknowledged during the scan might not be in its result.
         acknowledged = self._acknowledged.snapshot()
         prefix = self._chooser.slot_prefix

@@ -1,11 +1,13 @@
 """The high-level key-value client: safely retried writes, renewed leases, and watches that survive a failover.
 
-A write that may be retried is sent in a *session*, which lets the store recognize a duplicate and apply it only once.
+The *store* is the state machine that the nodes replicate. A node can reject a request before it reaches the store. A
+write that may be retried is sent in a *session*, which lets the store recognize a duplicate and apply it only once.
 
 Invariants:
 - "ok" and "fail" are definite outcomes. After an attempt with an unknown outcome, a write stays "unknown" unless a
   retry gets its result from the replicated store. One node's rejection of a retry is not enough.
-- A lease's TTL counts from when its last renewal was *sent*, so the holder stops before the store expires it.
+- A lease's TTL counts from when its last renewal was *sent*, so the holder stops using the lease before the store
+  expires it.
 - A watch yields every change once and in order, across nodes, or raises an error with the reason.
 """
 
@@ -73,8 +75,8 @@ class KeyValueClient:
     async def write(self, write: Write, within_us: Micros = 0) -> tuple[Reply, NodeId]:
         """Send a write and return the reply and the last node tried.
 
-        Without `within_us`, retry as the policy allows within the timeout. With it, retry until that time is over;
-        this requires a policy with more than one attempt.
+        If `within_us` is 0, make up to `policy.attempts` attempts within the client's timeout. Otherwise retry for up
+        to `within_us`. The policy must then allow more than one attempt, or the retries have no session.
         """
         attempts = 0 if within_us else self._retries.attempts
         if attempts == 1:

@@ -4,8 +4,8 @@ Hot keys exercise linearizability. Slots are keys that belong to one client, and
 
 Invariants:
 - The generator is pure: time and the RNG are arguments. No value is written twice.
-- All clients switch to new hot keys together, after about 200 operations per key. Operations with an unknown outcome
-  stay pending in the checker forever, and must not accumulate on one key.
+- All clients switch to new hot keys together, after about 200 operations per key. This keeps each key's history cheap
+  to check, because the linearizability checker must treat every operation with an unknown outcome as still pending.
 - A slot has one writer and an increasing number, so finding an older number proves a lost write.
 """
 

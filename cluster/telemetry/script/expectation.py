@@ -5,9 +5,11 @@ An expectation has a condition and a time *window*, and is either *met* or *miss
 - `expect leader for 2s` is missed as soon as there is no leader, and met if the 2 s pass with one.
 
 The conditions are defined as follows:
-- A leader counts only if it runs and reaches a quorum in both directions.
+- A leader counts only if it is healthy and reaches a quorum of healthy voters in both directions. A node is *healthy*
+  if its process is up and no fault makes its disk hang or fail.
 - A node is down or paused as soon as the fault is injected, before the kernel or any node has reported it.
-- A node is suspected if most other running nodes suspect it, because an isolated node suspects every peer.
+- A node is suspected if a majority of the other running nodes suspect it. A single suspicion is not enough, because an
+  isolated node suspects every peer.
 - Writes have stopped after `WRITES_STOPPED_US` (or the whole window, if shorter) without an acknowledgement.
 """
 
@@ -65,7 +67,7 @@ class ExpectationCheck:
         self.last_write_us = max(at_us, self.last_write_us or at_us)
 
     def ends_before(self, command_at_us: Micros) -> bool:
-        """Return whether a `for` window must be concluded before a command that runs at this time.
+        """Return whether this is a `for` expectation that must be concluded before a command at `command_at_us`.
 
         With `at 1 expect leader for 2s` and `at 3 crash leader`, the crash is outside the window even if it arrives
         slightly early.

@@ -1,9 +1,10 @@
 """Collects the outcome of every line of a lab script, for the report and the exit code.
 
-A line may be executed many times: `every` repeats it, and `sim` runs it in many seeds. Its overall outcome is:
+A line may be executed many times: the script command `every` repeats a command, and `faultline sim` runs the script
+once per seed. The line's overall outcome is:
 - missed, if it is an `expect` and the condition was not met in at least one execution;
-- otherwise successful, if at least one execution succeeded. The others may have been rejected by chance, for example
-  because there was no `leader` at that moment.
+- otherwise successful, if at least one execution succeeded. Other executions may have been rejected because of their
+  timing, for example `crash leader` at a moment without a leader.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.script.schedule import executed_command
 
-VALUES_MAX = 20  # distinct values of a repeated `get`
+VALUES_MAX = 20  # the most distinct values that are counted for a repeated `get`
 NO_RESPONSE = CommandResult(CommandOutcome.NO_RESPONSE, "no response before the run ended")
 NOT_RUN = CommandResult(CommandOutcome.NOT_RUN, "the run ended before this line was reached")
 _OUTCOME_PRECEDENCE = (
@@ -162,5 +163,5 @@ class ScriptTracker:
 
 
 def repetition_client_name(fault: int) -> str:
-    """Return the client name under which the `every` with this fault number submits its commands."""
+    """Return the client name under which an `every` command submits its repetitions. `fault` is that command's ID."""
     return f"#{fault}"

@@ -1,7 +1,8 @@
 """Clients of the CDN edge: visitors who send few requests, partners with a higher quota, and abusers.
 
 Runs as the processes `visitors`, `partners`, `abusers` and `again` in the cms-collateral incident, in which an
-undersized Count-Min sketch rate-limits ordinary visitors. `again` is the visitors' second visit.
+undersized Count-Min sketch rate-limits ordinary visitors. `visitors` sends the first half of each visitor's requests,
+and `again` sends the second half after the partners have finished.
 
 A Count-Min sketch counts requests in a small table, in which different clients can share a counter (collide). The
 traffic is the same in the broken and fixed variants. IP addresses are identical in every run, because they alone
@@ -9,7 +10,7 @@ determine which clients collide in the sketch. They come from ranges reserved fo
 5737, RFC 2544).
 
 Process args:
-    callers: The workload. Each client has an `ip`, a `kind` and a number of `requests`.
+    callers: The workload, which is a list of clients. Each client has an `ip`, a `kind` and a number of `requests`.
     kind: The kind of client that this process simulates: "visitor", "partner" or "abuser".
     part: Which of each client's requests to send: the "first" half, the "second" half, or "all".
     percent: The percentage of the workload to send.

@@ -3,7 +3,7 @@
 Runs as the process `edge` in the cms-collateral incident, in which an undersized Count-Min sketch rate-limits ordinary
 visitors.
 
-The clients are visitors, who send few requests, partners, who have a higher quota, and abusers (see `callers.py`). A
+The clients are visitors (who send few requests), partners (who have a higher quota) and abusers (see `callers.py`). A
 Count-Min sketch is a table in which each client maps to one counter per row, and the lowest of those counters is the
 client's estimated count. Clients share counters, so an estimate can be too high.
 

@@ -2,12 +2,12 @@
 
 Part of the cms-collateral incident, in which an undersized Count-Min sketch rate-limits ordinary visitors.
 
-The edge rate-limits light visitors, partners (who have a higher quota) and abusers. The origin server behind it records
-every admitted request in its ledger (a log file). The edge counts requests in a Count-Min sketch, which can overcount
-by up to its *error bound*. An alarm should fire when that bound is too high.
+The edge has three kinds of client: visitors (who send few requests), partners (who have a higher quota) and abusers.
+The origin server behind the edge records every admitted request in its ledger (a log file). The edge counts requests in
+a Count-Min sketch, which can overcount by up to its *error bound*. An alarm should fire when that bound is too high.
 
 Violations: a visitor or partner is rejected within its quota, or an abuser has more requests admitted than two adjacent
-windows allow.
+rate-limit windows allow.
 
 Coverage (required for a conclusive run): the partners sent their whole workload, the visitors returned afterwards, and
 the origin's ledger has each admitted request exactly once.
@@ -91,7 +91,7 @@ def _count_requests_by_ip(history: list[Line]) -> Counter[str]:
 
 
 def _was_sent_after(later_history: list[Line], earlier_history: list[Line]) -> bool:
-    """Return whether both histories have requests, and the later one's first follows the earlier one's last."""
+    """Return whether all requests in `later_history` follow all those in `earlier_history`, and neither is empty."""
     later_ns, earlier_ns = (
         [line["time"] for line in history if line["type"] == "invoke"] for history in (later_history, earlier_history)
     )
@@ -133,7 +133,7 @@ def _find_abusers_over_limit(origin_requests: list[Line], abuser_ips: list[str])
 
 
 def _alarmed_in_time(records: Records) -> bool:
-    """Return whether the error bound alarm fired at the first sample above the threshold, and at no other time."""
+    """Return whether the alarm fired when the traced error bound first exceeded the threshold, and at no other time."""
     totals_over_threshold = [
         line["total"] for line in records.trace("edge", "sketch.level") if line["error"] > ERROR_BOUND_ALARM_THRESHOLD
     ]

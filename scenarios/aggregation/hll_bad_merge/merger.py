@@ -15,7 +15,8 @@ Invariants:
   incident's checker) before it is shown.
 - Keys written to Redis are deleted by the merge or expire after ten minutes, because the server may be the user's own.
 
-Process args: `shards` (the workload, in which `shard` names each shard's process).
+Process args:
+    shards: The workload, with one item per shard. An item's `shard` is the name of the shard's process.
 
 Settings:
     merge: The merge method.

@@ -2,8 +2,13 @@
 
 Part of the hll-bad-merge incident, in which merging incompatible HyperLogLog sketches gives a wrong user count.
 
-Violation: the total is off by more than three standard errors of the smallest sketch in use. Rejecting the merge is not
-a violation, but compatible sketches must produce a total.
+Each shard estimates its number of distinct users with a sketch, an array of small counters (registers). The merge job
+combines the sketches. They are compatible if they have the same hash seed and the same number of registers.
+
+Violation: the published count is off by more than three standard errors of the smallest sketch in use.
+
+The merge job may reject the sketches and publish nothing, which is never a violation. However, a run counts as fixed
+only if the job published a count or the sketches were incompatible.
 
 Coverage (required for a conclusive run): each of the 10 shards counted at least 5,000 users, and the merge included all
 of them.

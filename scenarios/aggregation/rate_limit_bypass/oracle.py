@@ -3,14 +3,16 @@
 Part of the rate-limit-bypass incident, in which five API gateways each enforce a rate limit separately.
 
 The user mallory tries to exceed the limit, and the user carol stays well within it. The oracle reads the users'
-history, the ledger of the service behind the gateways, and a dump of the keys that remain in Redis.
+history, the ledger (request log) of the service behind the gateways, and a dump of the keys that remain in Redis.
 
 Violations: a user exceeds the limit within one window, a user who stayed within the limit is rejected, or a counter is
 left without a TTL.
 
-Coverage (required for a conclusive run): mallory stayed below the limit on each gateway and sent everything within one
-window (or on both sides of a boundary, with `timing=at_the_edge`), and the ledger has each admitted request exactly
-once.
+Coverage (required for a conclusive run):
+- The user mallory stayed below the limit on each single gateway.
+- She sent all her requests within one rate-limit window. With the setting `timing=at_the_edge`, she must instead have
+  sent requests both before and after the end of a window.
+- The ledger has each admitted request exactly once.
 """
 
 from __future__ import annotations

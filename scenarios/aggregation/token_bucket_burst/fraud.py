@@ -6,7 +6,8 @@ overloads a fraud service.
 This process is the same in both variants; only the broken gateway admits enough traffic to overflow it.
 
 Invariants:
-- Every request gets one ledger record, queued or dropped, before the response is sent.
+- Before responding to a request, the service records in its ledger whether the request was queued or dropped. The
+  ledger is a log file that the incident's checker reads.
 - The queue drains by elapsed time, so it keeps draining while the process is idle or delayed.
 
 Process args: `check_ms` (time per check), `queue` (maximum queue length), `look_ms` (interval between queue length

@@ -6,8 +6,11 @@ service.
 The user mallory goes idle and then sends a burst, and the user carol sends steadily. The run is six times faster than
 the incident that it reproduces. Durations in this module are in simulated seconds, each a sixth of a real second.
 
-Violations: arrivals at the fraud service exceed a burst of 200 plus 100 per second (whatever the gateway's settings), a
-payment is dropped unchecked, or more than 5% of carol's requests are rejected.
+Violations:
+- More requests reach the fraud service than a bucket of 200 tokens, refilled at 100 per second, would admit. This limit
+  does not depend on the gateway's settings.
+- The fraud service drops a payment without checking it.
+- More than 5% of carol's requests are rejected.
 
 Coverage (required for a conclusive run): mallory was idle for a minute, her bucket refilled, and she then sent 6,000
 requests at once.
@@ -86,7 +89,8 @@ def _requests_after_idle(invocations: list[Line], idle_ns: float) -> list[Line]:
 def _was_bucket_full(records: Records, tokens_per_second: float, now_ns: int) -> bool:
     """Return whether mallory's bucket had refilled by `now_ns`.
 
-    Its last traced level must be at least 95% of its capacity, or of the tokens for the idle period if those are fewer.
+    The expected token count is the number of tokens added in `IDLE_SECONDS`, capped at the bucket's capacity. The last
+    traced count must be at least 95% of that.
     """
     samples = [line for line in records.trace("gateway", "bucket.level") if line["mono_ns"] < now_ns]
     return bool(samples) and samples[-1]["tokens"] >= 0.95 * min(

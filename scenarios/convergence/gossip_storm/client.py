@@ -6,14 +6,14 @@ slowly during a rolling restart.
 A slot is a shard of the key space, and a slot map says which node owns each slot. A node that does not own the
 requested slot responds with MOVED and the name of the owner in its own map.
 
-This process is the same in both variants; it is redirected for longer when the nodes' maps are stale.
+This process is the same in the broken and fixed variants.
 
 Invariants:
 - A MOVED response corrects the requested slot and triggers a full map refresh from a random node.
 - A request is redirected at most `MAX_REDIRECTS` times, because two stale nodes can redirect to each other.
 
 Process args:
-    requests: The workload, one `slot` each, repeated until the run ends.
+    requests: The workload: a list of requests, each with a `slot`. The list is repeated until the run ends.
     nodes: The cluster size.
     every_ms: The interval between requests.
     tell_ms: The interval between trace events with the redirect rate.

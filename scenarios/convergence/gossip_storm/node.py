@@ -13,7 +13,7 @@ The node persists a map change before acting on it, and a restarted node resumes
 
 Process args:
     nodes: The cluster size. Nodes are named `n1`, `n2`, …
-    second_ms: How long one second lasts at the run's time scale, in milliseconds.
+    second_ms: The real duration of one simulated second, in milliseconds.
 
 Settings:
     payload: The number of random nodes whose state a message carries, or "delta" for what the receiver lacks.
@@ -123,7 +123,7 @@ class Node:
         return OK, {"owners": self._member.slot_map.owners}
 
     async def assign_range(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Apply a slot move from the rollout."""
+        """Apply a slot move that the rolling restart (`rollout.py`) requests."""
         if self._member.assign_range(args["range"], Claim(args["epoch"], args["owner"]), now_us()):
             self._save_state()
         return OK, {}

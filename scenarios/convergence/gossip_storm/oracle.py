@@ -5,17 +5,19 @@ restart.
 
 A slot is a shard of the key space, and a node's slot map says which node owns each slot. Slots move in ranges.
 
-The rollout process records each move ("moved") in its ledger. It also samples the maps on the nodes' disks; each "map"
-record has the number of its sample in the field `look`.
+The process `rollout` performs the rolling restart, and writes a "moved" record to its ledger (a log file) for each
+move. It also periodically samples the maps on the nodes' disks. A sample has one "map" record per node, and the
+record's field `look` is the number of the sample.
 
 The maps must converge within two seconds of the last move.
 
 Violations:
 - One for each second, or part of a second, by which convergence misses that deadline.
-- One for each request after the deadline that finds no owner within five hops.
+- One for each request after the deadline that does not reach the slot's owner within five redirects or retries.
 
 Coverage (required for a conclusive run): every node was restarted, every range moved, the clients sent requests, and
-all nodes were running after the last move. A node that is down has a stale map for a different reason.
+all nodes were running after the last move. The last condition ensures that a stale map is caused by slow gossip, and
+not by a node being down.
 """
 
 from __future__ import annotations

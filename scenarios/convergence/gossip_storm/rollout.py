@@ -6,15 +6,16 @@ during a rolling restart.
 A slot is a shard of the key space, and a node's slot map says which node owns each slot. Slots move in ranges.
 
 Before a node is restarted, its slots move permanently to the previously restarted node. Only this process moves slots,
-so it always knows the actual owners. It records every node's map four times per second until all maps are correct. The
-fixed variant also reports how far the maps lag behind the moves (the `sli` setting).
+so it always knows the actual owners. It records every node's map every `look_ms`, until all maps are correct after the
+last move. With the setting `sli=on` (service level indicator), it also reports how far the maps lag behind the moves.
 
 Invariants:
 - Maps are read from the nodes' disks, so the result does not depend on what the nodes report.
-- A move is recorded in the ledger once both nodes have persisted it. From then on, a map without it is stale.
+- A move is recorded in the ledger once the old and the new owner have persisted it. From then on, a map that lacks the
+  move is stale.
 
-Ledger records: "moved" is a slot move, "map" is one node's map in the sample numbered `look`, and "looked" summarizes
-that sample.
+The ledger is a log file that the incident's checker reads. Its record "moved" is a slot move, "map" is one node's map
+in the sample numbered `look`, and "looked" summarizes that sample.
 
 Process args:
     nodes: The cluster size.
