@@ -14,8 +14,9 @@ REASONS_MAX: Final = 16  # the most lines of a causal chain that are printed in 
 
 
 class Reason(msgspec.Struct, frozen=True):
-    """One line of an answer: a claim with its text, or a search result, which has no `claim`.
+    """One line that the debugger prints.
 
+    `claim` is the claim that `text` states. It is None for other lines, such as the results of searching the trace.
     `message` is the id of the network message that the line is about, or 0.
     """
 

@@ -1,7 +1,9 @@
-"""Exports a trace as a ShiViz log: two lines per event, its text and its vector clock (Beschastnikh et al. 2016).
+"""Exports a trace as a log for ShiViz, a viewer of space-time diagrams (Beschastnikh et al. 2016).
 
-- ShiViz requires each host to count its own events from 1 without gaps, and to learn other counts only from messages.
-  The clocks therefore count only exported events. Gossip messages carry no clock, or ShiViz would draw them as arrows.
+Each exported event is one *turn*: one node's handling of one input. It takes two lines, its text and its vector clock.
+
+- ShiViz requires each node to number its events from 1 without gaps, so the clocks count only exported turns.
+- Background messages, such as gossip, do not advance the receiver's clock. Otherwise ShiViz would draw them as arrows.
 - A lost message is described in the event of its sender.
 - ShiViz expects two header lines: the regular expression that parses the events, and the delimiter between runs. The
   delimiter is empty, because the file has only one run.
@@ -39,7 +41,7 @@ def _format_event(text: str, node: NodeId, clock: VectorClock) -> str:
 
 
 def _clocked_events(trace: RunTrace, first_step: int, last_step: int) -> Iterator[tuple[str, NodeId, VectorClock]]:
-    """Yield the text, the node and the vector clock of each exported turn (one node's handling of one input)."""
+    """Yield the text, the node and the vector clock of each exported turn."""
     clocks: dict[NodeId, VectorClock] = {}
     sent: dict[int, VectorClock] = {}  # message id -> the sender's clock
     for turn in trace.turns:

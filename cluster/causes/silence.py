@@ -1,7 +1,7 @@
 """Finds why one node received nothing from another, for `why` answers about any protocol.
 
-The possible causes are lost or delayed messages, and process, clock or disk faults. A *gap* is a period that is
-missing from a node's trace.
+The possible causes are lost or delayed messages, and process, clock or disk faults. A *gap* is a period that is missing
+from a node's trace. A *claim* is one line of the answer, and a *step* is one numbered event of the run.
 
 A fault is listed if it caused a loss, or if it was active on one of the nodes at the time. Faults are not ranked.
 """
@@ -55,7 +55,7 @@ def classify_undelivered(trace: RunTrace, deliveries: Iterable[TracedMessage], u
 
 
 def gap_claims(trace: RunTrace, nodes: Iterable[NodeId], since_step: int, until_step: int) -> list[Claim]:
-    """Report each node's newest gap between two steps."""
+    """Return a claim for each of `nodes` that has a gap between the two steps. It reports the node's newest gap."""
     return [
         gap_claim(gap, until_step)
         for node in nodes
@@ -132,9 +132,10 @@ def faults_on(
 
 
 def _released_targets(event: object) -> list[tuple[str, NodeId]]:
-    """Return the (fault kind, node) pairs for which `event` ends the effect of a fault on one node.
+    """Return the (fault kind, node) pairs that no longer apply after `event`.
 
-    For example, a process that comes up is no longer crashed or paused. The fault may still affect its other targets.
+    For example, a process that comes up is no longer crashed or paused. A fault that has several target nodes may still
+    affect the others.
     """
     if isinstance(event, ProcessChanged) and event.state == "up":
         return [("crash", event.node), ("pause", event.node)]

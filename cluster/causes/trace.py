@@ -1,8 +1,15 @@
-"""The indexed trace of a run: look up the events of a step, the fate of a message, or the last change of a field.
+"""The indexed trace of a run: look up what happened in a step, the outcome of a message, or a field's last change.
 
-A step is one numbered event of the run, and a turn is one node's handling of one input. A node's first turn has the
-input kind START (its process started) or RECORD (tracing began on a running process), and reports its whole state.
-A *field* is a traced value of a node, such as its role or term. A *gap* is a period missing from a node's trace.
+Terms:
+- *Step*: one numbered unit of the run, such as a message delivery or the start of a fault.
+- *Turn*: one node's handling of one input, during a step.
+- *Event*: a fault, a process change or a violation.
+- *Field*: a traced value of a node, such as its role or term.
+- *Gap*: a period that is missing from a node's trace.
+- *Record*: one item of the trace: a turn, an event, a lost message or the start of a gap.
+
+A node's first turn reports its whole state. The input kind of that turn is START if the process started, or RECORD if
+tracing began on a running process.
 
 Invariant: records are appended in the order in which they occurred, so an answer about past steps stays true.
 """
@@ -116,8 +123,8 @@ class RunTrace:
     def _close_gap(self, turn: Turn) -> None:
         """End the node's open gap, if any, at a START or RECORD turn.
 
-        The turn may show that earlier turns are missing, as when the node's first traced start has state from an
-        earlier process. That gap is then recorded too.
+        If no gap is open but the turn shows that earlier turns are missing, record a gap that ends at this turn. That
+        is the case for a RECORD turn, and for a first turn that has durable state from an earlier process.
         """
         node = turn.node
         is_first = node not in self._turns_of_node
@@ -149,7 +156,7 @@ class RunTrace:
             self._changes.setdefault((turn.node, changed.field), []).append(turn)
 
     def index(self, kind: type[IndexT]) -> IndexT:
-        """Return the protocol-specific index of type `kind`, which an explainer must list in `Explainer.indexes`."""
+        """Return the protocol-specific index of type `kind`. A protocol must have listed it in `Explainer.indexes`."""
         return cast(IndexT, self._indexes[kind])
 
     def trimmed_to(self, step: int, nodes: Sequence[NodeId]) -> RunTrace:

@@ -32,9 +32,9 @@ def explain_turn(trace: RunTrace, turn: Turn) -> list[Claim]:
 
 
 def direct_cause(trace: RunTrace, turn: Turn) -> Claim | None:
-    """Return the direct cause of a turn, or None if it has none in the trace.
+    """Return the claim for the direct cause of a turn, or None if the trace has no such cause.
 
-    This need not be the second claim of `explain_turn`, which may list contributing causes, such as other votes, first.
+    `explain_turn` may list contributing causes, such as other votes, before the direct cause.
     """
     origin = find_causing_turn(trace, turn)
     if origin is not None:
@@ -45,7 +45,8 @@ def direct_cause(trace: RunTrace, turn: Turn) -> Claim | None:
 def follow_causes(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
     """Yield the claim for `turn`, then follow its causes backwards in time.
 
-    At each turn, a protocol may supply the causes. Otherwise, the cause is the turn that produced the input.
+    At each turn, the explainer of a protocol such as Raft may supply the causes. If none does, the cause is the turn
+    that produced the input.
     """
     current: Turn | Gap | None = turn
     turns = 0
@@ -73,23 +74,23 @@ def follow_causes(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
 
 
 def find_causing_turn(trace: RunTrace, turn: Turn) -> Turn | None:
-    """Find the turn that decided to send the message, or to submit the write, that `turn` handled."""
+    """Find the turn that caused the input of `turn`: it decided to send the message, or submitted the disk write."""
     delivery = trace.find_message(turn.trigger)
     origin = trace.cause_of(turn)
     return origin if delivery is None or origin is None else find_deciding_turn(trace, delivery.sent, origin)
 
 
 def _gap_that_hides_cause(trace: RunTrace, turn: Turn) -> Gap | None:
-    """Find the gap that hides the origin of the handled message or write. Other inputs have no cause in the cluster."""
+    """Find the trace gap that hides the cause of the turn's input. Only messages and disk writes have such a cause."""
     if turn.sender:
         return trace.find_gap(turn.sender, 0, turn.step) or trace.find_gap(turn.node, 0, turn.step)
     return trace.find_gap(turn.node, 0, turn.step) if turn.input_kind == DISK else None
 
 
 def find_deciding_turn(trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn:
-    """Find the turn that decided to send a message.
+    """Find the turn in which a node decided to send a message.
 
-    It precedes `sending_turn` if the message waited for a disk write.
+    This is usually `sending_turn`. It is an earlier turn if the message had to wait for a disk write.
     """
     for explainer in trace.protocols.explainers:
         if (decided := explainer.find_decision(trace, sent, sending_turn)) is not None:

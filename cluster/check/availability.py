@@ -1,9 +1,10 @@
 """Measures unavailability from a client history.
 
-A *gap* is a maximal period in which clients had requests pending or just rejected, and no operation returned ok. It
-starts at the first invocation after an ok (or at that ok, if another operation was pending) and ends at the next ok;
-`fail` and `info` do not end it. If nothing is pending for `IDLE_US`, the gap ends where the idle period started,
-because a stopped workload is not an outage.
+A *gap* is a period in which clients send requests but no operation completes with `ok`:
+- It starts at the first invocation after an `ok`. If another operation is pending at that `ok`, it starts immediately.
+- It ends at the next `ok`. A `fail` or `info` completion does not end it.
+- If no operation is pending for `IDLE_US`, it ends at the start of that idle period, because a stopped workload is not
+  an outage.
 
 Gaps never overlap. A healthy run has one short gap per operation, so only gaps of at least `OUTAGE_MIN_US` are outages.
 """
@@ -20,7 +21,7 @@ from cluster.telemetry.control import HistoryLine
 # The shortest gap that counts as an outage: two heartbeats of the demo timing profile. A healthy operation takes a
 # tenth of this, and the fastest election takes longer.
 OUTAGE_MIN_US: Micros = 100 * MS
-# At any realistic request rate, a rejected client retries much sooner than this.
+# A workload that is idle for this long counts as stopped. A client whose request is rejected retries much sooner.
 IDLE_US: Micros = 2_000 * MS
 OUTAGES_MAX = 1_000
 

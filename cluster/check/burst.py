@@ -5,9 +5,10 @@ so far can be linearized (see `register`). When many compare-and-sets overlap, t
 linearization is usually easy. This module supplies the register's state graph and heuristics for `search` (Wing & Gong
 1993, with Lowe's memoization).
 
-The search linearizes one operation at a time. An operation is *eligible* to be next if it was invoked before the first
-successful completion that is not linearized yet. A write is *hidden* if it takes effect just before another write,
-which overwrites it. Sets of operations are bit masks, with one bit per operation.
+The search linearizes one operation at a time. An operation is *eligible* to be next once every successful operation
+that completed before its invocation is linearized. The *last write* is the write that was linearized most recently. An
+operation is *hidden* if it takes effect just before the last write, so that no later operation sees its effect. Sets of
+operations are bit masks, with one bit per operation. A *position* is the place of an event in the history.
 
 A search that reaches its step limit raises `SearchLimitExceeded`, and never produces a verdict.
 """
@@ -25,8 +26,8 @@ NEVER = 1 << 62  # the completion position of an operation that has not succeede
 
 # The record type ("invoke", "ok", "fail" or "info") and its operation.
 HistoryEvent = tuple[str, Op]
-# A partial linearization: (`done`, the mask of linearized operations; `state`, the register's value; `maybe_hidden`,
-# the mask of operations that may be hidden by the last write).
+# A partial linearization, as `(done, state, maybe_hidden)`. `done` is the mask of linearized operations, `state` is the
+# register's value, and `maybe_hidden` is the mask of operations that can still be linearized as hidden.
 SearchNode = tuple[int, Value, int]
 
 
@@ -194,7 +195,7 @@ class Burst:
         return wanted
 
     def _with_hidden_write(self, done: int, state: Value, maybe_hidden: int, op: Op, bit: int) -> SearchNode:
-        """Linearize a write, and the pending reads of its value, just before the last write."""
+        """Linearize the write `op` as hidden, together with the pending reads of its value that can be hidden."""
         linearized = bit | (self._pending_reads_of.get(op.value, 0) & maybe_hidden)
         return done | linearized, state, maybe_hidden & ~linearized
 

@@ -1,11 +1,13 @@
 """A search-free linearizability test for registers in which no value is written twice.
 
-With distinct values, each read identifies the write that it observed. The operations that write or observe one value,
-and those chained to them by compare-and-set, form a contiguous *block* in any linearization. A block must precede
-another if one of its operations returned before one of the other's was invoked. A linearization exists unless two
-blocks must each precede the other (Gibbons & Korach 1997, "Testing shared memories", §4, which calls them clusters).
+With distinct values, each read identifies the write that it observed. A *block* consists of a write and the reads of
+its value. If a compare-and-set replaced that value, the block continues with the compare-and-set and the reads of its
+new value, and so on. The operations of a block are contiguous in any linearization. A block must precede another if one
+of its operations returned before one of the other's was invoked. A linearization exists unless two blocks must each
+precede the other (Gibbons & Korach 1997, "Testing shared memories", §4, which calls them clusters).
 
-Only a positive result is used. Any other history goes to the full checkers, which also locate the violation.
+The test can prove a history linearizable, but never reports a violation. If it finds no proof, the caller runs the full
+checkers.
 """
 
 from __future__ import annotations
@@ -100,7 +102,7 @@ def _operations_with_effect(
 
 
 def _merge_spans(spans: Iterable[Span]) -> Span | None:
-    """Merge the spans. Return None if their order contradicts real-time order."""
+    """Merge the spans of a block's parts, given in linearization order. Return None if real time forbids that order."""
     first_return_at, invoked_at = _EMPTY_SPAN
     for returned_at, last_invoked_at in spans:
         if returned_at < invoked_at:

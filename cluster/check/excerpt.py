@@ -89,7 +89,10 @@ def _with_unknown_outcome(operation: Operation) -> Operation:
 
 
 def _find_observed_indeterminate(indeterminate: Sequence[Operation], recent: Sequence[Operation]) -> set[Operation]:
-    """Return the indeterminate operations that `recent` may have observed, directly or through a CAS chain."""
+    """Return the indeterminate operations whose values an operation in `recent` may have observed.
+
+    If the result includes a CAS, it also includes the operations that may have produced that CAS's expected value.
+    """
     wanted = {observed_value(o) for o in recent if o.f in ("read", "cas")}
     found: set[Operation] = set()
     changed = True
@@ -114,9 +117,10 @@ def may_have_produced(operation: Operation, values: set[State]) -> bool:
 
 
 def _candidate_initial_values(operations: Sequence[Operation]) -> tuple[State, ...]:
-    """Return the candidate initial states of an excerpt whose initial value is unknown.
+    """Return the initial values to try for an excerpt whose initial value is unknown.
 
-    They are the values that its operations may have observed initially, and `UNOBSERVABLE` for all other values.
+    They are the values that an operation may have observed before any overwrite, plus the placeholder `UNOBSERVABLE`,
+    which stands for every other value.
     """
     absent = any(observed_value(o) is None for o in operations if o.f in ("read", "cas"))
     return (UNOBSERVABLE, *infer_initial_values(operations, is_excerpt=True)[not absent :])
@@ -155,7 +159,10 @@ class BudgetedChecker:
             return None
 
     def reachable_values(self, excerpt: Excerpt) -> tuple[list[State], list[State]]:
-        """Return the values that the key can hold at any time, and at the end. The budget may truncate both lists."""
+        """Return the values that the key can hold during the excerpt, and the values that it can hold at the end.
+
+        Both lists may be incomplete if the budget runs out.
+        """
         if len(excerpt.operations) > self.steps_left:
             return [], []
         self.steps_left -= len(excerpt.operations)

@@ -5,14 +5,17 @@ Each key goes through up to three algorithms:
 2. `register_checker` tracks all possible linearizations of a register, which is fast at moderate concurrency.
 3. `linearizations` searches depth-first. It handles appends, and registers that are too hard for `register_checker`.
 
-A *step* is one unit of search work, and a *position* is the index of a record in the history.
-Without a stated initial value, a key is violated only if no candidate from `initial_values` makes it linearizable.
+A *step* is one unit of search work, and a *position* is the index of a record in the history. An *excerpt* is a short
+part of a key's history that is cheap to check (see `excerpt`).
+
+If the user states no initial value, the `initial_values` module infers candidates. A key then has a violation only if
+its history is non-linearizable from every candidate.
 
 Invariants:
 - Keys are checked round-robin in slices of bounded work, so a hard key cannot hide an easy violation on another key.
 - The step limit bounds memory. A key that it leaves undecided is reported as unknown, with the reason.
-- A violation names the shortest non-linearizable prefix of its key. If a limit prevents proving minimality, it names a
-  prefix that is certainly non-linearizable.
+- A violation names the shortest non-linearizable prefix of its key's history. If a limit is reached, the prefix is
+  still non-linearizable, but may not be the shortest.
 """
 
 from __future__ import annotations
@@ -41,13 +44,13 @@ SLICE_STEPS = 500  # one slice: the search steps that a key gets before the next
 # The default step limit for a whole history. A step costs about 20 microseconds, and 300 bytes at most.
 STEPS_MAX = 200_000
 _PREFIX_STEPS_MAX = 2_000  # the step limit for each prefix that is checked to find the shortest violating one
-# With more than `_FULL_SEARCH_OPERATIONS_MAX` operations, only the last `_EXCERPT_OPERATIONS` operations of a prefix
-# are searched, for at most `_EXCERPT_PREFIXES_MAX` prefixes.
+# A key with more than `_FULL_SEARCH_OPERATIONS_MAX` operations is too long for searching whole prefixes. Excerpts of
+# `_EXCERPT_OPERATIONS` operations are checked instead, for at most `_EXCERPT_PREFIXES_MAX` prefixes.
 _FULL_SEARCH_OPERATIONS_MAX = 1_000
 _EXCERPT_OPERATIONS = 25
 _EXCERPT_PREFIXES_MAX = 100
 _STUCK_SLICES = 20  # slices without progress before an excerpt is checked instead
-# Steps per operation that even an easy search takes. They do not count against the limit.
+# Even a search that never backtracks needs this many steps per operation, so they are added to the step limit.
 _FREE_STEPS_PER_OPERATION = 2
 
 Progress = Callable[[int, int], None]  # receives the operations checked and the search steps taken so far
@@ -161,7 +164,7 @@ class KeyChecker:
             self._register_checker = None
 
     def give_up(self, reason: str) -> None:
-        """Stop as unknown, or as violated if a read of an unwritten value was already found."""
+        """Stop the check. The result is unknown, unless a read of a value that was never written has been found."""
         self.state = UNKNOWN
         self.reason = reason
         if self._unwritten_read_at < NEVER:
@@ -201,8 +204,7 @@ class KeyChecker:
     def _try_excerpt_when_stuck(self, blocked_position: int) -> None:
         """Count a slice that ended at `blocked_position`, the first completion that the search has not passed.
 
-        After `_STUCK_SLICES` slices at the same position, try to prove a violation on a short part of the history
-        around it (see `excerpt`).
+        After `_STUCK_SLICES` slices at the same position, try to prove a violation on an excerpt around that position.
         """
         if blocked_position != self._stuck_at:
             self._stuck_at = blocked_position
@@ -253,10 +255,7 @@ class KeyChecker:
         return positions[find_shortest_failing_prefix(min(reach, len(positions)), is_linearizable_prefix) - 1]
 
     def _first_violation_near(self, reached_position: int, positions: Sequence[int]) -> int:
-        """Return the first of `positions` at which an excerpt around `reached_position` proves a violation, or 0.
-
-        An excerpt is a short part of the history that is cheap to check (see `excerpt`).
-        """
+        """Return the first of `positions` at which an excerpt around `reached_position` proves a violation, or 0."""
         at = bisect_left(self.operations, reached_position, key=lambda o: o.invoked_at)
         nearby, skipped = drop_older_operations(self.operations[: at + _EXCERPT_PREFIXES_MAX], at)
         initial_values = None if skipped else self.initial_values
@@ -291,8 +290,8 @@ def check_history(
     """Check every key of a history for linearizability.
 
     Args:
-        steps_max: The search steps allowed beyond those of an easy search.
-        initial: The initial value of every key as EDN text, None for absent, or `UNSTATED`.
+        steps_max: The step limit. `_FREE_STEPS_PER_OPERATION` is added to it for each operation.
+        initial: The initial value of every key as EDN text, None for absent, or `UNSTATED` to infer candidates.
         on_progress: A callback that periodically receives the progress.
 
     Raises:

@@ -77,8 +77,9 @@ def infer_initial_values(operations: Sequence[Operation], is_excerpt: bool = Fal
 def _early_observations(operations: Sequence[Operation]) -> Iterable[Operation]:
     """Return the reads and CAS operations that may have observed the initial value, in completion order.
 
-    The result has one operation per observed value. With appends, that value may be the initial value plus a suffix. A
-    write that later failed still counts as a possible overwrite while it is pending.
+    These are the operations that were invoked before any successful write or CAS returned. The result has one operation
+    per observed value. If an operation returned before any write or CAS was invoked, it determines the initial value
+    and is returned alone.
     """
     overwrites = [o for o in operations if o.f not in ("read", "append")]
     first_invoked_at = min((o.invoked_at for o in overwrites), default=NEVER)
@@ -102,7 +103,10 @@ def _observed_value(operation: Operation) -> State:
 
 
 def _values_before_appends(observed: State, before_position: int, operations: Sequence[Operation]) -> Iterator[State]:
-    """Yield the prefixes that appends invoked before `before_position` can extend to `observed`, itself first."""
+    """Yield the values that the key may have held before appends extended it to `observed`.
+
+    Only appends that were invoked before `before_position` count. The first result is `observed` itself.
+    """
     pieces = {quoted_content(o.value) for o in operations if o.f == "append" and o.invoked_at < before_position} - {""}
     text = quoted_content(observed)
     left = [len(text)]

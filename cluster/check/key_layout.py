@@ -1,13 +1,17 @@
-"""Detects how a history identifies the key of an operation.
+"""Detects the *key layout* of a history: where its records store the key of an operation.
 
-The key is in the `key` field, in the value (`[key value]`, `[key [expected new]]` or `[key expected new]`), or absent
-if the history has a single register.
+There are three layouts:
+- The key is in the `key` field.
+- The key is in the value, which is `[key value]`, `[key [expected new]]` or `[key expected new]`.
+- There is no key, because the history has a single register.
+
+The second layout is chosen if every invocation's value has one of its shapes. It is also chosen if one invocation fits
+no other layout: a read of `[key nil]`, or a compare-and-set with three elements.
 
 Invariants:
-- A history uses one layout. The key is taken from the value if every invocation's value has one of the shapes above,
-  or if any invocation is unambiguous: a read of `[key nil]`, or a compare-and-set with three elements.
-- An invocation in another layout is rejected, because it would be checked as a separate key. So is a read result that
-  is a sequence but not a pair: commas are whitespace in EDN, so `1,5` is two values.
+- A history uses one layout. An invocation in another layout is rejected, because it would be checked as a separate key.
+- With the key in the value, a read result that is a sequence must be a pair. Commas are whitespace in EDN, so a decimal
+  comma, as in `[key 1,5]`, gives three elements and is rejected.
 """
 
 from __future__ import annotations

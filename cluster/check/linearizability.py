@@ -6,15 +6,16 @@ Keys start absent (None). `fail` means that the operation had no effect, and an 
 For each key, the checker tracks every *configuration*: every way in which the history so far can be linearized (see
 `register`). If there are too many, the key enters *burst mode*, which searches for just one (see `burst`).
 
-A *witness* is the list of operations that is shown as proof of a violation. A *retired* key is an idle key of which
-only the value is kept.
+A *record* is an invocation or a completion in the history, and an *event* is a record after parsing. An operation is
+*indeterminate* if its outcome is unknown. A *witness* is the list of operations that is shown as proof of a violation.
+A *retired* key is an idle key of which only the value is kept.
 
 Invariants:
 - A violation names the first completion that cannot be linearized. Its witness is the key's history up to that point.
 - Reaching a limit makes that key unknown, never a guess. Other keys are unaffected.
 - Memory is bounded per key and in the number of keys. History is dropped whenever a single configuration remains.
-- Records are buffered until the reads pending before them return, because `register` needs a read's result at its
-  invocation. This can delay a verdict by the latency of those reads, but never makes it premature.
+- While a read is pending, the later records of its key are buffered, because `register` needs a read's result at its
+  invocation. A verdict can therefore be delayed by the latency of that read.
 """
 
 from __future__ import annotations
@@ -139,7 +140,7 @@ class KeyHistory:
     def advance(self, now: Micros, is_final: bool = False) -> Violation | None:
         """Check the buffered records that no pending read blocks.
 
-        With `is_final`, pending reads are treated as lost.
+        Set `is_final` at the end of the history. Pending reads then count as lost and block nothing.
         """
         if self.in_burst:
             return self._advance_burst(is_final)
@@ -380,7 +381,7 @@ class LiveChecker:
         """Finish checking an idle key and free it, even if several values are possible.
 
         The caller guarantees that the key is never used again: a later record would be checked as if the key were new.
-        `retire` needs no such guarantee, but must keep every key that has an indeterminate write.
+        `retire` needs no such guarantee, but cannot free a key that has an indeterminate write.
         """
         history = self._keys.get(key)
         if history is None:

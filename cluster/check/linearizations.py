@@ -1,8 +1,9 @@
 """The graph of partial linearizations of one key's history, for any model (Wing & Gong 1993).
 
 `history_checker` searches this graph with `search` for keys that have appends, and for registers on which
-`register_checker` gives up. Each edge linearizes one more mutation (write, CAS or append). An *observation* is a read
-or a CAS: an operation that requires the key to have a particular value.
+`register_checker` gives up. Each edge linearizes one more mutation (write, CAS or append). An *observation* (or
+*observer*) is a read or a CAS: an operation that requires the key to have a particular value. The key's value is its
+*state*. An operation is *indeterminate* if its outcome is unknown.
 
 Successful operations are numbered in completion order. A node is `(state, first, done_ahead, done_indeterminate)`:
 - all successful operations before index `first` are linearized;
@@ -57,7 +58,7 @@ class LinearizationGraph:
     Attributes:
         successful: The successful operations, in completion order.
         indeterminate: The mutations that are pending or have an unknown outcome.
-        completions_covered: The number of leading completions that the best partial linearization covers.
+        completions_covered: The highest `first` of any node so far, which shows how far the search has come.
     """
 
     def __init__(self, operations: Sequence[Operation]) -> None:
@@ -307,7 +308,11 @@ class LinearizationGraph:
         return any(may_become(base, contributors.observed_text, pieces) for base in bases)
 
     def _find_contributors(self, observer_index: int, first: int) -> _Contributors:
-        """Return the mutations from index `first` up to the observer that may contribute to the value it observed."""
+        """Return the mutations that may contribute to the value that an observer needs.
+
+        Only mutations that were invoked before the observer completed count. Successful ones before index `first` are
+        already linearized and may be omitted.
+        """
         contributors = self._contributors_by_goal.get(observer_index)
         if contributors is None or contributors.first > first:
             wanted = quoted_content(self._value_to_observe(observer_index))

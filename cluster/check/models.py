@@ -22,7 +22,7 @@ EMPTY_VALUES = ('""', "[]")
 # Replaces every state that no remaining operation can observe, so that the search visits such states only once.
 # It is not valid EDN, so it matches no value.
 UNOBSERVABLE = "\0"
-# An index after every operation. A piece with this index stays observable, and is never pruned.
+# An index after every operation. `find_last_observations` returns it if a piece's last observation is not known.
 ALWAYS_OBSERVABLE = 1 << 62
 OBSERVED_CHARS_MAX = 1_000_000  # with more observed text than this, the checks that scan it are skipped
 
@@ -111,8 +111,8 @@ def find_last_observations(pieces: Collection[str], observed: Mapping[str, int])
 def normalize_values(operations: Iterable[Operation], model: str) -> bool:
     """Rewrite one key's values in place so that equal states have equal text. Return whether the key has appends.
 
-    In the kv model, a read of "" means absent unless some operation wrote "". Raise `Malformed` if a key with appends
-    mixes lists and strings.
+    If `model` is "kv", a read of "" means absent unless some operation wrote "". Raise `Malformed` if a key with
+    appends mixes lists and strings.
     """
     operations = list(operations)
     has_appends = any(operation.f == "append" for operation in operations)

@@ -1,12 +1,14 @@
 """Pairs the invocations and completions of a history into operations, grouped by key.
 
-Keys can be checked independently because linearizability is local (Herlihy & Wing 1990, theorem 1). A completion
-without a key belongs to the key of its invocation. `formats.order` defines the order of the records.
+A *position* is the index of a record (an invocation or a completion) in the history. Keys can be checked independently
+because linearizability is local (Herlihy & Wing 1990, theorem 1). A completion without a key belongs to the key of its
+invocation. `formats.order` defines the order of the records.
 
 Invariants:
 - An operation without a completion stays pending until the end.
 - A process has at most one pending operation, and every completion has an invocation. Anything else is malformed.
-- A `reset` by the nemesis empties the store: pending operations are abandoned and every key is absent again.
+- A `reset` record of the nemesis (the process that injects faults) empties the store: pending operations are abandoned
+  and every key is absent again.
 """
 
 from __future__ import annotations
@@ -49,7 +51,7 @@ class Operation(msgspec.Struct, gc=False, eq=False):
         line: The line of the invocation in the history file.
         name: The operation name used in the history, such as "get". `f` is its model function, such as "read".
         completed_at: The position of the completion record, whether `ok`, `fail` or `info`; `NEVER` while pending.
-        returned_at: The position of an `ok` or `fail` completion; `NEVER` if pending or indeterminate.
+        returned_at: The position of an `ok` or `fail` completion; `NEVER` if pending or if the outcome is `info`.
         outcome: "ok", "fail" or "info"; "" while pending.
         value: The value written, appended or read.
         expect: The expected value of a compare-and-set.

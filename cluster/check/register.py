@@ -12,15 +12,15 @@ Algorithm (just-in-time linearization: Lowe 2017, §4):
 - An operation is linearized as late as possible: when it completes, or when another completion needs it.
 - A read is linearized as soon as the state matches. Its result must therefore be known at its invocation, so the caller
   buffers a read until it returns.
-- A write hides whatever took effect just before it: any pending write, and reads of that write's value. `maybe_hidden`
-  defers this choice, which avoids enumerating the 2ⁿ subsets of n concurrent writes.
-- An *indeterminate* operation (one with an unknown outcome) stays pending forever, and
-  is linearized only where it is needed.
-- Identical indeterminate operations are interchangeable, so the lowest bit is always used first. Otherwise each of
-  them would double the number of configurations.
-- With `approximate`, if there are many configurations, those that use more indeterminate operations than others are
-  dropped, and `is_incomplete` is set. "Linearizable" is then still a proof, but "not linearizable" is not. This keeps
-  the check fast for a long history with few distinct values.
+- Any pending write, with the reads of its value, may take effect just before another write, which then hides it.
+  `maybe_hidden` postpones deciding which ones did. This avoids enumerating the 2ⁿ subsets of n concurrent writes.
+- An *indeterminate* operation (one with an unknown outcome) stays pending forever, and is linearized only where it is
+  needed.
+- Identical indeterminate operations are interchangeable, so they are always linearized in the order of their mask bits.
+  Otherwise each of them would double the number of configurations.
+- With `approximate`, a large set of configurations is reduced to those that have linearized the fewest indeterminate
+  operations, and `is_incomplete` is set. A result of "linearizable" is then still a proof, but "not linearizable" is
+  not. This keeps the check fast for a long history with few distinct values.
 
 Invariants:
 - `SearchLimitExceeded` leaves the configurations unchanged.
@@ -46,8 +46,9 @@ from cluster.check.search import SearchLimitExceeded, StepCounter
 from cluster.core.types import Micros
 
 PENDING_MAX = 1_024  # the most pending operations on one register
-# Limits on retained configurations and on steps per completion. With more than `HIGH_CONCURRENCY` pending
-# operations, the lower limits apply, because searching for one linearization (see `burst`) is then cheaper.
+# The most configurations that are kept, and the most search steps per completion. With more than `HIGH_CONCURRENCY`
+# pending operations, the lower `HIGH_CONCURRENCY_*` limits apply instead, because the caller's fallback, a search for
+# one linearization (see `burst`), is then cheaper.
 CONFIGS_MAX = 1_024
 STEPS_MAX = 4_000
 HIGH_CONCURRENCY = 32
@@ -248,7 +249,10 @@ class Configurations:
     # ---- linearization ----------------------------------------------------------------------------------------------
 
     def _with_hidden_effect(self, config: Config, op: Op) -> list[Config]:
-        """Linearize `op` just before the last write. A read needs a hidden write of its value."""
+        """Return the configurations in which `op` is linearized just before the last write.
+
+        If `op` is a read, a pending write of the value that it returned is linearized there too.
+        """
         if op.f == "write":
             return [without_operation(self._hide_write(config, op.bit, op.value), op.bit)]
         hidden = self._writes_of.get(op.value, 0) & config[2]
@@ -274,7 +278,10 @@ class Configurations:
         return op.value, done | op.bit | linearized, maybe_hidden & ~linearized
 
     def _configurations_after(self, start_configs: list[Config], completing_op: Op) -> Configs:
-        """Linearize `completing_op` now, after only the operations that it may need. Return the configurations."""
+        """Return the configurations in which `completing_op` is linearized now.
+
+        Another pending operation is linearized before it only if `completing_op` may depend on that operation.
+        """
         bit = completing_op.bit
         steps_max = HIGH_CONCURRENCY_STEPS_MAX if self._is_highly_concurrent else STEPS_MAX
         cas_candidates = self._useful_cas_mask(completing_op)

@@ -3,8 +3,10 @@
 Each candidate initial value gets its own *run* of that algorithm. Runs are merged once they allow the same
 linearizations (the configurations of `register`), so the candidates cost nothing after the first write.
 
-A failed or indeterminate mutation matters only until its value is last observed. It is dropped at that point, or
-skipped if it is never observed, so the cost per operation does not grow with the length of the history.
+A read *observes* the value that it returns, and a compare-and-set (CAS) the value that it expects. A write or CAS that
+failed or has an unknown outcome matters only until its value is observed for the last time. It is dropped at that
+point, or skipped if its value is never observed, so the cost per operation does not grow with the length of the
+history.
 """
 
 from __future__ import annotations
@@ -186,7 +188,8 @@ class _CandidateRun(NamedTuple):
 def _find_last_observations(operations: Sequence[Operation]) -> dict[State, int]:
     """Map each value to the position of its last observation.
 
-    A failed or indeterminate CAS counts as observing its expected value until the last observation of its new value.
+    If a CAS failed or has an unknown outcome, it may still explain an observation of its new value. Its expected value
+    therefore counts as observed for as long as its new value does.
     """
     last: dict[State, int] = {}
     cas_candidates: list[Operation] = []

@@ -1,7 +1,9 @@
-"""A shortcut for `history_checker`: finds, without a search, a read or CAS of a value that was never written before.
+"""A shortcut for `history_checker`: finds, without a search, an operation that observed a value that was never written.
 
-There are no false positives: an ambiguous sequence of appends is accepted, and a write that eventually failed counts as
-a possible source.
+A read *observes* the value that it returns, and a compare-and-set (CAS) the value that it expects.
+
+There are no false positives. A write counts as a possible source of its value from its invocation on, even if it later
+failed. If a value can be split into appends in more than one way, it is assumed to have been written.
 """
 
 from __future__ import annotations

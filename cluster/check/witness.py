@@ -1,15 +1,15 @@
 """Reduces a linearizability violation to a few operations that a person can read: the *witness*.
 
 `history_checker` finds the *culprit*, the operation that cannot be linearized. `build_witness` then explains it:
-1. Find a *proof*: a set of operations that is not linearizable by itself. The candidates are *excerpts* (see
-   `excerpt`): the culprit with the operations from about 16 before it, then from 64 before it, and so on.
+1. Find a *proof*: a set of operations that is not linearizable by itself. The candidates are *excerpts*, short parts of
+   the history that include the culprit (see `excerpt`). They start 16 operations before it, then 64, and so on.
 2. Shrink the proof by removing operations. Each smaller set is checked again before it is accepted.
 3. For each successful read or CAS in the proof, list the values that it could have observed. This step also uses the
    operations that were removed.
 
-The checks have a *budget*, a limit on their search steps, so a longer history does not need a longer search.
-If no proof is found, the witness shows the culprit and the last few operations before it.
-A *position* is the index of an invocation or completion in the history.
+The linearizability checks in these steps have a *budget*: a limit on search work that does not depend on the length of
+the history. If no proof is found, the witness shows the culprit and the last few operations before it. A *position* is
+the index of an invocation or completion in the history.
 
 Invariant: shrinking never creates a violation. It removes only reads, and mutations that no remaining operation
 observes.

@@ -1,8 +1,9 @@
 """The lab clock: shared time that stops while the lab is frozen and runs slower in slow motion.
 
-All processes of a lab read it from one memory-mapped page. Nodes and clients measure every duration with it
-(heartbeats, elections, leases, suspicion, timeouts, delays), so a freeze expires nothing. Event timestamps come from
-the machine's monotonic clock, which never stops. Without a page, lab time equals machine time.
+All processes of a lab read this clock from one memory-mapped file, the *page*. Nodes and clients measure every duration
+in *lab time* (heartbeats, elections, leases, suspicion, timeouts, delays), so no timeout expires during a freeze. Event
+timestamps use *machine time*, the machine's monotonic clock, which never stops. In a process that has no page, lab time
+equals machine time.
 
 Invariants:
 - Lab time never decreases. A reader reads the machine clock first and the page second, so this holds even if the reader
@@ -58,7 +59,7 @@ class LabClock:
         return self._lab_time_at(offset, machine_us)
 
     def past_lab_time(self, machine_us: Micros) -> Micros:
-        """Convert a past machine time to lab time, as far back as the page's entries reach."""
+        """Convert a past machine time to lab time. The result is exact only as far back as the page's entries go."""
         number = self._words[0]
         oldest = max(0, number - _ENTRY_COUNT + 2)  # the entry before this one may be being overwritten
         while number > oldest and self._words[_entry_offset(number)] > machine_us:
@@ -98,7 +99,7 @@ class LabClock:
         return future.result()
 
     def _next_wait_s(self, remaining_us: Micros) -> float:
-        """Return the next wait, which is kept short because the speed may change or the lab may freeze."""
+        """Return how long to wait before reading the clock again. The wait is short, because the speed may change."""
         return min(self.to_machine_duration_us(remaining_us) / SECOND, _POLL_INTERVAL_S)
 
 

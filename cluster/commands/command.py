@@ -31,7 +31,7 @@ class BaseCommand(msgspec.Struct, frozen=True):
 
     @property
     def verb(self) -> str:
-        """The verb as events and files store it, which can differ from the name in help: "cut" for `partition`."""
+        """The name of the verb in events and files. It can differ from the name in help: `partition` is "cut"."""
         return self.canonical().split(" ", 1)[0]
 
     def target_expressions(self) -> tuple[Targets, ...]:
@@ -98,6 +98,6 @@ def duration_suffix(for_us: Micros) -> str:
 
 
 def check_resolvable(command: BaseCommand, nodes: Sequence[NodeId]) -> None:
-    """Raise `UsageError` if the command could never resolve in a cluster of `nodes`, whichever of them leads."""
+    """Raise `UsageError` if the command's targets cannot be resolved in a cluster of `nodes` under any leader."""
     known = tuple(sorted_by_number(nodes))
     command.resolved(Roster(nodes=known, voters=known, leader=known[0] if known else None))

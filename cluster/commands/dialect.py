@@ -4,8 +4,10 @@ All dialects have the same syntax. A *target* is what a command acts on.
 
 - `LAB`, for the built-in nodes: targets are nodes, such as n1, and roles, such as `leader`.
 - `OWN_LAB`, for user-supplied nodes: nodes are numbered from n0, and the verbs are `verbs.own.VERBS`.
-- `server_dialect`, for a server file: server names are targets too, and the verbs are `verbs.own.SERVER_VERBS`.
-- `incident_dialect`, for an incident run: targets are the incident's processes, and `verbs.RUN_VERBS` are added.
+- `server_dialect`, for real servers (such as etcd) that a *server file* declares: server names are targets too, and the
+  verbs are `verbs.own.SERVER_VERBS`.
+- `incident_dialect`, for an *incident run* (an on-call exercise): targets are the incident's processes, and
+  `verbs.RUN_VERBS` are added.
 """
 
 from __future__ import annotations
@@ -32,7 +34,7 @@ class Dialect(msgspec.Struct, frozen=True):
     Attributes:
         target_pattern: The pattern of a single target, such as `n3` or `leader`.
         target_noun: How errors refer to one target: "a node or a role".
-        target_noun_in_list: `target_noun` as it starts a longer list of alternatives: "a node, a role".
+        target_noun_in_list: The form of `target_noun` for use when more alternatives follow: "a node, a role".
         target_noun_with_examples: The wording of `target_noun` with examples of valid targets.
         suggested_targets: The candidates for "did you mean" hints.
         check_setting: Returns the canonical name and value of a setting, or raises `UsageError`.

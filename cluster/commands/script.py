@@ -1,7 +1,8 @@
 """Parses scripts: files of timed commands such as `at 3.0 pause leader 2s`.
 
-Times count from the moment when all nodes are up and a leader is known. An `every` line needs no time, and then starts
-at 0. It parses to a single `Every` command; `unrolled` expands it for callers that run a script without a lab.
+Times count from the moment when all nodes are up and a leader is known. An `every` line may omit its time, which then
+defaults to 0. Such a line parses to a single `Every` command. `unrolled` expands that command into its repetitions, for
+callers that run a script without a lab.
 
 Invariants:
 - All invalid lines are reported together, each with its file, line, column and reason. An invalid script does not run.
@@ -145,7 +146,10 @@ def repetition_times(steps: Sequence[tuple[Micros, Command]], until_us: Micros) 
 
 
 def _find_unresolvable(commands: Sequence[Command], nodes: Sequence[NodeId]) -> list[str]:
-    """Return, for each command, why it can never resolve with these nodes and those that the script adds, or ""."""
+    """Return one error message per command, which is "" if the command's targets can be resolved.
+
+    A target may name one of `nodes`, or a node that one of `commands` adds.
+    """
     known = tuple(dict.fromkeys((*nodes, *(node for command in commands for node in _nodes_added(command)))))
     reasons = []
     for command in commands:

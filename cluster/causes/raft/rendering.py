@@ -1,4 +1,7 @@
-"""Renders the Raft claims as English text. Importing this module registers its functions with `causes.rendering`."""
+"""Renders the Raft claims as English text. A *claim* is one statement in an answer of the debugger's `why` command.
+
+Importing this module registers its functions with `causes.rendering`.
+"""
 
 from __future__ import annotations
 

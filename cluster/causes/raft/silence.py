@@ -1,6 +1,7 @@
-"""Explains why a Raft node received nothing from a leader, a follower or the voters: lost messages and faults.
+"""Explains why a Raft node received no messages from a leader, a follower or the voters.
 
-The results are claims, the lines of the debugger's `why` answer. A turn is one node's handling of one input.
+The possible causes are lost messages and faults. Each function yields *claims*, the lines of an answer to the
+debugger's `why` command. A *turn* is one node's handling of one input, and a *step* is one numbered event of the run.
 """
 
 from __future__ import annotations

@@ -1,5 +1,7 @@
 """Parses history files into entries, detecting the format from the content.
 
+An *entry* is one invocation or completion, in a form that is the same for all formats.
+
 Detection relies only on syntax that is unique to one format; unrecognized text is rejected. ANSI colour codes, as in
 `jq -C` output or CI logs, are ignored.
 """
@@ -27,7 +29,8 @@ _JSON_START = re.compile(
     rf"""(?:\[[{BLANK}]*)?(?:\{{[{BLANK}]*(?:"[^"\\]*+(?:\\.[^"\\]*+)*+"[{BLANK}]*:|\w+:|\}}|['\u201c\u201d])|\])"""
 )
 _EDN_START = re.compile(rf"(?:\#[\w./-]++[{BLANK}]*+)*+[\[({{]")
-# Prefixes added by `docker logs`, `journalctl` or `grep`; and by `kubectl logs --prefix`, which resembles a vector.
+# Log prefixes before a record, which get their own error message. `_LOG_PREFIX` matches those of `docker logs`,
+# `journalctl` and `grep`. `_NAME_IN_BRACKETS` matches that of `kubectl logs --prefix`, which resembles an EDN vector.
 _LOG_PREFIX = re.compile(rf"""[^\x00-\x20\[({{#"'][^{{\n]*\{{[{BLANK}]*["':]""")
 _NAME_IN_BRACKETS = re.compile(rf"""\[[^\]{{}}"\s]+\][{BLANK}]*\{{[{BLANK}]*["':]""")
 

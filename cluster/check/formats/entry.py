@@ -1,7 +1,9 @@
-"""The format-independent history record, the parse error, and field parsers shared by all formats.
+"""Defines `HistoryEntry`, the parse error `Malformed`, and the field parsers that all history formats share.
+
+A *record* is one item of a history file. An *entry* is a parsed record, which is the same for all formats.
 
 Invariants:
-- Parsers do not interpret operations; `cluster.check.operations` does.
+- Parsers only convert records to entries. `cluster.check.operations` pairs the entries and interprets their values.
 - Malformed input is rejected with its line and a reason, because an incomplete history proves nothing.
 - Skipped input is counted by reason in `SkipReasons`, never dropped silently.
 """
@@ -48,7 +50,7 @@ class HistoryEntry(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     Attributes:
         line: The line in the history file.
         kind: One of `KINDS`.
-        process: The client. None for a `reset`, which empties the store and is the only non-client entry.
+        process: The client. None only for a `reset` entry, which records that the store was emptied.
         f: The operation name, such as "read" or "put".
         index: The record's own sequence number, used for sorting (see `order`).
         is_final: Whether the record is marked as a final read (see `cluster.check.workloads.final_reads`).

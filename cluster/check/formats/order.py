@@ -1,8 +1,13 @@
 """Puts the entries of a history file into real-time order, which the linearizability checker requires.
 
-Entries are ordered by `index` if all have one, else by `time` if all have one and the times are not all equal, else by
-their order in the file. Records with equal times are treated as concurrent, as far as each process's own order allows.
-If only some records have the sort field, the history is rejected unless those are already in order.
+The first rule that applies determines the order:
+- If every entry has an `index`, entries are sorted by index.
+- If no entry has an `index`, every entry has a time, and the times are not all equal, entries are sorted by time. Among
+  entries with the same time, invocations come first, but each process keeps its own order.
+- Otherwise, entries keep their order in the file.
+
+If only some entries have the sort field (index or time), the values that are present must already be in order.
+Otherwise the history is rejected.
 """
 
 from __future__ import annotations
@@ -48,7 +53,7 @@ def _have_different_times(entries: list[HistoryEntry]) -> bool:
 
 
 def _all_have_field(field: str, entries: list[HistoryEntry]) -> bool:
-    """Return whether every entry has `field`. If only some do, raise `Malformed` unless they are already sorted."""
+    """Return whether every entry has `field`. Raise `Malformed` if only some have it and they are out of order."""
     values = list(map(attrgetter(field), entries))
     if None not in values:
         return bool(values)

@@ -8,7 +8,8 @@ Field names, types and operation names are case-insensitive:
 - Optional: `time` (nanoseconds), `key`, `node` (the responding node), `index` and `error`.
 
 Invariants:
-- A record without a process is a *marker*, such as a test phase. It is skipped only if it cannot be an operation.
+- A record without a process is a *marker*, such as a test phase. A marker is skipped, but one that looks like an
+  operation is rejected.
 - Unknown fields are counted by name, so that a value stored under `val` is not lost silently. A field that looks like a
   misnamed key is rejected, because all keys would be checked as one register.
 """
@@ -37,9 +38,9 @@ READ_NAMES = ("read", "get")
 # The fields that mark a final read (see `cluster.check.workloads.final_reads`). Register histories do not use them, so
 # they are also counted as unknown fields.
 FINAL_FIELDS = ("final", "final?")
-# An unknown field is counted in `SkipReasons` as this prefix plus its name. The suffix is added if it looks like a
-# misnamed `time`. Do not reword them: they are keys of `passed_over` in the JSON report. The text report has its own
-# wording.
+# An unknown field is counted in `SkipReasons` under `UNKNOWN_FIELD_PREFIX` plus its name. `LINE_ORDER_SUFFIX` is added
+# if the field looks like a misnamed `time`. Do not reword these two strings: the JSON report uses them in its
+# `passed_over` keys.
 UNKNOWN_FIELD_PREFIX = "fields called "
 LINE_ORDER_SUFFIX = ", so that the lines' order counts"
 _OMIT_TIME_HINT = "; if the lines are already in order, omit `time`"
@@ -73,7 +74,7 @@ class RecordParser:
         self._unknown_field_reasons: set[str] = set()
 
     def finish(self) -> None:
-        """Validate the whole history. Raise `Malformed` if it has only markers, or if no read has a result."""
+        """Raise `Malformed` if the history has only markers, or if none of its successful reads has a result."""
         if self._valueless_read_line and not self.has_read_value:
             raise Malformed(
                 self._valueless_read_line,

@@ -1,8 +1,9 @@
 """A fast path for JSONL operation histories in which every line has the same fields. It is about four times faster.
 
 The text is split into large *chunks*, which are freed one by one, and each chunk is decoded in *batches* of lines. At
-the first batch that is not uniform, the general parser in `jsonl` takes over and reports any error. The batch decoder
-would accept duplicate fields, so each field name must occur exactly as often as there are lines.
+the first batch that is not uniform, the general parser in `jsonl` takes over and reports any error. A batch is
+*uniform* if each known field name occurs in it either not at all or once per line. Counting the names also rules out
+duplicate fields, which the fast decoder would accept.
 """
 
 from __future__ import annotations

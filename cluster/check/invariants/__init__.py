@@ -105,7 +105,8 @@ class Monitors:
     def statuses(self) -> dict[str, CheckStatus]:
         """Return the status of each monitor by name, in a fixed order.
 
-        A gossip monitor is omitted until it has checked a case, because most of them need a particular fault.
+        A gossip monitor is omitted while its status is ok and it has had nothing to check. Most gossip monitors have
+        something to check only after a particular fault.
         """
         statuses = ((monitor, monitor.status()) for monitor in self.monitors)
         return {

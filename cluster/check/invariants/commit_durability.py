@@ -137,10 +137,10 @@ class CommitDurability(Monitor):
         return None if missing is None else self._violated(at_us, missing.evidence, *missing.observations)
 
     def _on_node_ready(self, event: NodeReady) -> Violation | None:
-        """Reset the node's applied index after a restart.
+        """Forget the node's applied index when the node restarts.
 
-        An applied entry was durable on a majority, but not necessarily on this node. The node may recover a stale entry
-        at that index, which may be overwritten; its term distinguishes it from the applied one.
+        An applied entry is durable on a majority, but not necessarily on this node. After a restart, the node may
+        therefore hold an older entry at the same index, and it is correct to overwrite that entry.
         """
         former = self._states.pop(event.node, None)
         if former is not None:

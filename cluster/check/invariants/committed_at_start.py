@@ -8,10 +8,10 @@ check also uses `LabOpened.committed`: the commit index of the previous lab that
 `commit_durability` runs this check and reports its result.
 
 Invariants:
-- A log certainly lacks an entry if it is less up to date (Raft §5.4.1): an older last term, or the same term and a
-  shorter log. Any other log may contain it.
-- Quorums come from the configuration at the newest committed entry. The next configuration may already be active, but
-  its majorities overlap with these (§6).
+- A log counts as lacking the entry only if its last term is older than the entry's term, or if the terms are equal and
+  the log ends before the entry (Raft §5.4.1).
+- Majorities are those of the cluster membership at the newest committed entry. The next membership may already be
+  active, but the majorities of consecutive memberships overlap (§6).
 - The check runs only after every node has started or exited, because the newest log may be the last to report.
 """
 
@@ -67,7 +67,7 @@ class CommittedAtStart:
 def _find_missing_entries(
     started_nodes: Collection[NodeReady], previous_commit: tuple[int, int]
 ) -> MissingEntries | None:
-    """Return evidence if a quorum of the started nodes lacks the newest committed entry, otherwise None.
+    """Return evidence if the started nodes that lack the newest committed entry form a majority, otherwise None.
 
     `previous_commit` is the (term, index) of the newest entry that the previous lab knew to be committed.
     """
@@ -100,5 +100,5 @@ def _find_missing_entries(
 
 
 def _can_elect_leader(membership: Membership, nodes: Collection[NodeId]) -> bool:
-    """Return whether `nodes` form a quorum. A joint configuration needs a majority of both halves."""
+    """Return whether `nodes` include a majority of each voter set. A joint membership has two voter sets."""
     return all(2 * sum(node in nodes for node in half) > len(half) for half in membership.voter_sets)

@@ -1,7 +1,7 @@
 """Checks that deleted gossip keys stay deleted.
 
-Each peer holds a *copy* of the gossip state of a key's owner. Once that copy has reached the version at which the owner
-deleted the key, it must never contain the key again.
+Each key belongs to the gossip state of one node, its *owner*. Every peer holds a versioned *copy* of that state. Once a
+copy has reached the version at which the owner deleted a key, the copy must never contain the key again.
 
 A deletion is detected when a key disappears from its owner's periodic report (a `GossipSample`). The check relies on
 the key workload (`cluster.core.gossip.key_workload`), which never sets a key twice.
@@ -78,7 +78,7 @@ class DeletedKeysStayDeleted(Monitor):
         return violation
 
     def _check_keys(self, sample: GossipSample, subject: NodeId, reached_version: int) -> Violation | None:
-        """Check that the sample has no key of `subject` that was deleted at or before `reached_version`."""
+        """Check that the sample's copy of the owner `subject` has no key that was deleted up to `reached_version`."""
         view = sample.views[subject]
         owner = self._processes.get(subject)
         if owner is None or owner.views[subject].generation != view.generation:
@@ -98,5 +98,5 @@ class DeletedKeysStayDeleted(Monitor):
 
 
 def _removed_keys(before: EndpointView, after: EndpointView) -> list[str]:
-    """Return the keys that disappeared within one generation."""
+    """Return the keys that are in `before` but not in `after`, or none if the owner restarted in between."""
     return [key for key in before.keys if key not in after.keys] if before.generation == after.generation else []

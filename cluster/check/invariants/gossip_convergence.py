@@ -1,7 +1,7 @@
-"""Gossip convergence: after all faults are healed, every node receives the state that every other node had by then.
+"""Gossip convergence: the state that each node has when all faults are healed must reach every other node.
 
-The check needs the ground truth about faults, a network that then loses nothing, and a key workload that has stopped.
-Only the simulator provides these.
+The check must know which faults are active. After healing, the network must lose no messages, and the workload must
+change no more keys. Only the simulator can guarantee this.
 """
 
 from __future__ import annotations
@@ -23,9 +23,10 @@ FALSE_ALARM_PROBABILITY = 1e-12
 def stalled_rounds_max(node_count: int) -> int:
     """Return how many gossip rounds a correct node may go without receiving any of the state that it lacks.
 
-    Let N be `node_count`. In each round, a node contacts any given peer with a probability of at least 1/N, even a peer
-    that it suspects. That exchange brings part of what it lacks, however small the MTU. It misses the peer k times with
-    a probability of at most (1 − 1/N)^k < e^(−k/N). Relaying and a larger fanout only shorten the wait.
+    Let N be `node_count`. In each round, the node contacts any given peer with a probability of at least 1/N, even if
+    it suspects that peer. Each contact delivers some of the peer's missing state, however small the MTU. The
+    probability of k rounds without a contact is at most (1 − 1/N)^k < e^(−k/N). Relaying and a larger fanout only
+    shorten the wait.
     """
     return ceil(node_count * -log(FALSE_ALARM_PROBABILITY))
 
@@ -58,7 +59,7 @@ class GossipConvergence(Monitor):
         self._lagging = {observer: [node for node in nodes if node != observer] for observer in nodes}
 
     def restart_measurement(self) -> None:
-        """Do not count the rounds so far, because a fault is active."""
+        """Reset the count of rounds without progress. Call this while a fault is active."""
         self._last_progress.clear()
 
     def _on_sample(self, sample: GossipSample) -> Violation | None:

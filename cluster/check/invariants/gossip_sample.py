@@ -1,8 +1,9 @@
-"""The input of the gossip and failure detector monitors: one node's view of every node at one moment.
+"""The input of the gossip and failure detector monitors: all gossip state that one node holds at one moment.
 
-Each node owns its gossip state (a heartbeat and versioned keys), and every peer holds a *copy* of that state. The node
-that holds a copy is the *observer*, and the node that the copy describes is the *subject*. In a *reset*, an observer
-discards the keys of a copy and fetches them again, because it may have missed deletions whose tombstones are purged.
+Each node owns its gossip state (a heartbeat and versioned keys), and every peer holds a copy of that state, called a
+*view*. The node that holds a view is the *observer*, and the node that the view describes is the *subject*. In a
+*reset*, an observer discards the keys of a view and fetches them again, because it may have missed deletions whose
+tombstones are purged.
 """
 
 from __future__ import annotations
@@ -21,11 +22,11 @@ _NO_KEYS = WorkloadKeys("", 0, ())
 
 
 class EndpointView(NamedTuple):
-    """One copy of a node's gossip state.
+    """An observer's view of one subject.
 
     Attributes:
         generation: Increases each time the subject restarts. 0 if the subject is unknown.
-        version: The highest version of the subject's keys that the copy has.
+        version: The highest version of the subject's keys that the view has.
         gc_version: The version up to which tombstones have been purged.
         keys: The keys that the gossip key workload has set on the subject.
         alive: False if the observer suspects the subject.
@@ -45,7 +46,7 @@ class EndpointView(NamedTuple):
 
     @property
     def key_progress(self) -> tuple[int, int, int]:
-        """A tuple that increases as the copy's keys become more up to date.
+        """A tuple that increases as the view's keys become more up to date.
 
         `gc_version` comes before `version`, because a reset lowers `version` but raises `gc_version`.
         """

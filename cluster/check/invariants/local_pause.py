@@ -1,7 +1,8 @@
-"""Checks that a node that resumes from a pause convicts (marks down) no peer for `DetectPolicy.local_pause_us`.
+"""Checks that a node convicts (marks down) no peer during a grace period after its own process was paused.
 
-The node received no heartbeats because it was paused, not because its peers failed. A node that has ever had a clock
-fault is exempt, because a fast clock or a forward step legitimately ends that grace period early.
+The node received no heartbeats because it was paused, not because its peers failed. The grace period lasts for
+`DetectPolicy.local_pause_us`. A node that has ever had a clock fault is exempt, because a clock that runs fast or jumps
+forward legitimately ends the grace period early.
 """
 
 from __future__ import annotations
@@ -21,7 +22,8 @@ from cluster.telemetry.violations import ViolationDetail
 class NoConvictionAfterLocalPause(Monitor):
     """Compares the time of each conviction with the node's last pause.
 
-    `checked` counts the pauses that were longer than a gossip interval plus the acceptable pause.
+    `checked` counts the pauses that were longer than a gossip interval plus `acceptable_pause_us`, the extra heartbeat
+    delay that the failure detector tolerates.
     """
 
     name = LOCAL_PAUSE

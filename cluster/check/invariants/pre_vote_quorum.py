@@ -3,8 +3,8 @@
 Otherwise a partitioned node keeps raising its term and deposes a healthy leader when it reconnects.
 
 The monitor counts the pre-votes that voters report, and must allow for late or lost reports:
-- Each node's reports arrive in order, but can be delayed. An election that lacks pre-votes is a violation only once
-  enough voters have reported a time after the election, or are down, to rule out a majority.
+- Each node's reports arrive in order, but can be delayed. A running voter may therefore still report a pre-vote until
+  one of its reports has a time after the election. While such voters could complete the majority, the check waits.
 - A voter that exited may have granted a pre-vote without reporting it (see `REPORT_LOSS_WINDOW_US`). If such voters
   could complete the majority, the election is skipped.
 """
@@ -95,7 +95,7 @@ class PreVoteQuorum(Monitor):
         return violation
 
     def _check_pre_votes(self, election: RoleReported, now: Micros) -> Violation | None:
-        """Check one election if its result no longer depends on outstanding reports."""
+        """Check one election, unless reports that have not arrived yet could change the result."""
         grants = self._pre_votes_granted.get((election.node, election.term), {})
         voters = [voter for voter, at_us in grants.items() if at_us <= election.at_us and voter != election.node]
         missing = self._quorum - 1 - len(voters)

@@ -4,7 +4,8 @@ A crashed node sends no more heartbeats, so every running node must eventually s
 partition.
 
 Time is measured in the observer's own gossip rounds, which makes the check independent of freezes, clock faults and
-delayed telemetry. The measurement restarts after a local pause or a change of settings, which both move the deadline.
+delayed telemetry. The measurement restarts after a *local pause* (the observer's own process was paused) or a change of
+the detector's settings, because both move the deadline.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ def suspicion_bound_us(settings: DetectorSettings) -> Micros:
 
     The bound holds for any history of heartbeats. The heartbeat intervals that the detector keeps are between 0 and an
     outlier cutoff, so their mean is at most the cutoff and their standard deviation at most half of it. The bound also
-    includes the time for which an observer suspects no peer after it was paused itself (a local pause).
+    includes the grace period after a local pause, during which the observer suspects no peer.
     """
     cutoff_us = MAX_INTERVAL_FACTOR * settings.first_estimate_us
     # Below a threshold of about 0.3, the smaller deviation gives the longer limit.

@@ -1,8 +1,10 @@
 """One vote per term (Raft §5.2; votedFor is persistent in figure 2), including across restarts.
 
-A node reports a vote when it decides, but sends it only once it is durable, so a crash before then may lose it safely.
-A vote counts as durable once a later `NodeState` shows it with an idle disk. Every later state in that term must still
-show it, because a forgotten vote can be cast twice.
+A node reports a vote to the monitor as soon as it decides, but sends the vote to the candidate only once it is durable.
+A crash before then may safely lose the vote.
+
+The monitor treats a vote as durable once a later `NodeState` shows the vote while the node's disk is idle. Every later
+state in that term must still show the vote, because a node that forgets its vote can vote twice.
 """
 
 from __future__ import annotations

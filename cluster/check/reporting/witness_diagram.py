@@ -72,7 +72,7 @@ def _shorten_name(name: str) -> str:
 def _shorten_labels(
     operations: Sequence[WitnessOperation], labels: list[str], max_width: int
 ) -> tuple[list[str], dict[int, int], int]:
-    """Reduce the longest labels to their letters until the lanes fit in `max_width`.
+    """Replace the longest labels with just the operation's letter, until the lanes fit in `max_width`.
 
     Return the labels, the column of each history position, and the last column.
     """

@@ -16,7 +16,8 @@ from cluster.check.workloads.history import NEVER, Operation
 from cluster.check.workloads.result import AnomalyLog, Reason, Result, build_result
 from cluster.check.workloads.values import malformed_value
 
-# The widest range of sums for which `SubsetSums` builds its bitset, in multiples of the deltas' GCD.
+# The most bits in the bitset of `SubsetSums`. It has one bit per possible sum, in steps of the greatest common divisor
+# of the integers.
 SUM_RANGE_MAX = 1_000_000
 
 

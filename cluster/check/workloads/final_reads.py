@@ -20,12 +20,14 @@ class FinalReads(NamedTuple):
 
 
 def select_final_reads(reads: Sequence[Operation], writes: Sequence[Operation]) -> FinalReads:
-    """Return each node's last successful read that is marked final, if it began after the last write was invoked.
+    """Select the final reads among `reads`. A final read must begin after the last write was invoked.
 
-    A read does not count if a later final read on the same node failed, because the node may have converged since.
+    If some reads are marked as final (`Operation.is_final`), select each node's last successful marked read. Skip that
+    read if a later marked read on the same node did not succeed, because the node may have converged in between. Reads
+    without a node are grouped by process.
 
-    Reads without a node are grouped by process. If no read is marked, as in Jepsen's text formats, the last successful
-    read is final, provided that it also began after every acknowledgement.
+    If no read is marked, as in Jepsen's text formats, select only the last successful read. That read must also begin
+    after the last write was acknowledged.
     """
     marked = [read for read in reads if read.is_final]
     writes_end = max((write.invoked_at for write in writes), default=0)

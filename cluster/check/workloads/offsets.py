@@ -1,13 +1,15 @@
 """Checks Kafka-style logs, following Jepsen's Kafka checker.
 
-Offsets need not be consecutive: a poll skips a message only if the history shows one in between. The anomalies are:
+Offsets need not be consecutive. A jump in offsets counts as a skip only if the history shows a message at one of the
+offsets in between. The anomalies are:
 - `inconsistent-offsets`: two messages have the same offset.
-- `duplicate`: a message has more offsets than it has sends.
+- `duplicate`: a message appears at more offsets than the number of times it was sent.
 - `never-sent`, `aborted-read`: a poll returns a message before any client sent it, or although every send failed.
 - `lost-write`: no poll returns an acknowledged message, although one returns a higher offset.
-- `nonmonotonic-poll`, `poll-skip`: a client's offsets fail to increase, or skip a known message, from one poll to the
-  next of the same assignment. With the prefix `int-`, this happens within one poll.
-- `uncommitted-offset`: a listed committed offset is higher than every commit.
+- `nonmonotonic-poll`: a client's poll starts at or before the last offset that the client has already polled.
+- `poll-skip`: a client's poll skips a known message after the last offset that the client has already polled.
+- `int-nonmonotonic-poll`, `int-poll-skip`: the same two anomalies, between the messages of a single poll.
+- `uncommitted-offset`: `list_committed_offsets` returns an offset that is higher than every committed one.
 
 The history does not record where a poll starts. Clients are assumed to start at the beginning of a log, or to resume
 after messages that some client has polled.
@@ -29,7 +31,7 @@ from cluster.check.workloads.log_records import (
 from cluster.check.workloads.result import AnomalyLog, Reason, Result, build_result
 from cluster.check.workloads.values import value_of
 
-# The operations after which a client's next poll may start at any offset. Each begins a new *assignment*.
+# After these operations, a client's next poll may start at any offset, regardless of its earlier polls.
 _REPOSITIONING_FUNCTIONS = ("assign", "subscribe", "crash")
 LOG_FUNCTIONS = ("send", "poll", *_REPOSITIONING_FUNCTIONS, "commit_offsets", "list_committed_offsets")
 
@@ -178,7 +180,7 @@ def _find_highest_offsets(records: Iterable[LogRecord]) -> dict[str, LogRecord]:
 
 
 def _check_committed_offsets(operations: Sequence[Operation], log: AnomalyLog) -> None:
-    """Report listed offsets that nobody committed. Offset 0 is always allowed: it is equivalent to omitting the key."""
+    """Report the anomaly `uncommitted-offset`. Offset 0 is always allowed: it is equivalent to omitting the key."""
     rising: dict[str, list[tuple[int, Operation]]] = {}  # the commits that raised each key's highest offset
     for operation in operations:
         if operation.f == "commit_offsets" and operation.outcome != "fail":

@@ -37,7 +37,10 @@ class Reason(StrEnum):
 
 
 class Basis(StrEnum):
-    """How one value of a key is known to precede another. The comments call `Dependency.evidence` transaction E."""
+    """The reason why one value of a key is known to precede another.
+
+    In the comments below, E is the transaction in `Dependency.evidence`.
+    """
 
     LIST_ORDER = "list-order"  # E read a list that has both elements
     NOT_IN_LIST = "not-in-list"  # E read a list that has only the earlier element
@@ -50,7 +53,7 @@ class Dependency(msgspec.Struct, frozen=True):
     """An edge of a dependency cycle: transaction `before` must precede transaction `after`.
 
     Attributes:
-        kind: `ww`, `wr`, `rw`, `realtime` or `process`.
+        kind: `ww` (write-write), `wr` (write-read), `rw` (read-write), `realtime` or `process` (the same client).
         earlier: The value of `key` that `before` wrote or read. For a list, this is its last element.
         later: The value of `key` that `after` wrote or read.
         basis: How the order of the two values is known, for `ww` and `rw`.
@@ -89,8 +92,8 @@ class Result(msgspec.Struct, frozen=True):
     """The result of one check.
 
     Attributes:
-        anomalies: One entry per anomaly name. Not empty exactly if the verdict is `invalid`.
-        reason: Set exactly if the verdict is `unknown` or `vacuous`.
+        anomalies: One entry per anomaly name. Empty unless the verdict is `invalid`.
+        reason: Why the verdict is `unknown` or `vacuous`. None for the other verdicts.
         metrics: Counts and durations, such as `propagation_p99_ms`.
         consistency: The consistency models that were checked, for transactions.
         permitted: The names of anomalies that were found but that these models permit.

@@ -1,7 +1,8 @@
 """Checks a grow-only set, which is also the model of the broadcast workload. It follows Jepsen's `set-full` checker.
 
-An element is *known* once its add is acknowledged or a read returns it, unless no client ever tried to add it. A *final
-read* is a read at the end of the history that must show the converged state (see `final_reads`). The anomalies are:
+An element that a client tried to add becomes *known* when the add is acknowledged or a read returns the element. A
+*final read* is a read at the end of the history that must show the converged state (see `final_reads`). The anomalies
+are:
 - `lost`: a final read lacks an element that was known when the read began.
 - `never-added`: a read returns an element before any client tried to add it.
 - `aborted-read`: a read returns an element although every attempt to add it failed.
@@ -67,7 +68,7 @@ def _read_elements(read: Operation) -> tuple[Hashable, ...]:
 
 
 def _find_first_reads(reads: Iterable[Operation], log: AnomalyLog) -> OperationByElement:
-    """Return the first read to complete with each element, and report duplicates."""
+    """Map each element to the first completed read that returned it, and report `duplicate` anomalies."""
     first_reads: OperationByElement = {}
     for read in sorted(reads, key=lambda read: read.completed_at):
         elements = _read_elements(read)

@@ -1,10 +1,21 @@
-"""Checks list-append and rw-register histories against consistency models.
+"""Checks transaction histories of the list-append and rw-register workloads against consistency models.
 
-Besides cycles, the anomalies are:
-- Under every model: `internal`, `never-written` and, for lists, `duplicate`, `incompatible-order` and
-  `reordered-appends`.
-- From read committed: `G1a` (aborted read) and `G1b` (intermediate read).
-- From snapshot isolation: `lost-update` and, for registers, `non-repeatable-read`.
+The package docstring defines the dependency graph and its cycle anomalies. The other anomalies are listed here.
+
+Prohibited by every model:
+- `internal`: a read contradicts its transaction's own writes.
+- `never-written`: a read returns a value that no transaction wrote.
+- `duplicate`: a list contains an element twice.
+- `incompatible-order`: of two reads of a list, neither is a prefix of the other.
+- `reordered-appends`: a list has the appends of one transaction in the wrong order.
+
+Prohibited by read committed and stronger models:
+- `G1a`: a read returns a write of a failed transaction.
+- `G1b`: a read returns a write that was not its transaction's last write to the key.
+
+Prohibited by snapshot isolation and stronger models:
+- `lost-update`: two transactions read the same value of a key, and both write the key.
+- `non-repeatable-read`: a transaction reads two values of a register without writing it.
 """
 
 from __future__ import annotations
@@ -24,8 +35,8 @@ from cluster.check.workloads.txn.schedule import find_schedule
 from cluster.check.workloads.txn.transactions import parse_transactions
 from cluster.check.workloads.txn.versions import UnorderedWrites
 
-# Maps an anomaly to the cycle class of equal severity: a model prohibits both or neither. An anomaly that is not listed
-# is always prohibited.
+# Maps an anomaly to the cycle anomaly that the same models prohibit. An anomaly that is not listed is always
+# prohibited.
 _EQUIVALENT_CYCLE = {
     "G1a": "G1c",
     "G1b": "G1c",
@@ -116,7 +127,7 @@ class _Checker:
         return None if all(map(self._can_order_writes, self._models)) else Reason.UNORDERED_WRITES
 
     def _can_order_writes(self, model: Model) -> bool:
-        """Return whether the writes are known to have an order that closes no prohibited cycle."""
+        """Return whether the writes are known to have an order that creates no cycle that `model` prohibits."""
         is_snapshot = not model.prohibits("G2")
         # In these cases any topological order of the graph will do, because no read depends on the choice.
         if not self._unordered or not model.prohibits("G-single") or (self._has_lists and not is_snapshot):

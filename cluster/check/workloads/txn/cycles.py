@@ -1,6 +1,7 @@
 """Finds dependency cycles, classifies them as Adya's anomalies, and minimizes their witnesses.
 
-Each strongly connected component is reported as one anomaly, named after its most severe cycle.
+The package docstring defines the edge kinds (ww, wr, rw) and the classes of cycles (G0 to G2). Each strongly connected
+component of the dependency graph counts as one instance of the most severe class of cycle that it contains.
 
 A *pattern* describes one class of cycles, such as G-single (exactly one rw edge). It is an automaton with at most two
 states, which reads the edge kinds along a path. To follow only matching paths, the search runs on the *product* graph.
@@ -32,7 +33,8 @@ from cluster.check.workloads.txn.graph import (
 )
 from cluster.check.workloads.values import value_of
 
-# The work limit, in vertices and edges visited: a multiple of each component's size, plus a shared reserve.
+# The work limit, in vertices and edges visited. Each component gets `_VISITS_PER_VERTEX` times its size, and all
+# components share `_VISITS_RESERVE`.
 _VISITS_PER_VERTEX = 8
 _VISITS_RESERVE = 1_000_000
 
@@ -49,11 +51,11 @@ _G_SINGLE: Pattern = (_G1C_TRANSITIONS | dict.fromkeys(ANTI_DEPENDENCIES, 1), di
 _G_NONADJACENT: Pattern = (_G1C_TRANSITIONS | dict.fromkeys(ANTI_DEPENDENCIES, 1), _G1C_TRANSITIONS)
 _ANY_CYCLE: Pattern = (_G1C_TRANSITIONS | dict.fromkeys(ANTI_DEPENDENCIES, 0),)
 
-CycleEdge = tuple[int, Edge, int]  # a dependency: its source, its first edge and its target
+CycleEdge = tuple[int, Edge, int]  # (source transaction, edge that leaves it, next transaction on the cycle)
 
 
 def find_cycles(graph: Graph, order: str) -> list[Anomaly]:
-    """Return one anomaly per cycle name. Its `count` is the number of components that were given that name.
+    """Return one anomaly per class of cycle found. Its `count` is the number of components of that class.
 
     `order` selects the edges to follow besides ww, wr and rw: "" (none), "process" or "realtime".
     """

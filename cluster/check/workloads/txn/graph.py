@@ -1,8 +1,9 @@
 """The dependency graph of a transaction history. The package docstring defines the edge kinds ww, wr and rw.
 
-Some relations are quadratic: a transaction precedes all that begin after it completes, and every reader of a version
-precedes all later writers. They are routed through *junctions*, which are nodes that are not transactions. A path from
-one transaction through junctions to another is one dependency, and all its edges have the same kind.
+Some dependencies would need a quadratic number of edges: a transaction precedes all that begin after it completes, and
+every reader of a version precedes all later writers. To save edges, these dependencies pass through *junctions*, which
+are extra nodes that are not transactions. A path from one transaction through junctions to another is one dependency,
+and all its edges have the same kind.
 
 Invariant: no dependency leads from a transaction to itself.
 """
@@ -77,8 +78,9 @@ class Graph:
     ) -> None:
         """Add rw dependencies from the readers of one version to the writers of later versions.
 
-        If several readers are also writers, they get no edges. That is a lost update, which is reported separately and
-        which every model with rw dependencies prohibits.
+        If two or more of `readers` are also in `writers`, no edges are added from those readers. They form a lost
+        update, which is reported separately. Every model that prohibits cycles with rw dependencies also prohibits lost
+        updates.
         """
         if not readers or not writers:
             return

@@ -1,7 +1,9 @@
-"""Infers dependencies from append-only lists.
+"""Infers the dependencies between transactions that append to lists, and adds them to the dependency graph.
 
-Every read of a key must be a prefix of the longest one, which therefore gives the order of the appends. A committed
-append that is missing from the longest read comes after all of its elements.
+Every read of a key must be a prefix of the longest read, which therefore gives the order of the appends. A committed
+append that is missing from the longest read comes after every element of that read.
+
+The package docstring defines the dependency kinds ww, wr and rw.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ from cluster.check.workloads.values import value_of
 
 
 def observed_elements(history: KeyHistory) -> Iterable[Hashable]:
-    """Return the elements of the longest read. If another read has other elements, that is an anomaly."""
+    """Return the elements of the key's longest read. In a valid history, no read has any other element."""
     return max((read.value for read in history.reads), key=len, default=())
 
 
@@ -54,7 +56,10 @@ def _to_json(elements: Iterable[Hashable]) -> list[Any]:
 
 
 def _check_elements(history: KeyHistory, read: Read, log: AnomalyLog) -> bool:
-    """Check where the elements of a read came from. Return whether the read is a possible order of appends."""
+    """Report duplicate, reordered, unwritten and aborted elements in a read.
+
+    Return False if elements are duplicate or reordered, because the read then gives no order of the appends.
+    """
     key = history.key
     reader = read.reader.operation
     if len(set(read.value)) < len(read.value):
@@ -84,7 +89,10 @@ def _report_incompatible(key: Hashable, read: Read, longest: Read, log: AnomalyL
 
 
 def _external_reads(history: KeyHistory, log: AnomalyLog) -> Iterator[Read]:
-    """Yield the reads that precede their transaction's appends. Report reads that contradict those appends."""
+    """Yield the reads that happened before their own transaction appended to the key.
+
+    Report the anomaly `internal` if a read contradicts its transaction's own appends.
+    """
     reported = None
     for read in history.reads:
         if read.reader is reported:

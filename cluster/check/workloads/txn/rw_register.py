@@ -1,9 +1,13 @@
-"""Infers dependencies from read-write registers.
+"""Infers the dependencies between transactions on read-write registers, and adds them to the dependency graph.
 
-A read reveals only one write, so the order of a key's versions is known only in part:
+A *version* is a committed value of a key. A read reveals only one write, so the order of a key's versions is known only
+in part:
 - The initial state (null) precedes every write.
-- A transaction that reads a key and then writes it installs a later version than the one it read.
-- Under a real-time model, a write is later than every version that was written or read before the write began.
+- A transaction that reads a key and then writes it creates a later version than the one it read.
+- If the consistency model requires real-time order, a write is later than every version that was written or read before
+  the write began.
+
+The package docstring defines the dependency kinds ww, wr and rw.
 """
 
 from __future__ import annotations
@@ -17,8 +21,9 @@ from cluster.check.workloads.txn.transactions import KeyHistory, Read, Transacti
 from cluster.check.workloads.txn.versions import UnorderedWrites, check_final_write, check_lost_update, check_origin
 from cluster.check.workloads.values import value_of
 
-# The most edges that `add_realtime_overwrites` adds from one reader straight to individual writers. The limit keeps the
-# graph linear in size. Omitting an edge can turn the verdict `invalid` into `unknown`, but never into `valid`.
+# `add_realtime_overwrites` needs one edge per writer if a reader is itself one of the later writers. This limit on
+# those edges keeps the graph linear in size. Omitting an edge can turn the verdict `invalid` into `unknown`, but never
+# into `valid`.
 _DIRECT_EDGES_MAX = 8
 
 
@@ -58,8 +63,8 @@ def analyze_register(history: KeyHistory, graph: Graph, log: AnomalyLog) -> Unor
 def _external_reads(history: KeyHistory, log: AnomalyLog) -> Iterator[Read]:
     """Yield the reads that happened before their own transaction wrote the key.
 
-    Skip a read that returns the same value as the transaction's previous read. Report `non-repeatable-read` if the
-    value differs, and `internal` if a read contradicts the transaction's own writes.
+    Skip a read that returns the same value as the transaction's previous read. Report the anomaly `non-repeatable-read`
+    if the value differs, and `internal` if a read contradicts the transaction's own writes.
     """
     key = history.key
     previous: Read | None = None

@@ -1,7 +1,8 @@
 """Searches for an execution that explains a history in which the order of some writes is unknown.
 
-An acyclic graph does not prove such a history valid, because every order of those writes might close a cycle. Deciding
-that is NP-complete, so the search has a work limit. It follows Biswas & Enea (OOPSLA 2019).
+Such a history can be invalid even if its dependency graph (see `graph`) has no cycle, because every possible order of
+those writes might create one. Deciding this is NP-complete, so the search has a work limit. It follows Biswas & Enea
+(OOPSLA 2019).
 
 The search executes *events* one at a time. An event may run once its predecessors in the dependency graph have run. An
 event that writes a key must also wait until every reader of the key's current version has run.
@@ -22,7 +23,7 @@ from cluster.check.workloads.txn.components import find_cyclic_components
 from cluster.check.workloads.txn.graph import ANTI_DEPENDENCIES, KINDS_BY_ORDER, Graph
 from cluster.check.workloads.txn.versions import UnorderedWrites
 
-# The work limit, in events examined.
+# The work limit, in events examined: `_WORK_PER_EVENT` for each event of the history, plus `_WORK_RESERVE`.
 _WORK_PER_EVENT = 20
 _WORK_RESERVE = 1_000_000
 
@@ -46,7 +47,8 @@ class _Events:
         reads: The slots that each event reads, as an ordered set.
         writes: For each event, the slots that it writes, with the number of readers of the new version.
         initial_readers: The number of readers of each slot's initial version.
-        deadlines: The position by which each event has probably happened. The search tries earlier events first.
+        deadlines: For each event, the history position by which it has probably happened. The search tries earlier
+            events first.
     """
 
     def __init__(self, graph: Graph, order: str, is_snapshot_isolation: bool) -> None:

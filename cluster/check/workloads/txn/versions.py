@@ -1,4 +1,7 @@
-"""The per-key checks that `list_append` and `rw_register` share. A *version* is a committed value of a key."""
+"""The per-key checks that the `list_append` and `rw_register` analyses share.
+
+A *version* is a committed value of a key. The checks report anomalies by adding them to an `AnomalyLog`.
+"""
 
 from __future__ import annotations
 
@@ -11,10 +14,12 @@ from cluster.check.workloads.values import value_of
 
 
 class UnorderedWrites(NamedTuple):
-    """The committed writers of a key whose order the graph may not determine.
+    """The committed writes to one key whose order the reads do not fully reveal.
 
     Attributes:
-        readers: The transactions that read each writer's version. None stands for the version before all of them.
+        writers: The transactions that made these writes.
+        readers: Maps each writer to the transactions that read its version. The entry for None lists the transactions
+            that read the key's initial state.
     """
 
     writers: list[Transaction]
@@ -22,7 +27,11 @@ class UnorderedWrites(NamedTuple):
 
 
 def check_origin(history: KeyHistory, value: Hashable, reader: Transaction, log: AnomalyLog) -> Transaction | None:
-    """Return the writer of a value that was read. If there is none or it failed, report that and return None."""
+    """Return the transaction that wrote a value that `reader` read.
+
+    If no transaction wrote the value, report the anomaly `never-written`. If the writer failed, report the anomaly
+    `G1a` (aborted read). Return None in both cases.
+    """
     writer = history.writers.get(value)
     if writer is not None and writer.operation.outcome != "fail":
         return writer
@@ -37,7 +46,10 @@ def check_origin(history: KeyHistory, value: Hashable, reader: Transaction, log:
 def check_final_write(
     key: Hashable, value: Hashable, writer: Transaction, reader: Transaction, log: AnomalyLog
 ) -> bool:
-    """Return whether a value that was read is its writer's last write to the key. Otherwise, report G1b."""
+    """Return whether `value`, which `reader` read, is the last value that `writer` wrote to the key.
+
+    If it is not, report the anomaly `G1b` (intermediate read).
+    """
     final = writer.writes[key][-1]
     if value != final:
         details = {"key": value_of(key), "element": value_of(value), "final": value_of(final)}
@@ -46,7 +58,7 @@ def check_final_write(
 
 
 def check_lost_update(key: Hashable, version: object, readers: Sequence[Transaction], log: AnomalyLog) -> None:
-    """Report two transactions that read the same version of a key and then both wrote the key."""
+    """Report the anomaly `lost-update` if two of `readers`, which all read `version`, also wrote the key."""
     updaters = [reader for reader in dict.fromkeys(readers) if key in reader.writes]
     if len(updaters) > 1:
         log.add("lost-update", updaters[0].operation, updaters[1].operation, key=value_of(key), value=version)
