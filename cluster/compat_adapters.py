@@ -1,6 +1,7 @@
-"""Released functions and classes that have no direct successor, implemented with the current code.
+"""Backward-compatible implementations of functions and classes that were removed from the released Python API.
 
-Only `cluster.compat.table` refers to this module. Names and parameters are the released ones.
+`cluster.compat.table` redirects the removed names to this module; no other code uses it. The names of methods,
+parameters and attributes are those of the earlier release, and must not change.
 """
 
 from __future__ import annotations
@@ -22,10 +23,12 @@ from cluster.core.types import NodeId
 class Quick:
     """An incremental linearizability check of the operations on one register.
 
-    The constructor's `state` parameter is the register's initial value. It is unrelated to the attribute of that name.
+    Args:
+        operations: The history to check.
+        state: The register's initial value.
 
     Attributes:
-        state: The verdict: "ok", "violated" or "unknown". It is "" while the check is incomplete.
+        state: The verdict (not the argument above): "ok", "violated" or "unknown", or "" while the check is incomplete.
         place: After a violation, the position in the history at which it was found.
     """
 
@@ -56,7 +59,7 @@ class Quick:
 
 
 def canonical(command: BaseCommand) -> str:
-    """Format a command as one line of the grammar."""
+    """Format a command as text that parses to the same command."""
     return command.canonical()
 
 
@@ -65,7 +68,7 @@ def verb_of(command: BaseCommand) -> str:
 
 
 def resolved(command: BaseCommand, roster: Roster) -> BaseCommand:
-    """Replace the roles in a command by nodes. Raises `UsageError`."""
+    """Replace the roles in a command, such as `leader`, by node ids. Raise `UsageError` if that is not possible."""
     return command.resolved(roster)
 
 

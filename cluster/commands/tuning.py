@@ -1,7 +1,8 @@
 """The gossip and failure detector settings that `tune` changes on running nodes and `--set` changes at startup.
 
-A *tuning* is one value for each of these fields. A *change* is a `(field, value)` pair in canonical text form, such as
-`("acceptable-pause", "500ms")`, which is how commands, options and stored files carry it.
+`TUNABLE_FIELDS` lists these settings, which are called *fields* here. A *tuning* holds a value for every field. A
+*change* is a `(field, value)` pair in canonical text form, such as `("acceptable-pause", "500ms")`. Commands, options
+and stored files all use this form.
 
 The φ (phi accrual) detectors compute a suspicion level from the mean and the deviation of past heartbeat intervals.
 
@@ -30,14 +31,14 @@ TuningValue = str | int | float
 _STD_FLOOR_PERCENT = 30
 # Relayed heartbeats can be this many intervals apart in a healthy cluster, so a fixed timeout must not be shorter.
 _TIMEOUT_INTERVALS_MIN = 3
-# The longest duration that a tuning can hold. It is the limit of the `set` command, which allows more than `tune` does.
+# The longest duration that `Tuning.is_plausible` accepts. It equals the limit of `set`, which is above that of `tune`.
 _PLAUSIBLE_DURATION_MAX_US: Micros = 3_600 * SECOND
 
 
 class Tuning(msgspec.Struct, frozen=True, array_like=True):
     """The value of every tunable field. Recordings store it by position.
 
-    `std_floor_us`, the minimum deviation that φ is computed with, is not tuned directly: it follows the interval.
+    `std_floor_us` is the minimum deviation that φ is computed with. It is derived from the gossip interval, not tuned.
     """
 
     detector: str
@@ -218,8 +219,9 @@ _FIELDS = (
     ),
 )
 TUNABLE_FIELDS: dict[str, TunableField] = {field.name: field for field in _FIELDS}
-# The detector settings that follow the interval, and all fields of `GossipPolicy` and `DetectPolicy` that can be tuned.
+# The detector settings that are derived from the gossip interval.
 _INTERVAL_DEPENDENT_SETTINGS = ("first_estimate_us", "std_floor_us")
+# Every attribute of `GossipPolicy` and `DetectPolicy` that a change can affect.
 TUNABLE_SETTINGS = (*(field.setting for field in _FIELDS), *_INTERVAL_DEPENDENT_SETTINGS)
 # Every accepted spelling of a field. `match_name` also ignores case and the choice of "-" or "_".
 _SPELLINGS: dict[str, TunableField] = {
@@ -282,7 +284,7 @@ def with_tuning(policy: Policy, changes: Iterable[TuningChange]) -> Policy:
 
 
 def _with_interval(policy: Policy, interval_us: Micros) -> Policy:
-    """Change the gossip interval, and with it the detector's first estimate and minimum deviation.
+    """Change the gossip interval, and with it the detector's initial interval estimate and minimum deviation.
 
     The minimum deviation never falls below its default, because scheduling jitter does not shrink with the interval.
     """
@@ -295,7 +297,7 @@ def _with_interval(policy: Policy, interval_us: Micros) -> Policy:
 
 
 def settings_changed_by(changes: Iterable[TuningChange]) -> tuple[str, ...]:
-    """Return the fields of `GossipPolicy` and `DetectPolicy` that `with_tuning` sets for these changes."""
+    """Return the attributes of `GossipPolicy` and `DetectPolicy` that `with_tuning` sets for these changes."""
     settings = [find_field(name).setting for name, _ in changes]
     return (*settings, *_INTERVAL_DEPENDENT_SETTINGS) if "interval_us" in settings else tuple(settings)
 

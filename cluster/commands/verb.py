@@ -12,7 +12,7 @@ from cluster.core.errors import UsageError
 
 
 def _no_parser(line: Line) -> BaseCommand:
-    """Reject a verb that was declared for help and completion only."""
+    """Raise `UsageError`. This is the default `Verb.read`, for a verb that is declared without a parser."""
     raise UsageError("this verb has no parser: declare it with read=")
 
 
@@ -22,10 +22,10 @@ class Verb(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         verb: The name under which the command is stored in events, JSON and repro files. It never changes.
         read: The parser. It turns the arguments into a command, and raises `UsageError` if they are invalid.
-        danger: "none", "reversible" (undo restores everything), "residue" (in-memory state is lost) or "data" (data
-            on disk can be lost).
+        danger: How destructive the command is: "none", "reversible" (undo restores everything), "residue" (in-memory
+            state is lost) or "data" (data on disk can be lost).
         group: The section of the help that lists the verb.
-        undo: What undoing the command does.
+        undo: Help text that describes the effect of undoing the command.
         words: The completions for its arguments. "T" expands to targets, "N" to non-voters and the next new node, and
             "ID" to active fault ids. Other words are literal.
         lasts: Whether the command accepts a duration, such as `for 3s`.

@@ -19,7 +19,7 @@ from cluster.core.errors import UsageError
 LINE_CHARS_MAX = 2_000
 WORDS_MAX = 400
 
-# One word in `split`, with and without `split_separators`. The separators are `|`, `>` and `->`.
+# The patterns for one word in `split`. The first treats each separator (`|`, `>` and `->`) as a word of its own.
 _WORD_OR_SEPARATOR = re.compile(r"[|>]|->|(?:(?!->)[^\s|>])+")
 _PLAIN_WORD = re.compile(r"\S+")
 # The sign of a number, and a number that a unit may follow. `merge_words` uses them to join `± 20 ms`.
@@ -88,7 +88,10 @@ def split(text: str, *, split_separators: bool = True) -> list[Word]:
 
 
 def merge_words(text: str, words: list[Word], is_name: Callable[[str], bool]) -> list[Word]:
-    """Merge words that form one argument: `n1, n2`, `2 s`, `± 20 ms`. A word that passes `is_name` is not a unit."""
+    """Merge words that form one argument, such as `n1, n2`, `2 s` or `± 20 ms`.
+
+    If `is_name` returns True for a word, the word is not treated as the unit of a preceding number.
+    """
     merged: list[Word] = []
     for word in words:
         before = merged[-1] if merged else None
@@ -110,7 +113,7 @@ def _belong_together(previous_word: str, word: str, is_name: Callable[[str], boo
 
 
 def invalid_word(word: Word, expected: str, choices: Iterable[str] = ()) -> UsageError:
-    """Build the error for an invalid word. It suggests one of `choices`, or how to disambiguate a number."""
+    """Build the error for an invalid word. It suggests one of `choices`, or how to write an ambiguous number."""
     spellings = " or ".join(ambiguous_readings(word.text))
     hint = f" (write {spellings})" if spellings else did_you_mean(word.text, choices)
     return ParseError(word.column, f"invalid argument {word.text!r}: expected {expected}{hint}")

@@ -3,8 +3,10 @@
 The hooks run only after a lookup has failed, and only then load the table:
 
 - A finder at the end of `sys.meta_path` handles a module that does not exist.
-- A module-level `__getattr__` (PEP 562) handles a name that a module does not have. Python binds every imported module
-  to its parent package, so the packages add this hook to their modules at that moment.
+- A module-level `__getattr__` (PEP 562) handles a name that a module does not have.
+
+After importing a module, Python sets it as an attribute of its parent package. `_Package` intercepts that assignment to
+add `__getattr__` to the module.
 
 Invariant: an existing module or name is never replaced by an old one.
 """

@@ -1,4 +1,9 @@
-"""`python -m cluster.compat`: regenerate `cluster/compat/index.py` from the compatibility table."""
+"""`python -m cluster.compat`: regenerate `cluster/compat/index.py` from the compatibility table.
+
+The table (`cluster.compat.table`) lists renamed class members and keyword arguments under their released names. The
+index groups them by the module that defines them today, so that they can be patched in when that module is imported.
+An *adapter* is a wrapper that `resolver` builds to convert old calls. Calls that have an adapter are not indexed.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +50,7 @@ def render_index() -> str:
 
 
 def _resolve_current(key: str) -> Any:
-    """Return the current class or function for a table key, bypassing any adapter (see `resolver`)."""
+    """Return the current class or function for a table key, bypassing any adapter."""
     found = resolve_name(key)
     while hasattr(found, "__current__"):
         found = found.__current__

@@ -189,9 +189,10 @@ def _old_signature(current: Callable[..., Any], call: table.Call) -> inspect.Sig
 
 
 class _ClassAdapter(type):
-    """The metaclass of a class under its old name. Calling it builds an instance of the current class.
+    """The metaclass of class adapters. Calling an adapter builds an instance of the current class.
 
-    A subclass would not do: msgspec structs cannot have an `__init__`, and compiled classes cannot be subclassed.
+    An adapter is not a subclass of the current class, because that is not always possible: msgspec structs cannot have
+    an `__init__`, and compiled classes cannot be subclassed.
     """
 
     __current__: type
@@ -227,7 +228,11 @@ class _ClassAdapter(type):
 
 
 def _base_class(adapter: _ClassAdapter) -> type:
-    """Return the class to derive from: the current one, with an `__init__` that accepts old calls if possible."""
+    """Return the real base class to use when user code subclasses `adapter`.
+
+    If the current class has an `__init__` written in Python, this is a subclass whose `__init__` accepts old calls.
+    Otherwise it is the current class itself.
+    """
     current: Any = adapter.__current__
     if not inspect.isfunction(current.__init__):
         return adapter.__current__

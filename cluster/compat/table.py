@@ -109,7 +109,7 @@ MODULES: Final[dict[str, str]] = {
     "tui.screens.painting": "tui.shell.painter",
 }
 
-# "module:old name" -> the new name in the same module (or where that module went), or "module:name".
+# "module:old name" -> "module:new name". If the value has no module, the key's module is used, at its current path.
 NAMES: Final[dict[str, str]] = {
     "cluster.backends.etcd.port:Txned": "TxnResult",
     "cluster.backends.etcd.port:Wrote": "PutResult",

@@ -2,7 +2,7 @@
 
 *True time*, which the caller passes in, is unaffected by clock faults. *Protocol time* is the monotonic time that the
 node's state machines see. *Skew* steps the clock by a fixed amount, and *drift* multiplies its rate. The *offset* is
-the clock's total error. Unlike protocol time, the offset also reflects backward steps.
+the sum of the skew and the accumulated drift. A backward step changes the offset, but not protocol time.
 
 Invariants:
 - Protocol time never decreases or stops. A backward step does not affect it, so running timers fire on schedule.
@@ -64,8 +64,8 @@ class NodeClock:
 class PauseDetector:
     """Detects process pauses (SIGSTOP, long garbage collection, system suspend) from gaps in the event loop.
 
-    Call `tick` at least every `interval_us`. On a busy machine the call is late by tens of milliseconds, which stays
-    below the threshold.
+    A gap of more than `threshold_us` between two calls of `tick` is a pause. Call `tick` at least every `interval_us`,
+    which is a third of the threshold. The remaining margin absorbs scheduling delays on a busy machine.
     """
 
     def __init__(self, threshold_us: Micros, now_us: Micros) -> None:

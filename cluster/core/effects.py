@@ -43,18 +43,18 @@ class FromClient(msgspec.Struct, frozen=True, gc=False):
 
 
 class FromClients(msgspec.Struct, frozen=True, gc=False):
-    """A batch of client requests. Its writes form one proposal, and its reads share ReadIndex rounds."""
+    """A batch of client requests. The writes are proposed to Raft together, and the reads are confirmed together."""
 
     requests: tuple[FromClient, ...]
 
 
 class Order(msgspec.Struct, frozen=True, gc=False):
-    """An operator command, such as a leadership transfer. One that cannot be carried out raises `UsageError`.
+    """An operator command, such as a leadership transfer. An invalid one makes the replica raise `UsageError`.
 
     Verbs:
     - "transfer": transfer leadership to the node in `argument`.
     - "rumour": spread the text in `argument` by gossip.
-    - "add", "learn", "remove": add the listed nodes as voters, make them learners, or remove them.
+    - "add", "learn", "remove": add the nodes listed in `argument` as voters, make them learners, or remove them.
     - "replace": replace the first listed node with the second.
     """
 
@@ -85,7 +85,10 @@ class Met(msgspec.Struct, frozen=True, gc=False):
 
 
 class Retune(msgspec.Struct, frozen=True, gc=False):
-    """Replaces the gossip and failure detector policies. Change the interval with `policy.with_gossip_interval`."""
+    """Replaces the gossip and failure detector policies.
+
+    To change the gossip interval, build both policies with `policy.with_gossip_interval`, which keeps them consistent.
+    """
 
     gossip: GossipPolicy
     detect: DetectPolicy

@@ -18,8 +18,8 @@ class RaftPolicy(msgspec.Struct, frozen=True, kw_only=True):
     # Election timeouts are sampled from [min, max). The randomization prevents repeated split votes (§5.2, §9.3).
     election_min_us: Micros = 150 * MS
     election_max_us: Micros = 300 * MS
-    # Exact first election timeout of a node that is still in term 0; 0 uses the normal timeout. There is no leader to
-    # disrupt yet (etcd also shortens its first election), and giving each voter a different value avoids a split vote.
+    # The election timeout of a node that is still in term 0; 0 uses the normal random timeout. It can be short, because
+    # there is no leader to disrupt yet. Giving each voter a different value avoids a split vote.
     first_election_us: Micros = 0
     # A leader steps down when a disk write has been pending for this long. Otherwise its heartbeats would prevent an
     # election although it cannot persist anything.
@@ -31,7 +31,7 @@ class RaftPolicy(msgspec.Struct, frozen=True, kw_only=True):
 
     # Minimum number of entries between snapshots. Without snapshots, log size and restart time are unbounded (§7).
     snapshot_every: int = 10_000
-    # Entries retained before a snapshot, so that a slightly lagging follower does not need the whole snapshot.
+    # Entries kept in the log although a snapshot covers them, so that a slightly lagging follower needs no snapshot.
     snapshot_trailing: int = 2_000
 
     # PreVote and CheckQuorum (thesis §9.6, §6.2). Without them, a node that rejoins deposes a healthy leader.
@@ -118,7 +118,8 @@ class RingstorePolicy(msgspec.Struct, frozen=True, kw_only=True):
     repair_on_return: bool = False  # also repair when a replica is marked up again
     # Tombstone lifetime. A replica that was down for longer can resurrect deleted data.
     gc_grace_us: Micros = 60_000 * MS
-    # A restarting node tries to reach its seeds for this long, then does what `on_no_seed` says.
+    # A restarting node tries for this long to reach its seeds (the nodes from which it learns the ring). If none
+    # responds, the node exits or keeps waiting, according to `on_no_seed`.
     ring_delay_us: Micros = 3_000 * MS
     on_no_seed: str = "exit"  # "exit" | "wait"
     # A restarting node also contacts the peers that it has saved on disk. If a majority of them are restarting too, it
@@ -137,7 +138,7 @@ class RingstorePolicy(msgspec.Struct, frozen=True, kw_only=True):
 class ClientPolicy(msgspec.Struct, frozen=True, kw_only=True):
     """Client retry behaviour for writes whose outcome is unknown."""
 
-    # Attempts per write, within its timeout. Retries need a session to be applied at most once (thesis §6.3).
+    # Maximum attempts per write, within its timeout. A client session deduplicates the retries (thesis §6.3).
     attempts: int = 1
     # Injected bug: retry without a session. If only the reply was lost, the write is applied twice: a counter is
     # incremented twice, a successful compare-and-set reports failure, or an overwritten value reappears.
@@ -152,15 +153,16 @@ class Policy(msgspec.Struct, frozen=True, kw_only=True):
     detect: DetectPolicy = DetectPolicy()
     client: ClientPolicy = ClientPolicy()
     ringstore: RingstorePolicy = RingstorePolicy()
-    # A longer gap in the node's own clock counts as a local pause (SIGSTOP, GC, suspend), not as silence of its peers.
+    # If two consecutive clock readings are further apart than this, the node assumes that it was paused (SIGSTOP, GC,
+    # suspend), and does not count the gap as silence of its peers.
     freeze_gap_us: Micros = 100 * MS
 
 
 def with_gossip_interval(policy: Policy, interval_us: Micros) -> Policy:
     """Return `policy` with another gossip interval, and the detector's first estimate scaled by the same factor.
 
-    The estimate seeds the arrival window and sets its outlier cutoff. If it stayed, a much longer interval would make
-    every heartbeat an outlier.
+    The detector discards intervals that are far above `first_estimate_us` as outliers. Without the scaling, a much
+    longer gossip interval would make it discard every interval.
     """
     estimate_us = max(1, policy.detect.first_estimate_us * interval_us // policy.gossip.interval_us)
     return msgspec.structs.replace(

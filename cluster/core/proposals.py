@@ -22,7 +22,8 @@ WaitingRead = tuple[Token, Read]
 class PendingProposals:
     """Maps log indexes to the clients that wait for them, during one leader term.
 
-    Each batch is stored as one run of consecutive indexes. Runs are in index order, and each token is returned once.
+    Each call of `add` stores one *run*: the tokens for consecutive log indexes. Runs are kept in index order. A token
+    is removed when `resolve` or `abandon_all` returns it, so no client gets two replies.
     """
 
     __slots__ = ("_count", "_runs")
@@ -52,7 +53,7 @@ class PendingProposals:
         return self._resolve_unaligned(first_index, replies)
 
     def _resolve_unaligned(self, first_index: int, replies: Sequence[Reply]) -> list[tuple[Token, Reply]]:
-        """Handle the general case, in which runs do not align with the applied range."""
+        """Implement `resolve` for the case in which the applied entries do not coincide with a run."""
         runs = self._runs
         end = first_index + len(replies)
         resolved: list[tuple[Token, Reply]] = []

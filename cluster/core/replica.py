@@ -132,7 +132,10 @@ class Replica:
         self.advanced_heartbeats: list[NodeId] = []
 
     def retune(self, policy: RaftPolicy) -> None:
-        """Replace the Raft policy, except for the snapshot interval. The `Retune` input replaces the other policies."""
+        """Replace the Raft policy. A change of `snapshot_every` has no effect on a running replica.
+
+        To replace the gossip and failure detector policies, pass a `Retune` input to `handle`.
+        """
         self._policy = policy
         if self.raft is not None:
             self.raft.retune(policy)
@@ -293,7 +296,7 @@ class Replica:
     # ---- Raft ------------------------------------------------------------------------------------------------
 
     def _step_raft(self, input: RaftInput, now: Micros, effects: list[Effect], tokens: Sequence[int] = ()) -> None:
-        """Step Raft and process its `Ready`. For a proposal, `tokens` holds one client token per command."""
+        """Step Raft and process its `Ready`. For a proposal, `tokens` holds each command's `FromClient.token`."""
         raft = self.raft
         if raft is None:
             if type(input) is not FromPeer:
@@ -331,7 +334,10 @@ class Replica:
             self._announce_leadership(str(raft.term) if is_leader else "", now, effects)
 
     def _announce_leadership(self, term: str, now: Micros, effects: list[Effect]) -> None:
-        """Gossip the term that this node leads, or "" after it steps down, and restart the lease clock."""
+        """Publish a leadership change under `LEADER_KEY`, and reset the clock by which key-value leases expire.
+
+        `term` is the term in which this node became the leader, or "" if it has stepped down.
+        """
         self._lease_clock.restart()
         self._process_gossip_ready(self.gossip.step(SetKey(LEADER_KEY, term), now), now, effects)
 
@@ -378,7 +384,7 @@ class Replica:
             effects.append(SendReply(token, self.store.read(operation, self._lease_clock.read(now, self.store))))
 
     def _propose_expiry(self, now: Micros, effects: list[Effect]) -> None:
-        """On the leader, propose a timestamp entry when a lease or session is due to expire."""
+        """On the leader, propose a log entry that expires the key-value leases and sessions that are due."""
         if self.role is Role.LEADER and (entry := self._lease_clock.next_expiry_entry(now, self.store)) is not None:
             self._step_raft(Propose((entry,)), now, effects)
 
@@ -403,7 +409,7 @@ class Replica:
         self._check_detector(now, effects)
 
     def _check_detector(self, now: Micros, effects: list[Effect]) -> None:
-        """Run the failure detector if it is due, and mark convicted nodes as unreachable in gossip."""
+        """Run the failure detector if it is due, and pass the nodes that it has marked down to gossip."""
         if now >= self.detector.deadline():
             verdicts = self.detector.check(now)
             effects += [Report(verdict) for verdict in verdicts]

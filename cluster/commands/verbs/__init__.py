@@ -3,7 +3,7 @@
 In a submodule, a function such as `_parse_crash` parses the arguments of that verb. A command's `canonical` method
 formats the command as text again; `cluster.commands.command.BaseCommand` documents this and the other shared methods.
 
-Invariant: the parser accepts only the verbs listed here, and each verb's example parses.
+Invariant: the example in each verb's help is a valid command.
 """
 
 from __future__ import annotations
@@ -38,12 +38,12 @@ VERBS: tuple[Verb, ...] = (
     *settings.VERBS,
     *scripting.VERBS,
 )
-# The `reject` verb is not in `VERBS`, because only a lab of real servers accepts it. The lookup tables still include
-# it, so that its faults can be displayed.
+# The `reject` verb is not in `VERBS`, because only a lab that runs external servers, such as etcd, accepts it. The
+# lookup tables still include it, so that its faults can be displayed.
 _KNOWN_VERBS = (*VERBS, network.REJECT)
 BY_NAME: dict[str, Verb] = {verb.verb: verb for verb in _KNOWN_VERBS}
 BY_SPELLING: dict[str, Verb] = {spelling: verb for verb in _KNOWN_VERBS for spelling in verb.spellings}
-# The verbs that are available only in an incident run.
+# The verbs that are available only while an incident (a scripted failure scenario) is running.
 RUN_VERBS: tuple[Verb, ...] = incident.VERBS
 RUN_BY_NAME: dict[str, Verb] = {verb.verb: verb for verb in RUN_VERBS}
 # Words that can precede a verb, each followed by one argument: `at 3`, `before 700`, `every 5s for 1min`.

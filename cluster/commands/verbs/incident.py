@@ -1,6 +1,7 @@
 """Commands that exist only in incident runs: dropping or delaying responses, arming failpoints, and typing text.
 
-A failpoint is a named place in a process's code at which a fault can be triggered.
+An *incident run* executes a scripted failure scenario. A *failpoint* is a named place in a process's code at which a
+fault can be triggered.
 """
 
 from __future__ import annotations
@@ -27,8 +28,8 @@ _FIELD_FILTER = re.compile(r"([a-z][a-z_]*)=([^=]+)\Z")
 class ResponseCommand(BaseCommand, frozen=True):
     """A fault on the responses to the next `hits` calls from `caller` to `callee`. The calls still take effect.
 
-    If `field` is set, only calls whose request field of that name has one of `values` match. `hits` then applies to
-    each value separately.
+    If `field` is set, the fault affects a call only if that field of the request has one of `values`. It then affects
+    `hits` calls for each of the values.
     """
 
     caller: str
@@ -72,7 +73,7 @@ class HoldResponse(ResponseCommand, frozen=True):
 class Arm(BaseCommand, frozen=True):
     """Makes a process "pause", "crash", "term" or "delay" when it next reaches a failpoint.
 
-    `for_us` is how long it is paused, down or delayed. After a crash or termination, 0 means that it stays down.
+    `for_us` is how long the process is paused, down or delayed. With "crash" or "term", 0 leaves the process down.
     """
 
     failpoint: str

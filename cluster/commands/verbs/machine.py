@@ -1,4 +1,7 @@
-"""The commands that inject clock faults (`skew`, `drift`) and disk faults (`disk`), with their parsers and help."""
+"""The commands that inject clock faults (`skew`, `drift`) and disk faults (`disk`), with their parsers and help.
+
+In every command, `for_us` is the fault's duration. 0 selects the default, which `cluster.commands.model` defines.
+"""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ _RUMOUR_CHARS_MAX = 200
 
 
 class Transfer(NodeCommand, frozen=True):
-    """Transfers leadership to the target."""
+    """Transfers leadership to the node that `targets` names."""
 
     def canonical(self) -> str:
         return f"transfer {self.targets_text}"
@@ -41,7 +41,7 @@ class Remove(NodeCommand, frozen=True):
 
 
 class Replace(NodeCommand, frozen=True):
-    """Replaces one voter with `node` in a single membership change."""
+    """Replaces the voter that `targets` names with the new node `node`, in a single membership change."""
 
     node: str
 

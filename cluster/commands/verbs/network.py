@@ -1,7 +1,7 @@
 """The commands that inject network faults: partitions, latency, loss, duplication, reordering and bandwidth limits.
 
-A link is the one-way path from one node to another. In every command, `for_us` is the fault's duration, or 0 for the
-default duration.
+A *link* is the one-way path from one node to another. In every command, `for_us` is the fault's duration. 0 selects the
+default, which `cluster.commands.model` defines.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class Partition(BaseCommand, frozen=True, kw_only=True):
 
     With `one_way` there are two sides, and only messages from the first to the second are lost.
 
-    A node on no side stays connected to all of them. The target `rest` puts such nodes on a side.
+    The target `rest` stands for the nodes that no side names. If it is not used, those nodes can reach every side.
     """
 
     sides: tuple[Targets, ...]
@@ -94,7 +94,7 @@ class Partition(BaseCommand, frozen=True, kw_only=True):
 class Reject(Partition, frozen=True, kw_only=True):
     """A partition that resets TCP connections and refuses new ones, instead of stalling them.
 
-    It is available only in a lab that runs real servers, such as etcd, from a server file.
+    It is available only in a lab that runs external servers, such as etcd.
     """
 
     def canonical(self) -> str:
@@ -234,8 +234,8 @@ def blocked_links_of_shape(
 ) -> tuple[Pair, ...]:
     """Return the links that a ring or bridge partition blocks (Jepsen's "majorities ring" and "bridge").
 
-    The shape is formed from the voters, since only they count for quorum. Each non-voter is placed beside a voter and
-    reaches the same nodes as that voter. No non-voter is placed beside the voter that bridges the halves.
+    The shape is formed from the voters, since only they count for quorum. Each non-voter is assigned to a voter and
+    reaches the same nodes as that voter. In a bridge, the voter that reaches both halves is assigned no non-voters.
     """
     count = len(voters)
     middle = count // 2
@@ -334,7 +334,7 @@ def _parse_throttle(line: Line) -> Throttle:
     return line.end_with(Throttle(links=links, bytes_per_s=rate, for_us=line.for_us))
 
 
-# Available only with a server file.
+# Available only in a lab that runs external servers.
 REJECT = Verb(
     verb="reject",
     read=_parse_reject,

@@ -1,7 +1,7 @@
 """The commands that exist only in a lab of user-supplied nodes: `finish`, and those that intercept single messages.
 
-There are two kinds of such labs. *Message nodes* exchange JSON messages through faultline's router. *Servers* are
-programs from a server file, which talk to each other over TCP.
+There are two kinds of user-supplied nodes. *Message nodes* exchange JSON messages through faultline's router. *Servers*
+are programs, such as etcd, that connect to each other over TCP.
 
 The built-in lab never imports this module, so its commands are not part of `model.Command`.
 """
@@ -42,7 +42,7 @@ class Finish(BaseCommand, frozen=True):
 
 
 class MessageRule(BaseCommand, frozen=True):
-    """Matches messages by the body's type, the sending node and the destination. Empty targets match anything.
+    """Matches messages by the body's type, the sender and the receiver. Empty `senders` or `receivers` match any node.
 
     The rule ends after `times` matches, or never if that is 0.
     """
@@ -71,7 +71,7 @@ class MessageRule(BaseCommand, frozen=True):
 
 
 class Hold(MessageRule, frozen=True):
-    """Withholds matching messages while the lab runs. Later messages on the same link queue behind them."""
+    """Holds matching messages while the lab keeps running. Later messages on the same link queue behind them."""
 
     def canonical(self) -> str:
         return f"hold {self.pattern_text}"
@@ -85,7 +85,7 @@ class Break(MessageRule, frozen=True):
 
 
 class ClearRules(BaseCommand, frozen=True):
-    """Removes all `hold` rules or all `break` rules. `kind` is the verb."""
+    """Removes all `hold` rules or all `break` rules. `kind` is "hold" or "break"."""
 
     kind: str
 
@@ -97,7 +97,7 @@ class MessageCommand(BaseCommand, frozen=True):
     """A command for one undelivered message.
 
     `message` is the message's ID. 0 selects the message at which a `Break` rule froze the lab. If there is no such
-    message, 0 selects the oldest message that a `Hold` rule withholds.
+    message, 0 selects the oldest message that a `Hold` rule is holding.
     """
 
     message: int = 0
@@ -262,7 +262,7 @@ def _declare_verb(verb: str, usage: str, help: str, example: str, **options: obj
     return replace(declared, **options)
 
 
-# The message ID is optional in these commands. `MessageCommand` describes the default.
+# The verbs that this module adds. Where a verb takes a message ID, the ID is optional (see `MessageCommand`).
 OWN_VERBS = (
     _declare_verb(
         "hold",
@@ -362,7 +362,7 @@ BUILT_IN_ONLY = frozenset(
 VERBS = (*(verb for verb in LAB_VERBS if verb.verb not in BUILT_IN_ONLY), *OWN_VERBS)
 BY_SPELLING = {spelling: verb for verb in VERBS for spelling in verb.spellings}
 
-# The verbs that act on single messages, which a server's byte stream does not have.
+# The verbs that act on single messages. A lab of servers rejects them, because servers exchange byte streams.
 MESSAGE_NODES_ONLY = frozenset(
     ("loss", "dup", "reorder", *(verb.verb for verb in OWN_VERBS if verb.group == "messages"))
 )

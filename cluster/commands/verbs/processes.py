@@ -1,4 +1,7 @@
-"""Process commands: `pause`, `resume`, `crash`, `restart` and `wipe`."""
+"""Process commands: `pause`, `resume`, `crash`, `restart` and `wipe`.
+
+`for_us` is the duration of a pause or crash. 0 selects the default duration, which `cluster.commands.model` defines.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +36,10 @@ class Crash(NodeCommand, frozen=True, kw_only=True):
 
 
 class Resume(NodeCommand, frozen=True):
-    """Ends the pauses of these nodes, and no other faults. Without targets, `resume` parses to `Thaw` instead."""
+    """Ends the pauses of the target nodes. Their other faults stay active.
+
+    `resume` without targets is a different command, `lab_time.Thaw`, which resumes a frozen lab.
+    """
 
     def canonical(self) -> str:
         return f"resume {self.targets_text}"

@@ -53,8 +53,9 @@ class Expect(BaseCommand, frozen=True, kw_only=True):
     """Asserts that a condition becomes true within `within_us`, or stays true for `for_us`.
 
     Attributes:
-        condition: One of the node states if there are `targets`, otherwise "leader" or "writes".
-        is_negated: Negates the condition. With targets, none of them may be in the state.
+        condition: With `targets`, one of `NODE_STATES`. Without them, "leader" (the cluster has a leader) or "writes"
+            (client writes are being acknowledged).
+        is_negated: Negates the condition. With `targets`, the condition is then that no target is in the state.
     """
 
     condition: str

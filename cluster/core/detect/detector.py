@@ -1,12 +1,13 @@
 """The failure detector: runs four algorithms on the same heartbeats, one of which decides whether a node is down.
 
-To "convict" a node (Cassandra's term) is to mark it down. The monitored nodes are called subjects. *Silence* is the
-time since a subject's last heartbeat. `phi` defines the algorithms, and `DetectPolicy.decider` names the deciding one.
+To "convict" a node (Cassandra's term) is to mark it down. A *subject* is a monitored node. *Silence* is the time
+since a subject's last heartbeat. `phi` defines the algorithms, and `DetectPolicy.decider` names the deciding one.
 
 Invariants:
 - Only silence convicts a node, and only a heartbeat clears a conviction. A change in the heartbeat statistics alone
   does neither.
-- A local pause does not count against peers: arrival times shift by its length, and convictions are suspended briefly.
+- A *local pause*, during which this process did not run, does not count as silence. Convictions are also suspended for
+  a short time after it.
 - A node that has never sent a heartbeat gets a startup grace period.
 - An algorithm convicts a node when the silence reaches that algorithm's *silence limit*. The limits are integers, and
   are recomputed when a heartbeat arrives, not as time passes.
@@ -59,7 +60,7 @@ class FailureDetector:
     # ---- inputs -----------------------------------------------------------------------------------------------------
 
     def record_heartbeat(self, subject: NodeId, now: Micros) -> None:
-        """Record that gossip brought a newer heartbeat of `subject`. The next `check` reports a cleared conviction."""
+        """Record a new heartbeat of `subject`. If that clears a conviction, the next `check` reports it."""
         self._start_monitoring_once(now)
         peer = self._subjects.get(subject)
         if peer is None:
@@ -98,9 +99,10 @@ class FailureDetector:
     def retune(self, policy: DetectPolicy, now: Micros) -> None:
         """Replace the policy and recompute the silence limits. The next `check` applies them to the current silences.
 
-        A conviction lasts until the next heartbeat, even if the new policy would not have made it. A change of
-        `first_estimate_us` means that the heartbeat interval changed by the same factor: the arrival windows are
-        scaled by it, so they keep what they have learned about loss and relaying.
+        A conviction lasts until the next heartbeat, even if the new policy would not have made it.
+
+        A change of `first_estimate_us` means that the heartbeat interval changed by the same factor. The recorded
+        heartbeat intervals are scaled by that factor instead of being discarded.
         """
         assert policy.decider in DETECTORS, f"unknown decider {policy.decider!r}"
         old_estimate_us = self._policy.first_estimate_us

@@ -2,7 +2,7 @@
 
 *Silence* is the time since a node's last heartbeat, and φ = −log₁₀ P(a heartbeat takes at least this long). To
 *convict* a node is to mark it down. `pause_us` is the extra silence that is tolerated on top of the mean interval.
-A *score* is a silence relative to the heartbeat statistics (see `SCORE_UNIT`).
+A *score* is a normalized silence: the argument `y` of `akka` and `normal`, or the argument `ratio` of `cassandra`.
 
 Algorithms (the `form` argument):
     normal     The exact tail of the normal distribution (Hayashibara 2004, §IV-C).
@@ -12,8 +12,8 @@ Algorithms (the `form` argument):
 
 Invariants:
 - φ is finite, non-negative and non-decreasing in the silence, even for extreme inputs.
-- Convictions use integer arithmetic: the threshold is converted once to a rounded score, which is then scaled by the
-  window's statistics. Differences in a platform's libm can change a displayed tenth, but not a verdict.
+- Convictions use integer arithmetic. The φ threshold is converted once to a rounded score, from which the silence limit
+  is computed. Differences between platforms' math libraries can change the displayed φ, but not a conviction.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from cluster.core.types import Micros
 
 DETECTORS = ("akka", "normal", "cassandra", "timeout")
 PHI_TENTHS_MAX = 999
-# Scores are in ten-thousandths of a standard deviation (akka, normal) or of a mean interval (cassandra).
+# Scores are stored as integers, multiplied by this factor.
 SCORE_UNIT = 10_000
 _SCORE_MAX = 1_000.0
 _LN10 = log(10)
@@ -63,7 +63,7 @@ PHI_FUNCTIONS: dict[str, Callable[[float], float]] = {"akka": akka, "normal": no
 
 @lru_cache(maxsize=64)
 def score_for_threshold(form: str, threshold: float) -> int:
-    """Return the smallest score, in `SCORE_UNIT`, at which the algorithm `form` reaches `threshold`."""
+    """Return the smallest score, multiplied by `SCORE_UNIT`, at which the algorithm `form` reaches `threshold`."""
     phi = PHI_FUNCTIONS[form]
     low = -10 * SCORE_UNIT
     high = int(_SCORE_MAX) * SCORE_UNIT

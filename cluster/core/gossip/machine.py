@@ -7,7 +7,8 @@ and its *heartbeat* is a counter that it increments in every round.
 Invariants:
 - Only a node itself modifies its state. Other nodes relay that state in version order.
 - Discovering a node does not show that it is alive. Only a later increase of its generation or heartbeat does.
-- A message's deltas fit the MTU, and its digests fit in the rest of the datagram. The remainder waits for later rounds.
+- The deltas in a message are limited to the *MTU* (`GossipPolicy.mtu_bytes`). Those that do not fit are sent in later
+  rounds. A datagram is larger than the MTU, so that it can also hold the digests.
 - An exchange processes only the keys that have changed. Digests, and deltas that carry only a heartbeat, are cached.
 """
 
@@ -63,12 +64,16 @@ def minimum_rounds(nodes: int, fanout: int) -> int:
 class Gossip:
     """The gossip state machine of one node.
 
-    `members` are the initial peers; others are discovered through gossip. `generation` must increase on every restart:
-    use a counter or a time in seconds, nothing finer. `seeds` are occasionally contacted in addition to the sampled
-    peers, so that disconnected groups of nodes find each other. `dice` is the random number generator.
-
-    `nodes_max` limits the number of known nodes. A SYN has one digest per node, so a limit above `NODES_MAX` needs a
-    transport with larger datagrams: by default, `datagram_bytes_max` grows by one digest per additional node.
+    Args:
+        members: The initial peers. Others are discovered through gossip.
+        generation: A restart counter, or the start time in seconds. With a finer unit, a restart could increase it by
+            more than `GENERATION_LEAP_MAX`, and peers would reject it.
+        dice: The random number generator.
+        seeds: Nodes that are contacted occasionally in addition to the random peers, so that disconnected groups of
+            nodes find each other.
+        nodes_max: The maximum number of known nodes.
+        datagram_bytes_max: The transport's datagram size limit, which must fit the MTU and one digest per node. The
+            default is `DATAGRAM_BYTES_MAX`, plus one digest for each node by which `nodes_max` exceeds `NODES_MAX`.
     """
 
     def __init__(
@@ -163,7 +168,7 @@ class Gossip:
         return tuple([endpoint.snapshot() for endpoint in self._endpoints.values()])
 
     def peer_states(self) -> tuple[Delta, ...]:
-        """Return the full state of all other nodes, to be saved. Passing it back in an `Ack2` restores it."""
+        """Return the full state of all other nodes, for saving. To restore it, pass it to `step` in an `Ack2`."""
         return tuple(
             [endpoint.full_delta() for endpoint in self._endpoints.values() if endpoint is not self._own_state]
         )
@@ -205,7 +210,7 @@ class Gossip:
         self.retune(policy)
 
     def set_unreachable(self, nodes: Iterable[NodeId]) -> None:
-        """Set the nodes that the failure detector has convicted, which are contacted less often."""
+        """Set the nodes that the failure detector has marked down. They are contacted less often."""
         unreachable = frozenset(nodes)
         if unreachable != self._unreachable:
             self._unreachable = unreachable
@@ -238,7 +243,7 @@ class Gossip:
         ready.sends.extend(self._build_round_messages(self._pick_targets()))
 
     def _build_round_messages(self, targets: list[NodeId]) -> list[tuple[NodeId, GossipMessage]]:
-        """Build each target's opening message: a shared SYN, or a separately sampled `Push` as in Redis Cluster."""
+        """Build the first message to each target: a SYN or, with the injected bug `random_entries`, a `Push`."""
         if 0 < self._policy.random_entries < len(self._endpoints):
             return [(target, self._build_push(pull=self._policy.pull)) for target in targets]
         message = self._build_push(pull=self._policy.pull) if self._policy.random_entries else Syn(self.digests())
@@ -445,7 +450,11 @@ class Gossip:
 
 
 def _offer_priority(offer: tuple[EndpointState, Digest | None]) -> tuple[bool, int, int]:
-    """Return the sort key of an offer: unknown nodes first, then the stalest keys, then the stalest heartbeats."""
+    """Return the sort key of an offer (see `Gossip._compare_digests`).
+
+    States that the peer lacks entirely come first. The others are ordered by how far the peer's copy lags in key
+    version, and then in heartbeat, with the largest lag first.
+    """
     endpoint, digest = offer
     if digest is None:
         return (False, -endpoint.max_version, -endpoint.heartbeat)

@@ -17,7 +17,8 @@ from cluster.core.types import NodeId
 class Digest(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """A summary of the sender's state for `node`: generation, heartbeat and highest key version.
 
-    The sender's copy reflects all deletions up to `gc_version`. It needs no reset if a peer has purged only those.
+    The sender's copy reflects all deletions up to `gc_version`. A peer compares `gc_version` and `max_version` with the
+    tombstones that it has purged to decide whether the sender's copy must be reset.
     """
 
     node: NodeId

@@ -5,12 +5,12 @@ been purged. To *reset* a copy is to discard its keys and receive them all again
 every restart.
 
 Invariants:
-- Keys are stored in version order. The keys newer than a version form a suffix, and any prefix of it is a valid delta.
+- Keys are stored and sent in version order, so a *delta* (an update to a copy) stays valid if it is truncated.
 - A higher generation replaces the whole state. A lower generation is never merged.
 - Purging a tombstone advances `gc_version`. A peer's copy that has not reached that version is reset, because it may
   still hold deleted keys.
-- A copy takes no keys from a peer that has not seen the deletions up to the copy's `gc_version`. This also applies
-  while the copy is being refilled after a reset.
+- A copy ignores keys from a peer that has missed deletions up to the copy's `gc_version`, because those keys may have
+  been deleted. This also applies while the copy is being refilled after a reset.
 """
 
 from __future__ import annotations
@@ -136,7 +136,10 @@ class EndpointState:
         return tail
 
     def start_version_for(self, receiver: Digest) -> int:
-        """Return the version after which to send keys to `receiver` (of the same generation), or 0 to reset it."""
+        """Return the version after which to send keys to the peer whose digest is `receiver`.
+
+        Return 0 if the peer's copy must be reset. The digest must have the same generation as this state.
+        """
         if _misses_deletions(self.max_version, self.gc_version, receiver.gc_version):
             return self.max_version  # the receiver would ignore these keys
         needs_reset = _misses_deletions(receiver.max_version, receiver.gc_version, self.gc_version)
@@ -166,7 +169,7 @@ class EndpointState:
         return new_keys
 
     def _can_reset_from(self, delta: Delta) -> bool:
-        """Return whether `delta` is the beginning of a complete state that is newer than this one."""
+        """Return whether `delta` can refill this copy: it starts at version 0, and its sender has a newer state."""
         return (
             delta.from_version == 0 and delta.max_version > self.max_version and bool(delta.keys or not delta.truncated)
         )
@@ -195,5 +198,8 @@ class EndpointState:
 
 
 def _misses_deletions(max_version: int, gc_version: int, purged_version: int) -> bool:
-    """Return whether a copy at these versions may hold keys whose tombstones, up to `purged_version`, are gone."""
+    """Return whether a copy may have missed deletions whose tombstones another node has purged.
+
+    `max_version` and `gc_version` describe the copy. The other node has purged tombstones up to `purged_version`.
+    """
     return max_version < purged_version and gc_version < purged_version

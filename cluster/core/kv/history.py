@@ -4,9 +4,10 @@ Each change is stored with the value that it replaced. There is no index by key:
 historical read scans the changes after its revision.
 
 Invariants:
-- Revisions never decrease, and a key changes at most once per revision. Changes have permanent numbers, starting at 0.
-- A key's value at revision r is the value that its first change after r replaced or, if none exists, its current value.
-- After `compact(r)`, reads at r or later and changes after r remain exact. Older ones are entirely unavailable.
+- Revisions never decrease, and a key changes at most once per revision.
+- Changes are numbered from 0. Compaction does not renumber them.
+- If a key changed after revision r, the first such change stores its value at r. Otherwise the current value applies.
+- `compact(r)` keeps the state at revision r and all later changes. Earlier revisions can no longer be read.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ class ChangeHistory:
 
     Attributes:
         changes: `changes[i]` is change number `discarded_count + i`.
-        replaced: `replaced[i]` is the previous state of that key, or None if the key did not exist.
+        replaced: `replaced[i]` is the state of the key before `changes[i]`, or None if the key did not exist.
         compacted_revision: The revision of the last compaction.
         discarded_count: The number of changes that compaction has discarded.
     """

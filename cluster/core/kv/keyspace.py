@@ -18,7 +18,7 @@ from cluster.core.kv.leases import Leases
 from cluster.core.kv.ops import COMPACTED, FUTURE_REVISION, NO_LEASE, NO_SPACE, KeyValue, Page, Range, Reply
 from cluster.core.types import FRAME_BYTES_MAX
 
-# The result of a read must fit in one frame, even at three bytes per character.
+# The result of a read must fit in one network frame, even at three bytes per character.
 REPLY_CHARS_MAX: Final = FRAME_BYTES_MAX // 4
 # The quota, as in etcd: the size of all current and historical values, plus `CHANGE_OVERHEAD_CHARS` for each.
 STORE_CHARS_MAX: Final = 64 * 1024 * 1024
@@ -29,7 +29,7 @@ HISTORY_CHARS_MAX: Final = 4 * 1024 * 1024
 class Keyspace:
     """The keys, their history and their leases. `revision` counts the writes that changed the data.
 
-    Replies from this class are always "ok" or "fail", never "unknown".
+    The outcome of every `Reply` that this class returns is definite: "ok" or "fail", never "unknown".
     """
 
     __slots__ = (
@@ -96,7 +96,7 @@ class Keyspace:
         return Reply("ok", None, self.revision, items=tuple(found))
 
     def read_page(self, request: Range, chars_max: int) -> Reply:
-        """Read as much of a range as its limit and `chars_max` allow. The caller must check the revision first."""
+        """Read as much of a range as its limit and `chars_max` allow. The caller must validate the revision."""
         keys = self.keys(request.first, request.end)
         previous = {}
         if 0 < request.revision < self.revision:

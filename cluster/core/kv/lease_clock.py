@@ -4,7 +4,8 @@ Invariants:
 - A time-dependent command carries the time at which it was proposed. Applying it reads no clock.
 - A new leader's clock resumes from the last applied time, so an election never causes a lease to expire.
 - A jump in the node's clock does not count as lease time, because no client could renew a lease during it.
-- An entry that carries only a timestamp is proposed only when a lease or session is due to expire.
+- A *timestamp entry*, which carries the lease time but no command, is proposed only when a lease or session is due to
+  expire.
 """
 
 from __future__ import annotations
@@ -14,10 +15,10 @@ from typing import Protocol
 from cluster.core.kv.ops import Stamped, TimedWrite, encode_write
 from cluster.core.types import MS, SECOND, Micros
 
-# Retry interval for a timestamp proposal that was rejected, for example during a leadership transfer.
+# A timestamp entry that has not been applied after this long is proposed again. Raft may have rejected it.
 PROPOSAL_RETRY_US: Micros = 200 * MS
-# A leader reads its clock on every heartbeat and gossip round, several times per second. A longer gap than this means
-# that the process was paused or that its clock was stepped forward.
+# A leader reads its clock several times per second. If two consecutive readings are further apart than this, the
+# process was paused or its clock was stepped forward.
 CLOCK_JUMP_US: Micros = 2 * SECOND
 
 

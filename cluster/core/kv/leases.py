@@ -1,4 +1,4 @@
-"""The key-value store's leases: time-to-live handles whose keys are deleted unless a client keeps renewing them.
+"""The key-value store's leases. A lease expires unless a client renews it, and its keys are then deleted.
 
 All times are *lease time*: timestamps that the leader records in the log for expiry.
 
@@ -83,7 +83,10 @@ class Leases:
         return [lease_id for _, lease_id in expired]
 
     def next_expiry_us(self, now_us: Micros) -> Micros | None:
-        """Return a lower bound on the next deadline. It is recomputed exactly whenever `now_us` reaches it."""
+        """Return a time that is no later than the earliest lease deadline, or None if no lease can expire.
+
+        The result is cached, and may be too early after a renewal. It is recomputed once `now_us` reaches it.
+        """
         if self._earliest_us is not None and self._earliest_us <= now_us:
             self._earliest_us = min((record.deadline_us for record in self._leases.values()), default=None)
         return self._earliest_us

@@ -1,7 +1,9 @@
 """The requests and replies of the key-value store, and the commands stored in the Raft log.
 
-A client sends an `Operation`, and a log entry holds a `Command`. The two differ because only the leader adds
-timestamps. A reply's outcome is "ok", "fail" (definitely no effect) or "unknown" (may have taken effect, or still may).
+A client sends an `Operation`, and a log entry holds a `Command`. The two types differ because the leader adds a
+timestamp to some writes before it logs them.
+
+A reply's outcome is "ok", "fail" (definitely no effect) or "unknown" (may have taken effect, or still may).
 
 Key ranges are `[first, end)` in code point order, and `end=None` means no upper bound; `span` builds common ranges.
 All types are plain data without reference cycles, so they opt out of garbage collector tracking (`gc=False`).
@@ -65,7 +67,7 @@ class DeleteRange(msgspec.Struct, frozen=True, array_like=True, tag="delr", gc=F
 
 
 class Cas(msgspec.Struct, frozen=True, array_like=True, tag="cas", gc=False):
-    """Compare-and-set: sets `key` to `value` if its value is `expect`. None expects the key not to exist."""
+    """Compare-and-set: sets `key` to `value` if its value is `expect`. If `expect` is None, the key must not exist."""
 
     key: str
     expect: str | None
@@ -73,7 +75,7 @@ class Cas(msgspec.Struct, frozen=True, array_like=True, tag="cas", gc=False):
 
 
 class Scan(msgspec.Struct, frozen=True, array_like=True, tag="scan", gc=False):
-    """Reads up to `limit` keys with a prefix, without pagination. It fails if the result does not fit in one frame."""
+    """Reads up to `limit` keys with a prefix, without pagination. It fails if the result is too large for one reply."""
 
     prefix: str
     limit: int = 10_000
@@ -105,8 +107,8 @@ class Compact(msgspec.Struct, frozen=True, array_like=True, tag="compact", gc=Fa
 class Compare(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """A transaction condition: compares the `target` field of `key` with `operand`.
 
-    `target` is "value", "version", "create", "mod" or "lease". `relation` is "=", "!=", "<" or ">". For a missing key,
-    the numeric targets are 0 and every comparison of the value is false.
+    `target` is "value", "version", "create" (creation revision), "mod" (modification revision) or "lease". `relation`
+    is "=", "!=", "<" or ">". For a missing key, the numeric fields are 0 and every comparison of "value" is false.
     """
 
     key: str
@@ -174,7 +176,8 @@ Write = Put | Delete | DeleteRange | Cas | Txn | Grant | KeepAlive | Revoke
 class InSession(msgspec.Struct, frozen=True, array_like=True, tag="once", gc=False):
     """A write that is applied at most once, however often it is sent. `sequence` identifies it within the session.
 
-    `first_pending` is the lowest sequence number that the client still waits for. The store can drop earlier replies.
+    `first_pending` is the lowest sequence number that the client still waits for. The store may drop its cached replies
+    for lower numbers.
     """
 
     session: int

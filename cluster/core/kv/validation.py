@@ -1,7 +1,9 @@
 """Size limits and validation of key-value operations.
 
-An operation is validated at the client port, before the leader proposes it, and again when it is applied. The result
-depends only on the operation, so all three checks agree. Each check returns an error message, or "" for valid input.
+An operation is validated when it arrives from a client, before the leader proposes it, and again when it is applied.
+The result depends only on the operation, so it is the same each time.
+
+Each `_check_*` function returns an error message, or "" for valid input.
 """
 
 from __future__ import annotations
@@ -40,7 +42,7 @@ from cluster.core.kv.ops import (
 )
 from cluster.core.types import KEY_BYTES_MAX, SECOND, VALUE_BYTES_MAX, Micros
 
-# The step limit is etcd's default. The byte limit lets a transaction share an AppendEntries with other entries.
+# Transaction limits. The number of steps is etcd's default. The size leaves room for other entries in an AppendEntries.
 TXN_STEPS_MAX = 128
 TXN_BYTES_MAX = 512 * 1024
 RANGE_KEYS_MAX = 10_000
@@ -59,7 +61,7 @@ _RELATIONS = ("=", "!=", "<", ">")
 
 
 def is_small_put(put: Put) -> bool:
-    """Return whether `put` can skip validation: it has no lease, and is within the limits whatever its characters."""
+    """Return whether `put` can skip validation: it has no lease, and is too short to exceed the size limits."""
     return len(put.key) <= _SAFE_KEY_CHARS and len(put.value) <= _SAFE_VALUE_CHARS and not put.lease
 
 

@@ -4,7 +4,8 @@ A *batch* is one reply on the stream, with a list of changes. A watcher's *credi
 still be sent to it. Each acknowledged batch returns one credit.
 
 Invariants:
-- A watcher receives every change in its range from its start revision on exactly once, or is cancelled with a reason.
+- A watcher receives each change in its range exactly once, beginning at its start revision. If that becomes impossible,
+  the watch is cancelled with a reason.
 - A watcher is only a cursor into the change history, and has no buffer.
 - At most `INITIAL_CREDIT` batches are unacknowledged.
 - A watch is cancelled if the store advances by more than `LAG_REVISIONS_MAX` revisions while the watcher has no credit,
@@ -28,7 +29,7 @@ INITIAL_CREDIT = 8
 BATCH_CHANGES_MAX = 256
 BATCH_CHARS_MAX = 256 * 1024
 LAG_REVISIONS_MAX = 4_096
-# Maximum changes scanned per watcher and call, so that a watch from an old revision does not block the node.
+# One call of `advance` scans at most this many changes per watcher, so that a long backlog does not block the node.
 SCAN_CHANGES_MAX = 4_096
 
 

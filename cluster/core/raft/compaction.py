@@ -1,8 +1,8 @@
 """Decides when to take the next snapshot.
 
-A snapshot is due after a minimum number of entries, and only once their total size reaches the size of the previous
-snapshot. A large store is therefore not rewritten for a few small changes, and snapshots cost no more than the log
-itself (thesis §5.1.2).
+A snapshot is due when the entries applied since the previous snapshot reach a minimum count and are, in total, at least
+as large as that snapshot. A large store is therefore not rewritten for a few small changes, and writing snapshots costs
+no more than writing the log (thesis §5.1.2).
 """
 
 from __future__ import annotations

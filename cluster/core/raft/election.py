@@ -48,7 +48,7 @@ def begin_pre_vote(state: RaftState, reason: RoleReason, now: Micros) -> None:
 
 
 def campaign(state: RaftState, reason: RoleReason, now: Micros, *, transfer: bool) -> None:
-    """Start an election: increment the term and vote for this node. The requests are sent once both are durable."""
+    """Increment the term, vote for this node, and request votes once the new term and vote are durable."""
     state.term += 1
     state.vote = state.node
     state.votes = {}
@@ -115,7 +115,11 @@ def on_vote_response(state: RaftState, voter: NodeId, message: RequestVoteRespon
 
 
 def count_votes(state: RaftState, now: Micros) -> None:
-    """Act on the votes so far: step down if lost; if won, start the election after a PreVote, or become leader."""
+    """Tally the votes received so far, and act if the result is certain.
+
+    A node that has lost becomes a follower. Winning a PreVote starts the election, and winning the election makes the
+    node the leader.
+    """
     outcome = vote_result(state.voter_sets, state.votes)
     if outcome is Outcome.LOST:
         become_follower(state, RoleReason(RoleEvent.ELECTION_LOST, _voters_by_response(state, granted=False)), now)

@@ -1,4 +1,4 @@
-"""Records of Raft operations in progress: disk writes, held messages, reads, snapshot and leadership transfers.
+"""Records of Raft operations in progress: disk writes, held messages, reads, snapshot transfers, leadership transfers.
 
 `WriteTracker`, `ReadIndexQueue`, `Progress` and `RaftState` own and interpret these records.
 
@@ -84,7 +84,7 @@ class SnapshotStream(msgspec.Struct):
             self.sent_bytes = acked_bytes
 
     def next_chunk(self) -> tuple[int, bytes] | None:
-        """Return the next chunk as (offset, data), or None if everything was sent or the window is full."""
+        """Return the next chunk as (offset, data), or None if all are sent or too many are unacknowledged."""
         data = self.snapshot.data
         if (
             self.sent_bytes >= len(data)

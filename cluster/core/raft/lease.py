@@ -2,12 +2,13 @@
 
 After a message from the leader, a follower rejects other candidates for the minimum election timeout (see
 `RaftState.leader_lease_reason`). A *broadcast* is a numbered heartbeat to all followers. Once a quorum has acknowledged
-one, no other leader can be elected for that long, measured from the time at which the broadcast was *sent*.
+a broadcast, no other leader can be elected until the minimum election timeout has passed since it was *sent*.
 
 Invariants:
 - The lease is 10% shorter than the minimum election timeout, to allow for clock drift. A larger drift can cause stale
   reads, as the `drift` fault demonstrates.
-- The lease requires CheckQuorum, which makes followers reject other candidates, and a committed no-op entry.
+- The lease is valid only if CheckQuorum is on, because followers otherwise grant votes at any time.
+- The lease is valid only after the leader has committed an entry in its own term.
 - After sending `TimeoutNow`, a leader has no lease for the rest of its term, because a transfer bypasses leases.
 - Without a valid lease, a read falls back to ReadIndex.
 """

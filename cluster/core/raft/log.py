@@ -1,6 +1,7 @@
 """The in-memory Raft log (§5.3).
 
-A run is a sequence of consecutive entries with the same term. The log indexes its runs, so no operation scans it.
+A *run* is a sequence of consecutive entries with the same term. The log records where each run starts, so that finding
+a term does not require a scan.
 
 Invariants:
 - Indexes are contiguous: the entry at list position `i` has index `first_index + i`.
@@ -138,9 +139,9 @@ class Log:
         return self.first_index - 1 <= index < self.last_index and self.term_at(index) == term
 
     def first_conflict(self, prev_index: int, entries: Sequence[Entry]) -> int:
-        """Return the position of the first of `entries` that is missing or has another term in this log.
+        """Return the position in `entries` of the first entry that this log lacks or holds with a different term.
 
-        `entries` follow `prev_index`. If all of them match, the result is `len(entries)`.
+        `entries[0]` has the log index `prev_index + 1`. If all entries match, the result is `len(entries)`.
         """
         if prev_index >= self.last_index:
             return 0  # fast path: all entries are new

@@ -3,7 +3,8 @@
 A step checks a message's term once, then dispatches to the handler for its type.
 
 Invariants:
-- All changes that a step makes to the term, vote and log go into one `Persist`. Messages that depend on it wait.
+- All changes that a step makes to the term, vote and log go into one disk write (`Persist`). A message that depends on
+  those changes is not sent until the write is durable.
 - A leader steps down when its disk stalls or, with CheckQuorum, when a quorum stops responding.
 """
 
@@ -70,7 +71,7 @@ from cluster.core.types import MS, Micros, NodeId, Rng, Role
 
 # The deadline of a non-voter, which has no election timeout.
 NEVER: Micros = 1 << 62
-# Maximum entries applied per step, so that a node stays responsive while it replays a long log.
+# Maximum committed entries returned per step, so that a node stays responsive while it replays a long log.
 APPLY_ENTRIES_MAX = 4_096
 
 MESSAGE_HANDLERS: dict[type, Callable[[RaftState, NodeId, Any, Micros], None]] = {
@@ -211,7 +212,7 @@ class Raft:
         return self.state.snapshot.index if self.state.snapshot else 0
 
     def may_compact(self, index: int) -> bool:
-        """Return whether `index` is committed and newer than the snapshot, and no snapshot is being written."""
+        """Return whether `index` is committed and above `snapshot_index`, and no snapshot is being written."""
         state = self.state
         return self.snapshot_index < index <= state.commit and not state.storage.is_write_pending(state.snapshot_token)
 
@@ -308,9 +309,10 @@ def _on_transfer(state: RaftState, input: TransferLeadership, now: Micros) -> No
 
 
 def _on_pause(state: RaftState, input: Froze, now: Micros) -> None:
-    """Restart the timers after a local pause, which is no evidence that peers have failed.
+    """Restart the timers after this process was paused, because the pause is no evidence that peers have failed.
 
-    A leader must confirm its leadership again. The lease that a follower granted is not extended by the pause.
+    A leader must confirm its leadership with a new heartbeat before it serves reads. On a follower, the period during
+    which it rejects candidates (the leader lease) is not extended.
     """
     state.reset_election_timer(now)
     if state.role is Role.LEADER:
@@ -391,7 +393,7 @@ def _with_snapshot(state: RaftState, persist: Persist) -> Persist:
 
 
 def _send_or_defer(state: RaftState, ready: Ready) -> None:
-    """Send each deferred message whose entries are durable, and hold the others until their write completes."""
+    """Send each queued message whose log entries are durable, and hold the others until their write completes."""
     storage = state.storage
     for deferred in state.deferred:
         token = storage.blocking_write_token(deferred.required_index)

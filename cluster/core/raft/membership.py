@@ -1,8 +1,8 @@
 """Cluster configurations and the transitions between them (§6, thesis chapter 4).
 
-A configuration takes effect when it is *appended*, as in the paper, and not when it is applied, as in etcd. The latest
-configuration in the log therefore always defines the quorum, and no separate state is needed. In exchange, truncating
-the log can revert a configuration, so `ConfigurationHistory` keeps earlier ones until a snapshot covers them.
+A configuration takes effect as soon as it is *appended* to the log, as in the Raft paper. (etcd waits until it is
+applied.) The latest configuration in the log therefore always defines the quorum. Truncating the log can revert a
+configuration, so `ConfigurationHistory` keeps earlier ones until a snapshot covers them.
 
 Invariants:
 - A leader appends a configuration only after the previous one and its own no-op entry are committed. Otherwise two
@@ -28,8 +28,8 @@ class Membership(msgspec.Struct, frozen=True, array_like=True):
     Attributes:
         outgoing: The voters of the old configuration during joint consensus.
         learners: Nodes that receive the log but do not vote.
-        goal: The target voters while some of them are still catching up. It is stored in the log so that the next
-            leader continues the change.
+        goal: The final set of voters of a change whose new nodes are still catching up. It is stored in the log so that
+            the next leader can continue the change.
     """
 
     voters: tuple[NodeId, ...] = ()
@@ -83,7 +83,7 @@ def decode_membership(data: bytes) -> Membership:
 
 
 class ConfigurationHistory:
-    """The configurations in a log with their indexes, oldest first, starting with the initial or snapshot one."""
+    """The configurations in a log with their indexes, oldest first, starting at the log's beginning."""
 
     __slots__ = ("_configurations", "_indexes")
 
@@ -129,11 +129,14 @@ class ConfigurationHistory:
 def next_configuration(
     current: Membership, voters: Iterable[NodeId], learners: Iterable[NodeId], goal: Iterable[NodeId] = ()
 ) -> Membership:
-    """Return the next configuration on the way from `current`, which must not be joint, to `voters`.
+    """Return the configuration that follows `current`, which must not be joint.
 
-    The result is joint if more than one voter changes. `goal` is the final set of voters of a change that needs further
-    steps. Nodes in `goal` that are not in `voters` become learners, so that they can catch up. A node in `learners`
-    that is not in `goal` is listed as a learner even while it is still a voter, which records that it is to be demoted.
+    Args:
+        voters: The new voters. The result is joint if they differ from the current voters by more than one node.
+        learners: The nodes that are to be learners when the change is complete. While `goal` is set, this can include
+            a node in `voters` that is to be demoted later.
+        goal: The final set of voters, if the change needs further steps. Nodes in `goal` that are not in `voters`
+            become learners, so that they can catch up.
     """
     new_voters = {*voters}
     goal_voters = {*goal}

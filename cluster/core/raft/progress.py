@@ -101,12 +101,11 @@ class Progress:
         return True
 
     def record_rejected(self, prev_index: int, next_probe_index: int, seq: int) -> bool:
-        """Record that the follower rejected `prev_index`. Return whether to probe again.
+        """Record that the follower rejected the AppendEntries with this `prev_index`. Return whether to probe again.
 
         `next_probe_index` is the next index to try, which the leader derives from the follower's conflict hint.
 
-        In REPLICATE, any pipelined message or heartbeat above the match index can be rejected. In PROBE, only a
-        rejection of the current probe counts.
+        An outdated rejection is ignored. In PROBE, for example, a rejection of an earlier probe is outdated.
         """
         if self.stream is not None:
             return False

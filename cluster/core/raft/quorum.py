@@ -35,7 +35,8 @@ def majority(count: int) -> int:
 def committed_index(halves: VoterSets, held: Mapping[NodeId, int]) -> int:
     """Return the highest value that a majority of every half has reached, or 0 if there are no voters.
 
-    `held` maps voters to match indexes, broadcast numbers or response times. A missing voter counts as 0.
+    `held` maps each voter to a measure of its progress, such as its match index or the time of its latest response.
+    For match indexes, the result is the highest index that a quorum has stored. A missing voter counts as 0.
     """
     if len(halves) == 1 and halves[0]:  # fast path: not a joint configuration
         return held_by_majority([held.get(voter, 0) for voter in halves[0]])

@@ -6,7 +6,7 @@ confirms. A *context* is the number that identifies a read.
 Invariants:
 - A read is confirmed only by a quorum's responses to a heartbeat broadcast that was sent after the read arrived.
 - No read is confirmed before the leader's no-op entry commits, because until then its commit index may be stale.
-- Each read has a unique context that is never reused. Reused contexts caused stale reads in etcd after a pause.
+- Each read has a unique context that is never reused. In etcd, reused contexts caused stale reads.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class ReadIndexQueue:
         self.waiting.append(context)
 
     def wants_broadcast(self) -> bool:
-        """Return whether reads need an extra broadcast. Reads that arrive during a round share the next one."""
+        """Return whether to broadcast now: reads are waiting, and no earlier round still awaits a quorum."""
         return bool(self.waiting) and not self._rounds
 
     def begin_round(self, seq: int, commit: int) -> None:
@@ -56,7 +56,7 @@ class ReadIndexQueue:
         return ready
 
     def requeue(self) -> None:
-        """Discard the open rounds and queue their reads for a new broadcast, as is required after a pause."""
+        """Return the reads of all unconfirmed rounds to `waiting`. Called after this process was paused."""
         self.waiting = [context for read_round in self._rounds for context in read_round.contexts] + self.waiting
         self._rounds.clear()
 

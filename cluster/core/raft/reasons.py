@@ -19,7 +19,8 @@ class RoleReason(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     Attributes:
         nodes: The voters that decided an election, or the peer whose message caused the change.
-        term: That peer's term. For an election timeout, the node's own term (0 before the first election).
+        term: The new leader's term, or the higher term that the node discovered. For an election timeout, the node's
+            own term. Otherwise 0.
         duration_ms: The election timeout, or how long the disk or the quorum did not respond.
     """
 
@@ -49,7 +50,8 @@ class VoteReason(msgspec.Struct, frozen=True, array_like=True, gc=False):
     Attributes:
         node: The candidate that the voter already voted for, or the leader that it knows.
         term: The voter's term.
-        age_ms: For a lease rule, the time since the voter's last leader contact, restart or (on a leader) quorum.
+        age_ms: The time since the leader's last message (`LEADER_LEASE`), since the voter's restart (`RESTART_LEASE`),
+            or since a quorum last responded (`OWN_LEASE`).
         candidate_log: The index and term of the candidate's last entry.
         voter_log: The index and term of the voter's last entry.
     """

@@ -3,8 +3,8 @@
 Invariants:
 - A leader that removes itself does not count towards the quorum of the new configuration. It leads until the change
   is committed, then transfers leadership.
-- A removed node is notified once its removal is committed. If it is down at that time and campaigns later, PreVote and
-  the leader lease prevent disruption (thesis §4.2.3), and the leader notifies it then.
+- A removed node is notified once its removal is committed. A node that was down at that time is notified when it later
+  requests a pre-vote. PreVote and the leader lease keep it from disrupting the cluster (thesis §4.2.3).
 - A request that arrives while new nodes are catching up is merged with the pending change. Removing a node that is
   still catching up cancels its addition, and the voter that it was meant to replace stays.
 """
@@ -73,7 +73,7 @@ def invalid_change_reason(config: Membership, change: ChangeMembership) -> str:
 
 
 def target_membership(config: Membership, change: ChangeMembership) -> tuple[set[str], set[str]]:
-    """Return the final (voters, learners) after `change`, merged with any change whose new nodes are catching up."""
+    """Return the (voters, learners) after both `change` and any change that is pending in `config` are complete."""
     catching_up = {*config.goal} - {*config.voters}
     voters = {*config.goal} or {*config.voters}
     if catching_up & {*change.remove, *change.learn}:

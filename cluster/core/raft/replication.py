@@ -4,7 +4,7 @@ A *broadcast* is a heartbeat to all followers, numbered by `seq`. Each broadcast
 that were waiting are confirmed once a quorum acknowledges that broadcast.
 
 Invariants, unless an injected bug is enabled:
-- A leader only appends to its log. A follower truncates its log only at a conflict, never a matching suffix.
+- A leader only appends to its log. A follower deletes entries only from the first one that conflicts with the leader.
 - Only entries of the leader's current term are committed by counting replicas. Older entries are committed
   indirectly (§5.4.2, figure 8).
 - A follower acknowledges only durable entries.
@@ -98,9 +98,9 @@ def broadcast(state: RaftState, now: Micros) -> None:
 
 
 def replicate(state: RaftState, now: Micros) -> None:
-    """Send new entries to every follower that flow control allows, or a full broadcast if reads are waiting for one.
+    """Send new entries to each follower, as far as flow control allows. If reads need a broadcast, send that instead.
 
-    Followers at the same index share one message.
+    Followers that need the same entries share one message object.
     """
     if state.reads.wants_broadcast():
         broadcast(state, now)
@@ -113,8 +113,8 @@ def replicate(state: RaftState, now: Micros) -> None:
 def notify_removed(state: RaftState) -> bool:
     """Notify removed nodes that their removal is committed, then stop replicating to them.
 
-    A removed node receives the log until it has the entry that removes it. Return True once every removed node has
-    been notified or has timed out.
+    The leader keeps replicating to a removed node until that node has stored the configuration that removes it, or has
+    stopped responding. Return True once no removed node is left to notify.
     """
     leaving = [peer for peer in state.progress if peer not in state.peers]
     for peer in leaving:

@@ -194,7 +194,7 @@ class RaftState:
             self.use_configuration(self.history.newest)
 
     def _record_configurations(self, entries: Sequence[Entry], first: int) -> None:
-        """Add the configurations in `entries` to the history, except for those that the snapshot covers."""
+        """Record the configurations in `entries` in `history`, except for those that the snapshot covers."""
         for index, entry in enumerate(entries, first):
             if entry.kind == _CONFIG and index > self.history.newest_index:
                 self.history.add(index, decode_membership(entry.data))
@@ -233,7 +233,10 @@ class RaftState:
     # ---- reading -------------------------------------------------------------------------------------------------
 
     def quorum_contact_us(self, now: Micros) -> Micros:
-        """Return the latest time T such that a quorum has responded at or after T. This leader counts as `now`."""
+        """Return the latest time T such that a quorum has responded at or after T.
+
+        This leader counts as having responded at `now`.
+        """
         return self._quorum_value(_get_acked_us, now)
 
     def quorum_seq(self) -> int:
@@ -262,8 +265,8 @@ class RaftState:
     def may_campaign(self) -> bool:
         """Whether this node may start an election.
 
-        A removed voter may do so until its removal is committed, because it may be the only node that has the entry
-        (thesis §4.2.2).
+        A removed voter may do so until its removal is committed, because it may be the only node that has stored the
+        new configuration (thesis §4.2.2).
         """
         return self.is_voter or (
             self.commit < self.history.newest_index and self.history.may_be_voter(self.node, self.commit)
@@ -272,8 +275,8 @@ class RaftState:
     def leader_lease_reason(self, now: Micros) -> VoteReason | None:
         """Return the reason to reject candidates because a leader is presumed alive, or None (thesis §4.2.3).
 
-        The presumption, or lease, lasts for the minimum election timeout after a message from the leader or a restart.
-        On a leader, it lasts that long after the latest response from a quorum.
+        This presumption is the *leader lease*. On a follower, it lasts for the minimum election timeout after a message
+        from the leader or after a restart. On a leader, it lasts that long after a quorum last responded.
         """
         limit = self.policy.election_min_us
         if self.role is Role.LEADER:

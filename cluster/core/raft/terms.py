@@ -33,7 +33,8 @@ from cluster.core.types import Micros, NodeId, Role
 def apply_term_rules(state: RaftState, sender: NodeId, message: RaftMessage, now: Micros) -> bool:
     """Apply the term rules to a message whose term differs from this node's.
 
-    Return whether to handle the message: either the node has adopted its term, or it belongs to a PreVote.
+    Return True if the caller should handle the message. That is the case if this node has adopted the message's term,
+    or if the message belongs to a PreVote.
     """
     if message.term < state.term:
         reject_stale_message(state, sender, message)
@@ -57,8 +58,8 @@ def apply_term_rules(state: RaftState, sender: NodeId, message: RaftMessage, now
 def reject_stale_message(state: RaftState, sender: NodeId, message: RaftMessage) -> None:
     """Handle a message from an earlier term.
 
-    Reject a request, with the current term in the response. Ignore a response, except that a candidate reports a vote
-    rejection as an event.
+    A request is rejected, and the response carries the current term. A response is ignored. If a candidate receives a
+    stale vote rejection, it emits `VoteHeard` for telemetry but does not count the vote.
     """
     if isinstance(message, AppendEntries):
         state.send(sender, AppendEntriesResponse(state.term, False, message.prev_index, 0, 0, message.seq))
@@ -78,8 +79,9 @@ def reject_stale_message(state: RaftState, sender: NodeId, message: RaftMessage)
 def find_blocking_lease(state: RaftState, message: RequestVote, now: Micros) -> VoteReason | None:
     """Return the reason to reject this candidate because of a leader lease, or None if no lease applies.
 
-    A lease never blocks an election for a leadership transfer. It blocks pre-votes, but blocks real votes only if
-    CheckQuorum is on. Otherwise a leader that has lost its quorum would not step down, and could block elections.
+    A lease never blocks an election for a leadership transfer. In other elections it blocks pre-votes, and also blocks
+    real votes if CheckQuorum is on. Without CheckQuorum, a leader that has lost its quorum does not step down, so its
+    lease could block elections indefinitely.
     """
     if message.transfer or not (message.pre or state.policy.check_quorum):
         return None

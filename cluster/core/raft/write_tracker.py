@@ -85,7 +85,10 @@ class WriteTracker:
         self._held.append(HeldMessage(token, to, message))
 
     def blocking_write_token(self, index: int) -> int:
-        """Return the token of the write that makes entry `index`, the term and the vote durable; 0 if they are."""
+        """Return the token of the write after which entry `index`, the term and the vote are all durable.
+
+        Return 0 if they are durable already.
+        """
         token = self._hard_state_token if self._hard_state_token > self._durable_token else 0
         if index <= self.durable_index:
             return token

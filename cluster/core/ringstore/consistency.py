@@ -5,7 +5,8 @@ the key once a ring change is complete.
 
 Invariants:
 - Only responses from replicas count towards a consistency level. Hints do not.
-- Each pending replica raises a write quorum by one, so that it overlaps with read quorums of the old and the new ring.
+- A write requires one extra response for each pending replica. The replicas that acknowledge it then overlap with a
+  read quorum both before and after the ring change.
 """
 
 from __future__ import annotations

@@ -197,8 +197,8 @@ class RingStore:
     def _on_mutate(self, sender: NodeId, message: Mutate) -> None:
         """Persist a mutation, then acknowledge it.
 
-        Ignore client writes for keys that this node does not replicate. Otherwise a coordinator with a stale ring would
-        count a replica that is no longer read.
+        Ignore a client write if this node is not a replica of the key. Otherwise a coordinator with a stale ring would
+        count an acknowledgement from a node that later reads do not query.
         """
         state = self._state
         replicas = state.placement.of(message.key)
@@ -217,7 +217,7 @@ class RingStore:
     def _on_fetch(self, sender: NodeId, message: Fetch) -> None:
         """Respond to a read only if this node is a replica of the key in the current ring.
 
-        Otherwise a coordinator with a stale ring would count a node that does not own the key.
+        Otherwise a coordinator with a stale ring would count a response from a node that does not own the key.
         """
         if self._state.node in self._state.placement.of(message.key).natural:
             self._state.send(sender, build_fetch_response(message, self._state.rows.get(message.key)))

@@ -1,7 +1,8 @@
 """The state that a ring store node's components share: rows, ring, suspected nodes, timers and pending effects.
 
-A *row* maps a key's columns to timestamped values, called *cells*. A token range is identified by its index in
-the current `Placement`.
+A *row* maps a key's columns to timestamped values, called *cells*. A *token range* is a segment of the hash ring,
+identified by its index in the current `Placement`. A parameter named `token` is unrelated to the ring: it identifies a
+client request or a disk write.
 
 Invariants:
 - `rows` mirrors the disk. Cells are merged only once they are durable, so no read returns data that a crash could lose.
@@ -192,7 +193,7 @@ class NodeState:
         self.effects.append(Trace(event, fields))
 
     def update_ring(self, members: Iterable[tuple[NodeId, Member]]) -> bool:
-        """Merge ring entries and return whether the ring changed. Persist changes, so that a restart keeps removals."""
+        """Merge `members` into the ring, persist any change, and return whether the ring changed."""
         before = self.placement.ring
         ring = merge_ring(self.placement.ring, members)
         if ring == before:
@@ -234,7 +235,10 @@ class NodeState:
             callback()
 
     def _merge_durable_cells(self, key: str, cells: dict[str, Cell]) -> None:
-        """Merge cells into a row, and trace each value that is discarded although the winning writer never read it."""
+        """Merge cells into a row. With `conflict_notify`, also emit a trace event for each write conflict.
+
+        In a conflict, last-write-wins discards a value that the writer of the winning value had not read.
+        """
         before = self.rows.get(key)
         new = self.rows.merge(key, cells)
         if not self.policy.conflict_notify:

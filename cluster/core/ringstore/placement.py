@@ -4,9 +4,9 @@ A key's *token* is its hash, which is a position on the ring; nodes own tokens t
 key's token. In each data centre it picks nodes in distinct racks first, then any other nodes, until the replication
 factor is reached.
 
-Natural replicas are those of the current ring. Pending replicas will own the range after a ring change: they receive
-writes, but never substitute for a natural replica. Concurrent changes can finish in any order, so a node is pending if
-it gains the range in any of those orders.
+*Natural replicas* own a range in the current ring. *Pending replicas* will own it after a ring change: they receive
+writes, but never substitute for a natural replica. If several changes are in progress, a node is a pending replica of
+every range that it could gain, whichever change finishes first.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from cluster.core.ringstore.ring import Member, MemberStatus, Ring
 from cluster.core.types import NodeId
 
 # The statuses of nodes that serve reads, and of nodes that are still joining. FILLED is in both lists: such a node has
-# copied its rows and serves reads, but the replica that it displaces still receives writes.
+# copied its rows and serves reads, but the previous owners of its ranges still receive writes.
 _READ_STATUSES = (MemberStatus.FILLED, MemberStatus.NORMAL, MemberStatus.LEAVING, MemberStatus.REMOVING)
 _JOINING_STATUSES = (MemberStatus.JOINING, MemberStatus.FILLED)
 # The data centre name that matches all nodes and ignores racks, like Cassandra's SimpleStrategy.

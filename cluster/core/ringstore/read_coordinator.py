@@ -33,7 +33,7 @@ OFF = "off"
 
 
 class PendingRead(msgspec.Struct):
-    """A read in flight. `token` routes the reply to the client, and `required` follows from its consistency level."""
+    """A read in flight. `token` routes the reply to the client, and `required` is derived from `read.level`."""
 
     token: int
     read: Read
@@ -115,7 +115,7 @@ class ReadCoordinator:
         self._resolve_if_level_met(response.id, pending_read)
 
     def fail_all(self) -> None:
-        """Fail all pending reads after this node's removal. They may have counted it as a replica."""
+        """Fail all reads in flight after this node's removal, because they may have counted a response from it."""
         for pending_read in self._pending_reads.values():
             if pending_read.token != NO_CLIENT:
                 self._state.reply(pending_read.token, Reply("fail", NOT_A_MEMBER_ERROR))
@@ -195,7 +195,7 @@ class ReadCoordinator:
                     self._repairs[repair] = request_id
 
     def _pending_replicas_to_repair(self, read: Read) -> list[NodeId]:
-        """Return the live pending replicas that later reads at this level may use. Level ONE needs none."""
+        """Return the live pending replicas that must receive the result of `read`. At level ONE there are none."""
         placement = self._state.placement
         own_dc = self._state.own_dc
         live = [node for node in placement.of(read.key).pending if self._state.alive(node)]
@@ -225,7 +225,7 @@ class ReadCoordinator:
         pending_read.spare_replicas = []
 
     def _on_timeout(self, request_id: int) -> None:
-        """Fail the read if it is still pending."""
+        """Fail the read if it is still in flight."""
         pending_read = self._pending_reads.pop(request_id, None)
         if pending_read is None:
             return

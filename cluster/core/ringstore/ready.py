@@ -56,7 +56,7 @@ class RingUpdate(msgspec.Struct, frozen=True):
 
 
 class SeedsDiscovered(msgspec.Struct, frozen=True):
-    """The seeds that a registry lists. Only a node in its shadow round uses them."""
+    """Seeds that were found through service discovery. Only a node in its shadow round uses them."""
 
     seeds: tuple[NodeId, ...]
 
@@ -115,7 +115,7 @@ class SendReply(msgspec.Struct, frozen=True):
 
 
 class Trace(msgspec.Struct, frozen=True):
-    """A diagnostic event for display and coverage. No verdict depends on it."""
+    """A diagnostic event for display and coverage statistics. Correctness checks do not use it."""
 
     event: str
     fields: dict[str, Any]

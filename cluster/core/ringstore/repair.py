@@ -1,11 +1,11 @@
 """Anti-entropy repair: the replicas of each range periodically compare hashes and exchange the rows that differ.
 
-A range is divided into *leaves*: buckets of rows with one hash each (see `node_state.Rows`). A *session* is the
-repair of one range. A *round* runs one session for each range that this node coordinates.
+A range is divided into *leaves*: buckets of rows with one hash each (see `node_state.Rows`). A *comparison*, or
+session, repairs one range. A *round* runs one comparison for each range that this node coordinates.
 
 Invariants:
-- The first live replica of a range coordinates its repair. It waits for all other live replicas, so that one round
-  makes them equal.
+- A range's first live replica, in ring order, coordinates its repair. It collects the rows of all other live replicas
+  before it merges them, so that the replicas converge in one round.
 - Repair propagates cells with their original timestamps, and never creates new ones.
 - Replicas that are down are skipped. Those that do not respond in time are skipped and listed in the trace.
 """
@@ -21,14 +21,14 @@ from cluster.core.ringstore.messages import DifferingRows, LeafHashes, Mutate
 from cluster.core.ringstore.node_state import LEAVES_PER_RANGE, NodeState, leaf_of
 from cluster.core.types import MS, Micros, NodeId
 
-SESSIONS_MAX = 4  # concurrent sessions; the other ranges wait
+SESSIONS_MAX = 4  # concurrent comparisons; the other ranges wait
 RESPONSE_TIMEOUT_US: Micros = 1_000 * MS
 # Row limit per response. At least one leaf is always sent, and the remaining leaves wait for the next round.
 RESPONSE_ROWS_MAX = 2_000
 
 
 class RangeComparison(msgspec.Struct):
-    """A repair session for one range. `responses` holds the responses received so far."""
+    """A comparison in progress. `hashes` are the local leaf hashes, and `responses` has each peer's response."""
 
     range_index: int
     peers: tuple[NodeId, ...]
@@ -105,7 +105,7 @@ class AntiEntropy:
                 self._repair_differences(response.id)
 
     def _repair_differences(self, request_id: int) -> None:
-        """End a session: merge the differing rows, and send each replica the cells that it lacks."""
+        """End a comparison: merge the differing rows, and send each replica the cells that it lacks."""
         session = self._sessions.pop(request_id, None)
         if session is None:
             return

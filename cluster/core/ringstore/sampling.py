@@ -15,7 +15,7 @@ KEYS_PER_SAMPLE = 100  # sample one key in this many, and at least one
 
 
 class InconsistencySampler:
-    """Sends digest comparisons if the `inconsistency_metric` setting is enabled, and always responds to them."""
+    """Sends `Sample` requests if `inconsistency_metric` is on, and always responds to those of other nodes."""
 
     def __init__(self, state: NodeState) -> None:
         self._state = state
@@ -30,7 +30,7 @@ class InconsistencySampler:
         self._state.call_later(SAMPLE_INTERVAL_US, self._sample_periodically)
 
     def sample_keys(self) -> None:
-        """Send the digests of random keys to remote replicas. Also called when a suspected node is marked up."""
+        """Send the hashes of random rows to remote replicas. Also called when a suspected node is marked up."""
         state = self._state
         keys = state.rows.keys()
         if not state.policy.inconsistency_metric or not keys:
@@ -49,7 +49,7 @@ class InconsistencySampler:
                 state.call_later(SAMPLE_INTERVAL_US, self._forget_sample, request_id)
 
     def on_request(self, sender: NodeId, sample: Sample) -> None:
-        """Reply whether the local row has the sampled digest."""
+        """Reply whether the hash of the local row equals `sample.digest`."""
         self._state.send(sender, Sampled(sample.id, self._state.rows.digest(sample.key) == sample.digest))
 
     def on_response(self, sampled: Sampled) -> None:
