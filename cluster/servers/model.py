@@ -1,6 +1,10 @@
 """The contents of a server file, with one `Server` per process.
 
-The same structs describe a server before and after `placeholders.expand_servers`. Before, their strings are templates.
+A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run. Each `[server.NAME]` table
+in it defines a *group* of one or more servers.
+
+After parsing, the strings in these structs may contain placeholders such as `{data}`. *Expansion*
+(`placeholders.expand_servers`) returns the same structs with the placeholders replaced.
 """
 
 from __future__ import annotations
@@ -17,12 +21,15 @@ LOOPBACK: Final = "127.0.0.1"
 class Probe(msgspec.Struct, frozen=True, kw_only=True):
     """A request to a server, and the regular expressions to search for in the response.
 
+    A readiness probe (`Server.ready`) uses `expect`. A role probe (`Server.role`) uses `leader` and `term`.
+
     Attributes:
         url: `tcp://HOST:PORT` or `http://HOST:PORT/PATH`, on the loopback interface.
-        payload: The text to send over TCP, or the body of an HTTP POST. None: send nothing, or use GET.
-        expect: For `ready`, matches when the server is ready. "": a TCP connection, or HTTP status 2xx, is enough.
-        leader: For `role`, matches when the server is a leader.
-        term: For `role`, captures the term in its first group. "": terms are unknown.
+        payload: The text to send over TCP, or the body of an HTTP POST. If it is None, a TCP probe sends nothing and an
+            HTTP probe uses GET.
+        expect: Matches when the server is ready. If it is empty, a TCP connection or an HTTP status 2xx is enough.
+        leader: Matches when the server is a leader.
+        term: Its first capture group matches the server's election term. If it is empty, the term is unknown.
     """
 
     url: str
@@ -47,7 +54,11 @@ class Probe(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Client(msgspec.Struct, frozen=True, kw_only=True):
-    """How the workload reaches a server: a built-in protocol at `address` (HOST:PORT), or an adapter's `command`."""
+    """How the workload sends requests to a server.
+
+    The kinds "etcd" and "redis" connect to `address` (HOST:PORT). The kind "adapter" runs `command`, a user's program
+    that translates the requests for the server.
+    """
 
     kind: Literal["etcd", "redis", "adapter"]
     address: str = ""
@@ -60,7 +71,10 @@ class Client(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class EachTemplate(msgspec.Struct, frozen=True):
-    """The template that `{each.NAME}` expands once per instance, and the text between the results."""
+    """The definition of a placeholder `{each.NAME}`.
+
+    `text` is expanded once for each server of the group, and the results are joined with `separator`.
+    """
 
     text: str
     separator: str = ","
@@ -71,11 +85,11 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         node: The ID in commands and events: n1, n2 … in file order.
-        name: The name of the instance, such as "etcd2".
+        name: The server's name, such as "etcd2".
         group: The NAME of its `[server.NAME]` table.
         index: Its position in the group, from 1.
         files: The contents of the files to write before the first start, by path relative to the data directory.
-        depends_on: The nodes that must be ready before this one starts.
+        depends_on: The IDs of the servers that must be ready before this one starts.
         ports: The names of the ports to allocate.
         proxied: The names in `ports` that also need a proxy.
         each: The templates for `{each.NAME}` placeholders, by NAME.

@@ -51,9 +51,10 @@ class _Expander:
                 self._expand_lists(server)
 
     def _expand_lists(self, first: Server) -> None:
-        """Expand the `each` templates of the group whose first server is `first`.
+        """Compute the values of the `{each.NAME}` placeholders of the group whose first server is `first`.
 
-        Such a template is expanded once per server of the group, and the results are joined into one value.
+        The file defines a template for each NAME. The template is expanded once per server of the group, and the
+        results are joined into one value.
         """
         group = [server for server in self._file.servers if server.group == first.group]
         for name, template in first.each.items():

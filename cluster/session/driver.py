@@ -20,9 +20,10 @@ RESUME_TIMEOUT_S = 2.0  # for a frozen lab to resume
 
 
 class LabDriver:
-    """Feeds a session's events to a `Reporter`. The waits need `receive_events` to run in another task.
+    """Feeds a session's events to `reporter`, which keeps the lab's current state.
 
-    The methods for startup, the final check and the verdict apply only to the built-in nodes.
+    `receive_events` must run in another task while any method waits. The methods for startup, the final check and the
+    verdict apply only to a lab of faultline's built-in nodes.
 
     Attributes:
         failure: Why the cluster did not start or the lab ended early, or "".
@@ -48,7 +49,7 @@ class LabDriver:
             self.connection_error = str(error)
 
     def handle_batch(self, batch: tuple[Event, ...]) -> None:
-        """Process events that `reporter` already includes. Subclasses override it."""
+        """Handle a batch of events after `reporter` has received it. Subclasses override this method."""
 
     def wake_waiters(self) -> None:
         self._changed.set()
@@ -120,7 +121,7 @@ class LabDriver:
         return f"{self._first_down} exited: {reason}"
 
     async def resume_if_frozen(self) -> None:
-        """Resume a frozen lab, which could neither meet expectations nor be checked."""
+        """Resume the lab if it is frozen, because a script's `expect` lines and the final check need running nodes."""
         if self.reporter.view.frozen:
             await self.session.submit("thaw")
             await self.wait_until(lambda: not self.reporter.view.frozen, RESUME_TIMEOUT_S)
@@ -138,7 +139,10 @@ class LabDriver:
             await self.wait_until(lambda: self._are_writes_checked_since(before), ACKED_CHECK_TIMEOUT_S)
 
     def _are_writes_checked_since(self, before: ClusterView) -> bool:
-        """Return whether the check of acknowledged writes has finished, or proved impossible, since `before`."""
+        """Return whether a check of acknowledged writes has ended since the lab was in the state `before`.
+
+        A check also counts as ended if it could not be carried out.
+        """
         now = self.reporter.view
         check = self.reporter.view.checks.get("acked")
         impossible = check is not None and check.state == "unknown" and check is not before.checks.get("acked")

@@ -1,7 +1,8 @@
 """Reads a client history from a text file, standard input or a recording, and runs the checker of its workload.
 
-A *history* is a log of client operations with their invocations and results. A recording is recognized by the magic
-bytes `MARK`. The *workload*, such as `lin-kv` (registers) or `txn-list-append`, selects the checker.
+A *history* is a log with one entry for the invocation and one for the result of each client operation. A *recording* is
+the file that a lab writes with `--record`. It contains a history, and starts with the magic bytes `MARK`. The
+*workload*, such as `lin-kv` (registers) or `txn-list-append`, selects the checker.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ class CheckOptions(NamedTuple):
     Attributes:
         model: The name of the data model of each key, or "" to infer it.
         format: The name of the input format, or "" to detect it.
-        steps: The maximum number of search steps.
+        steps: The maximum number of steps in the checker's search for a valid order of the operations.
         initial: The initial value of every key, or `UNSTATED` if the user gave none.
         workload: The name of the workload, or "" to detect it.
         consistency: The consistency models for transactions, if any.
@@ -60,7 +61,7 @@ class CheckObserver:
     """Receives the progress and the warnings of a check. This base class ignores them."""
 
     def loading(self) -> AbstractContextManager[None]:
-        """Return the context in which the history's many long-lived records are created."""
+        """Return a context manager to enter while the history loads, for example to pause garbage collection."""
         return nullcontext()
 
     def track_reading(self, entries: Iterator[HistoryEntry]) -> Iterator[HistoryEntry]:
@@ -68,7 +69,10 @@ class CheckObserver:
         return entries
 
     def checker_callback(self, operations: int) -> Callable[[int, int], None]:
-        """Return the checker's progress callback, which takes the operations checked and the search steps so far."""
+        """Return the progress callback for a check of `operations` operations.
+
+        The callback receives the number of operations checked and the number of search steps so far.
+        """
         return lambda checked, steps: None
 
     def report_checking(self, operations: int) -> None:
@@ -155,14 +159,18 @@ def _elapsed_ms(started_s: float) -> float:
 
 
 class _RecordedWorkload(NamedTuple):
-    """The workload and consistency models that a recording names. Both are empty for the built-in lab."""
+    """The workload and consistency models that a recording names. Both are empty for the built-in nodes."""
 
     workload: str = ""
     consistency: tuple[str, ...] = ()
 
 
 class _OpenHistory(NamedTuple):
-    """An opened history. `path` is "" if it is not read from a file. `skipped` is filled as the entries are read."""
+    """An opened history.
+
+    `path` is "" if the history is not read from a file. `skipped` collects the reasons why input was skipped, and grows
+    as `entries` is consumed. `recording` is None unless the history comes from a recording.
+    """
 
     path: str
     entries: Iterator[HistoryEntry]
@@ -210,9 +218,9 @@ def _load_registers(history: _OpenHistory, options: CheckOptions, observer: Chec
 def _read_entries(
     history: str, format_name: str, skipped: SkipReasons, observer: CheckObserver
 ) -> tuple[Iterator[HistoryEntry], _RecordedWorkload | None]:
-    """Return a history's records, and its workload and consistency models if it is a recording (else None).
+    """Return a history's entries, and its workload and consistency models if it is a recording (else None).
 
-    The input text is freed after the last record has been read.
+    The input text is freed after the last entry has been read.
     """
     if Path(history).is_dir():
         inside = next(
@@ -251,7 +259,7 @@ def _read_recording(
 ) -> tuple[Iterator[HistoryEntry], _RecordedWorkload]:
     """Return a recording's client history, and its workload and consistency models.
 
-    Record numbers serve as line numbers.
+    A recording has no text lines, so each entry's position serves as its line number.
     """
     from cluster.session.playback import Recording
     from cluster.telemetry.events import LabOpened

@@ -3,7 +3,8 @@
 - `Journal` writes the recording (`--record`): events, client history and the debugger's trace (see `recording_format`).
 - `HistoryFile` writes only the client history, as JSON lines.
 
-A recording is a sequence of length-prefixed *frames*. Each holds events, client history or a part of the trace.
+A recording is a sequence of length-prefixed *frames*. Each holds events, client history or a part of the trace. The
+*trace* lists the inputs that each node handled. A *history line* is the invocation or the result of one operation.
 
 Invariants:
 - A file that is truncated at any point is readable up to its last complete frame.
@@ -64,7 +65,7 @@ class Journal:
     def write_trace_frame(self, frame: bytes) -> None:
         """Buffer a node's encoded `TraceBatch`.
 
-        It is wrapped in a history frame that has no lines, so that earlier releases skip it.
+        The batch is wrapped in an otherwise empty frame of client history, so that earlier releases skip it.
         """
         self._turns.append(wrap_in_history_frame(frame))
 

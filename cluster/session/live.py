@@ -189,7 +189,10 @@ class LiveSession:
         self._connection.send(CONTROL, SetBreakpoints(patterns))
 
     def resume_lab(self, drop_at: tuple[NodeId, ...] = ()) -> None:
-        """Resume a frozen lab. The nodes in `drop_at` drop the message at which a breakpoint stopped them."""
+        """Resume a frozen lab.
+
+        A breakpoint stops a node just before it handles a message. Each node in `drop_at` discards that message.
+        """
         self._connection.send(CONTROL, ResumeNodes(drop_at))
 
     def pause_events(self) -> None:
@@ -202,7 +205,10 @@ class LiveSession:
         self._connection.send(CONTROL, PauseEvents(False))
 
     def preview_events(self, on_batch: Callable[[tuple[Event, ...]], None]) -> None:
-        """Pass each batch to `on_batch` on arrival, until `events` is first read. `events` still yields them all."""
+        """Pass each event batch to `on_batch` as it arrives, until the caller starts to iterate over `events()`.
+
+        The batches stay queued, so `events()` yields them too.
+        """
         self._connection.peek = on_batch
 
     async def events(self) -> AsyncIterator[tuple[Event, ...]]:
@@ -223,9 +229,10 @@ class LiveSession:
         raise LostSupervisor(f"{reason}: the lab's processes were stopped and its run directory was removed")
 
     async def close(self, *, end: bool = False) -> None:
-        """Detach, and wait for the lab to shut down if it does.
+        """Detach from the lab. If that stops the lab, wait until it has shut down.
 
-        A lab stops when its last operator detaches, unless it was started with `--keep`. `end` stops it in any case.
+        A lab stops when its last operator detaches, unless it was started with `--keep`. If `end` is true, the lab
+        stops even if it was started with `--keep` or has other operators.
         """
         if self._closing:
             return
@@ -282,7 +289,7 @@ class LiveSession:
 class _Connection(FramedConnection[ControlMessage]):
     """The connection to the supervisor.
 
-    It queues event batches for `next_batch`, and stops reading at `_QUEUED_BATCHES_MAX`.
+    It queues event batches for `next_batch`, and stops reading while `_QUEUED_BATCHES_MAX` batches are queued.
     """
 
     def __init__(self, observer: bool) -> None:

@@ -5,14 +5,15 @@ limit passes. Meanwhile the nodes report the inputs that they handle and the mes
 form the *trace*, which commands such as `why` inspect. A *step* is one entry of the trace, such as the delivery of a
 message.
 
-A *pattern* describes the events to stop at, such as a `VoteResponse` message. A message is *held* while its receiver
-is stopped at a breakpoint just before handling it.
+A *pattern* describes the steps to stop at, such as the delivery of a `VoteResponse`. A *breakpoint* is a pattern that
+stays set until the user clears it. A message is *held* while its receiver is stopped at a breakpoint just before
+handling it.
 
 Invariants:
 - No time passes while the lab is frozen, so inspecting it causes no election, suspicion or timeout.
-- A live cluster cannot go back or branch. Its past is available only in the trace.
+- Unlike a simulation, a live cluster cannot return to an earlier step. Earlier steps can only be read in the trace.
 - A node stops exactly before the matching message. The other nodes run slightly longer, until the freeze stops them.
-  What they do in that time is also in the trace.
+  The trace includes the steps that they take in that time.
 """
 
 from __future__ import annotations
@@ -323,7 +324,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         return self._answer_with(f"m{number} will be dropped when the cluster resumes")
 
     async def _run_lab_command(self, request: debug_commands.LabCommand) -> Answer:
-        """Run an operator command such as `crash n1`. Resume the lab meanwhile if the command needs running nodes."""
+        """Run a lab command such as `crash n1`. Resume the lab meanwhile if the command needs running nodes."""
         command = request.command
         if isinstance(command, _FREEZE_COMMANDS):
             raise UsageError("the debugger freezes and resumes the cluster itself; use 'continue' or 'to PATTERN'")
@@ -343,7 +344,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         return self._answer_with(done.answer)
 
     async def _undo(self, request: debug_commands.Undo) -> Answer:
-        """End the newest fault, like the lab's `undo`."""
+        """End the newest fault, as the lab command `undo` does."""
         return await self._run_lab_command(debug_commands.LabCommand(model.Undo()))
 
     # ---- shutdown -----------------------------------------------------------------------------------------------

@@ -1,14 +1,13 @@
 """A `Session` that replays a recording, with pause, step, seek and speed control.
 
-A *chapter* is a section of the recording: a cause, such as a fault, and its consequences (see
-`cluster.telemetry.chapters`).
+The *view* is the state of the recorded lab at the current playback time. A *chapter* is a section of the recording: a
+cause, such as a fault, and its consequences (see `cluster.telemetry.chapters`).
 
 Invariants:
-- Damaged parts of the file are skipped and reported in `note`; everything else is replayed.
-- The view is always the result of applying exactly the events emitted so far. Internally, a position is the number of
-  those events; the public `position` and `position_us` report the playback time instead.
-- Memory is bounded: events stay in the file, and only a limited number of checkpoints are kept. A checkpoint is a saved
-  view (the state of the lab), from which a seek replays the following events.
+- Damaged parts of the file are skipped and reported in `Playback.note`; everything else is replayed.
+- The view is always the result of applying exactly the events emitted so far.
+- Memory is bounded: events stay in the file, and only a limited number of checkpoints are kept. A *checkpoint* is a
+  saved view from which a seek replays the following events. It is identified by the number of events applied to it.
 """
 
 from __future__ import annotations
@@ -34,7 +33,8 @@ from cluster.telemetry.view import EMPTY, ClusterView, LogLine
 SPEEDS = (0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 10.0)
 _CHECKPOINTS_MAX = 256
 _BATCH_EVENTS_MAX = 500
-# The checkpoints of a larger recording omit the heartbeat history, up to megabytes per view. A seek rebuilds it.
+# If a recording is larger than this, its checkpoints omit the view's recent heartbeat reports, which can take
+# megabytes. A seek then starts from an earlier checkpoint to rebuild those reports.
 _FULL_CHECKPOINTS_BYTES_MAX = 128 * 1024 * 1024
 
 
@@ -96,7 +96,7 @@ class Playback:
 
     @property
     def position_us(self) -> Micros:
-        """Time since the beginning."""
+        """The playback time, measured from the beginning of the recording."""
         return self._clock_us() - self.recording.began_us
 
     @property
@@ -130,7 +130,7 @@ class Playback:
         self._changed.set()
 
     def seek(self, position_us: Micros) -> ClusterView:
-        """Go to a time since the beginning."""
+        """Move to a playback time, measured from the beginning of the recording."""
         at_us = self.recording.began_us + min(max(position_us, 0), self.length_us)
         return self._move_to_event(max(1, self.recording.count_events_until(at_us)), at_us)
 
@@ -190,7 +190,7 @@ class Playback:
         return self.recording.count
 
     def _find_previous_line(self, matches: Callable[[LogLine], bool]) -> int:
-        """Find the position of the previous matching log line.
+        """Return the number of events up to and including the one that produced the previous matching log line.
 
         Log lines are derived by applying events to a view, so this replays forward from each checkpoint, newest first.
         """
@@ -233,7 +233,7 @@ class Playback:
         return max((position for position, at_us in lab_times_us.items() if at_us < history_began_us), default=1)
 
     def _keep_checkpoint(self, position: int, view: ClusterView) -> None:
-        """Keep the view at regular intervals, so that any position can be reached by replaying few events."""
+        """Save `view`, the view after `position` events, if a checkpoint is due. Checkpoints are evenly spaced."""
         if position % self._checkpoint_interval == 0:
             self._checkpoints[position] = view if self._has_full_checkpoints else replace(view, heartbeat_reports={})
 
@@ -266,5 +266,5 @@ class Playback:
         return min(at_us + round((time.monotonic() - wall_s) * 1e6 * self.speed), self.recording.ended_us)
 
     def _restart_clock(self) -> None:
-        """Restart the playback clock from its current position, before a pause, a resume or a speed change."""
+        """Restart the playback clock from the current playback time, before a pause, a resume or a speed change."""
         self._anchor = (time.monotonic(), self._clock_us())

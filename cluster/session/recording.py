@@ -1,10 +1,12 @@
 """Reads a lab's recording for replay, checking and debugging: indexes its frames, and gives random access to events.
 
-A frame is one length-prefixed batch of records; see `recording_format`.
+A *frame* is a length-prefixed block that holds events, client history or a part of the debugger's trace (see
+`recording_format`).
 
 Invariants:
-- A truncated file is read up to its last complete frame. A frame that is damaged or has implausible events is skipped,
-  and reading continues after it. `Recording.damage_warning` reports what is missing.
+- A truncated file is read up to its last complete frame. A damaged frame is skipped, and reading continues after it. A
+  frame also counts as damaged if its events are invalid, or if their timestamps do not fit those of the other frames.
+  `Recording.damage_warning` reports what is missing.
 - Memory is bounded: events stay in the file.
 """
 
@@ -84,8 +86,8 @@ class _Index:
     def add_frame(self, content: FrameContent | None, end_offset: int, *, may_hold_history: bool) -> None:
         """Index the frame that starts at `self.offset` and ends at the offset `end_offset`.
 
-        `content` is None if the frame is unreadable. `may_hold_history` is false if such a frame is known to hold only
-        events, so that skipping it leaves no gap in the client history.
+        `content` is None if the frame is unreadable. An unreadable frame is counted as a gap in the client history if
+        `may_hold_history` is true. Pass False if the frame is known to hold only events.
         """
         batch = () if content is None else content.events
         known = validate_batch(batch, self._known, is_complete=not self.damaged)
@@ -115,7 +117,7 @@ class _Index:
             self._events += len(batch)
 
     def implausible_frames(self) -> frozenset[int]:
-        """Return the offsets of the frames with implausible timestamps."""
+        """Return the offsets of the frames whose timestamps do not fit those of the other frames."""
         return frozenset(
             self.frames[frame_index].offset for frame_index in find_batches_with_wrong_times(self._frame_times)
         )
@@ -177,7 +179,7 @@ class Recording:
             raise UsageError(f"{self.path} cannot be replayed: the lab's start event is missing{details}")
 
     def _scan(self, index: _Index) -> frozenset[int]:
-        """Scan the file into `index`. Return the offsets of frames with implausible times, to exclude in a rescan."""
+        """Scan the file into `index`. Return the offsets of frames with corrupt timestamps, to exclude in a rescan."""
         size = Path(self.path).stat().st_size
         can_resync = True
         while index.offset < size:

@@ -1,7 +1,10 @@
 """The file format of a recording: its header, frame checksums and frame decoding.
 
 After the header, a recording is a sequence of length-prefixed msgpack frames. Each frame is an array that starts with a
-type tag: "heard" for events, "hist" for client history lines, or "turns" for a batch of the debugger's trace.
+type tag. The tag is "heard" for events and "hist" for client history lines.
+
+The debugger's *trace* lists the inputs that the nodes handled. A node sends a batch of it (`TraceBatch`) as a frame
+with the tag "turns". The reader accepts such frames, but the writer wraps them in history frames, as described below.
 
 Compatibility rules:
 - A recording with a newer format version is rejected with an error that names both versions.
@@ -37,8 +40,8 @@ MAGIC: Final = MARK + b"%d\n" % VERSION
 FRAME_START_PATTERN: Final = re.compile(rb"[\x92-\x95](?:\xa5heard|\xa4hist|\xa5turns)")
 _TYPES_WITH_CHECKSUM: Final = (b"\x93\xa5heard", b"\x94\xa4hist", b"\x95\xa4hist", b"\x95\xa5turns")
 _TRACE_FRAME_START: Final = b"\x94\xa5turns"
-# The start of a history frame that wraps a trace batch. The batch is stored without its "turns" tag. After damage, a
-# reader searches for a tag to find the next frame, and would mistake the wrapped batch for one.
+# The start of a history frame that wraps a trace batch. The batch's own "turns" tag is removed, because a reader finds
+# the next frame after damage by searching for a tag, and would mistake the batch for a frame.
 _WRAPPED_TRACE_START: Final = b"\xa4hist\x90\x90\x93"
 _CHECKSUM_PREFIX: Final = b"\xc4\x04"  # four bytes follow
 _CHECKSUM_BYTES: Final = len(_CHECKSUM_PREFIX) + 4
@@ -143,7 +146,10 @@ def _decode_known_events(body: bytes) -> FrameContent | None:
 
 
 def _unknown_type_name(raw: msgspec.Raw, known: frozenset[str]) -> str:
-    """Return the name of an unknown type, or "" if the name is known, malformed, or one bit away from a known one."""
+    """Return the type tag of `raw` if it appears to come from a newer release.
+
+    Return "" if the tag is in `known`, is malformed, or differs from a known tag in only one bit.
+    """
     name = _TAG_DECODER.decode(raw)
     if name in known or not _TYPE_TAG.match(name) or any(differ_in_one_bit(name, other) for other in known):
         return ""

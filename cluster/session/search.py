@@ -2,7 +2,8 @@
 
 Invariants:
 - Log lines are not stored. The search derives them from the events as playback does, so both see the same lines.
-- Memory is bounded: all matches are counted, but only one time is stored for matches that are close together.
+- Memory is bounded: every match is counted, but a match's timestamp is stored only if it is not too close to the
+  previously stored one.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from cluster.telemetry.chapters import SearchMatches
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY, LogLine
 
-POSITIONS_MAX = 2_000  # the limit on stored match times; it exceeds the width of any timeline
+POSITIONS_MAX = 2_000  # the limit on stored timestamps; more than the columns of the UI's timeline
 _EVENTS_PER_DEADLINE_CHECK = 200  # events to apply between two checks of the deadline
 
 

@@ -12,8 +12,9 @@ Terms:
 - *Repro*: a file from which a run can be reproduced (see `repro`).
 
 Invariants:
-- The same setup produces the same trace, byte for byte, on any machine and with any Python hash seed.
+- The same setup gives every node the same inputs at the same times, on any machine and with any Python hash seed.
 - The replica, the write-ahead log format, the fault plan and the monitors are the code that a live lab runs. Only the
   clock, the network, the disks and the clients are simulated.
-- Each source of randomness has its own stream, so removing one fault does not reshuffle the others.
+- Each source of randomness has its own stream, so removing one fault does not change the random choices of the other
+  sources.
 """

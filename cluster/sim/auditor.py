@@ -4,8 +4,8 @@ The workload writes two kinds of keys: *hot keys*, which all clients share, and 
 an increasing value. A write was lost if a slot holds less than its last acknowledged value. Slots that a script or the
 debugger has written are not checked, because they no longer have a single writer.
 
-The hot keys are read so that their histories end with a read. The linearizability checker can then detect the loss of a
-final write, which no other client would observe.
+The auditor reads the hot keys so that their histories end with a read. The linearizability checker can then detect the
+loss of a final write, which no other client would observe.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ from cluster.telemetry.control import SLOT_PREFIX
 from cluster.telemetry.events import AckedCounted
 from cluster.telemetry.violations import ViolationDetail
 
-CHECK_NAME = "acked"  # as in a live lab
-# The final scan requests the slots of at least this many clients. Do not change it: the request is part of the run's
-# trace hash, so saved runs would no longer reproduce.
+CHECK_NAME = "acked"  # the name under which a loss is reported; a live lab uses the same name
+# The final scan requests the slots of at least this many clients. Do not change it: a saved run is verified by a hash
+# of all node inputs, which includes this request.
 _SCAN_CLIENTS_MIN = 64
 
 
@@ -44,7 +44,7 @@ class Auditor(Client):
         self.finished = False
 
     def _retry_policy(self) -> ClientPolicy:
-        """Use the default policy: reads are safe to repeat, so no session is needed."""
+        """Return the default retry policy. Reads are safe to repeat, so the store need not deduplicate them."""
         return self._world.policy.client
 
     @property

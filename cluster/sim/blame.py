@@ -1,8 +1,10 @@
 """The `blame` command: bisects a failing run to find the step at which an injected bug causes the violation.
 
-A *step* is one event of the simulation. Each attempt replays the run, fixes the bug after some step, and checks whether
-the violation still occurs. The bug may also cause the violation at steps other than the one that is found. A search
-takes about 15 runs. Each one stops injecting faults at the step of the violation, and then runs the final checks.
+A *step* is one event of the simulation. The search replays the run about 15 times. Each replay fixes the bug after a
+different step, and checks whether the violation still occurs. A replay stops injecting faults at the step where the
+violation was originally detected, and then runs the final checks.
+
+The search finds one step at which the bug causes the violation. There may be others.
 """
 
 from __future__ import annotations
@@ -23,7 +25,7 @@ class Blame(msgspec.Struct, frozen=True):
         step: The step that causes the violation. Fixing the bug before this step prevents the violation. Fixing the bug
             after this step does not.
         invariant: The name of the invariant.
-        runs: The number of simulations that the search took.
+        runs: The number of replays that the search took.
     """
 
     step: int

@@ -2,7 +2,8 @@
 
 A *step* is one event of the simulation. A *branch* is the original run, or a variant of it in which the user changed
 something at one step.
-The trace of every simulated step is kept, so moving back costs nothing. `RECORDED_STEPS_MAX` bounds the memory.
+The *trace* records what happened in each step. It is kept for all simulated steps, so moving back costs nothing.
+`RECORDED_STEPS_MAX` bounds the memory.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ class Branch:
     """A simulated run that implements the `DebuggableRun` protocol.
 
     Attributes:
-        name: "a" for the original run, a later letter for a branch.
+        name: "a" for the original run, and "b", "c" and so on for its variants.
         parent: The name of the branch that this one forked from, or "".
         fork_step: The step of the parent at which this branch forked.
         trace: The trace of the steps simulated so far.
@@ -73,7 +74,7 @@ class Branch:
 
     @property
     def violation(self) -> Violation | None:
-        """The violation found so far. It ends the run, so it belongs to the last step."""
+        """The invariant violation, or None if none has been found yet. A violation always ends the run."""
         return self._stepped_run.violation
 
     @property

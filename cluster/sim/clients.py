@@ -5,13 +5,13 @@ A *slot* has a single writer and an increasing value, which makes a lost write e
 
 Invariants:
 - No value is written twice.
-- A hot key is retired after about 200 operations, because the checker must keep every operation with an unknown outcome
-  for as long as its key is in use.
+- Clients stop using a hot key after about 200 operations, because the checker must keep every operation with an unknown
+  outcome for as long as its key is in use.
 - After an operation with an unknown outcome, the client continues under a new process id in the history.
 - A read without a response has failed, since reads have no effect. A write without a response has an unknown outcome.
-- About half of the clients retry such writes within a *session*, which lets the store detect duplicates. The history
-  shows all attempts as one operation.
-  A definite failure of one attempt says nothing about the earlier attempts.
+- About half of the clients retry a write that has an unknown outcome. They do so within a *session*, which lets the
+  store detect duplicates. The history shows all attempts as one operation. If a retry fails, an earlier attempt may
+  still have taken effect.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
 SLOTS_PER_CLIENT = 16  # single-writer keys per client
 TIMEOUTS_US: tuple[Micros, ...] = (150 * MS, 400 * MS, 800 * MS)  # each client picks one as its request timeout
-# The chance of switching to a random node before an operation, so that a client does not stay with a stale leader.
+# The chance of switching to a random node before an operation, so that a client does not stay with a deposed leader.
 NODE_SWITCH_CHANCE = 0.05
 # The pause between operations of `SteadyWriter`, and between retries of a script operation.
 STEADY_INTERVAL_US: Micros = 50 * MS
@@ -44,12 +44,13 @@ _FIRST_USER_CLIENT_NUMBER = 1_000_000  # above the numbers of all workload clien
 ATTEMPTS_MAX = 4  # per operation, for a client that retries
 RETRYING_CLIENTS_SHARE = 0.5
 _NETWORK_LATENCY_US: Micros = 150
-# Each client picks one of these as its percentage of reads. A stale leader cannot commit a write, which blocks the
-# client. A client that mostly reads keeps sending requests to that leader, and so can observe stale reads.
+# Each client picks one of these as its percentage of reads. A client that sends a write to a deposed leader is blocked,
+# because that leader cannot commit. A client that mostly reads keeps sending requests to the deposed leader, and so can
+# observe stale reads.
 _READ_PERCENTAGES = (40, 40, 95)
-# Each client picks one of these as its share of lease reads, if the run allows them. A leader serves a lease read
-# without contacting a quorum. A client with share 1 sends only lease reads, and keeps using the same leader for as long
-# as that leader responds, even after it has been deposed.
+# A *lease read* is a read that a leader serves without contacting a quorum. If the run allows lease reads, each client
+# picks one of these as the fraction of its reads that are lease reads. A client that picks 1.0 also sends no writes,
+# and keeps using the same leader for as long as that leader responds, even after it has been deposed.
 _LEASE_SHARES = (0.5, 0.5, 1.0)
 _ONLY_LEASE_READS = 1.0  # the lease read share of a client that sends no other operation
 # The percentages of puts and compare-and-swaps on hot keys among all writes. The remaining writes go to slots.
@@ -95,7 +96,7 @@ class Client:
         self._pace_epoch: int | None = None  # a `begin` that was scheduled for an earlier pace is ignored
 
     def _sample_lease_read_share(self) -> float:
-        """Sample the share of lease reads. Client 1 never gets share 1, so that at least one client writes."""
+        """Pick a value from `_LEASE_SHARES`. The first client never gets 1.0, so that at least one client writes."""
         share = SeededRng(self._world.setup.seed, "lease reads", self.number).choice(_LEASE_SHARES)
         return share if self.number > 1 else min(_LEASE_SHARES)
 
@@ -113,9 +114,10 @@ class Client:
     # ---- requests -----------------------------------------------------------------------------------------------
 
     def set_pace(self, *, on: bool, interval_us: Micros) -> None:
-        """Turn this client's workload on or off, and set the interval between operations (0: use the think time).
+        """Turn this client's workload on or off, and set the interval between operations.
 
-        An operation that is in progress finishes first.
+        If `interval_us` is 0, the client pauses for its usual think time (`think_us`) instead. An operation that is in
+        progress finishes first.
         """
         self._is_workload_on = on
         self._interval_us = interval_us
@@ -131,8 +133,8 @@ class Client:
     def begin(self, pace_epoch: int | None = None) -> None:
         """Choose an operation and send it.
 
-        Each `set_pace` call increments a counter, which starts as None. `pace_epoch` is the counter's value when this
-        call was scheduled. If the counter has changed since then, the call is outdated and does nothing.
+        Do nothing if `set_pace` has been called since this call was scheduled. To detect that, `pace_epoch` holds the
+        number of `set_pace` calls at the time of scheduling, or None if there had been none.
         """
         if self.stopped or not self._is_workload_on or pace_epoch != self._pace_epoch:
             return
@@ -144,7 +146,7 @@ class Client:
         )
 
     def send_operation(self, operation: Operation) -> None:
-        """Send an operation to `target`. `on_finished` is called exactly once, whatever the outcome."""
+        """Send an operation to the node `self.target`. `on_finished` is called exactly once, whatever the outcome."""
         self._operation = operation
         self._attempts = 0
         self._may_have_taken_effect = False
@@ -323,7 +325,7 @@ class Client:
 class SteadyWriter(Client):
     """Writes at a fixed rate and fails over quickly, so that a script can tell whether writes have stopped.
 
-    The other clients cannot show that, because they sometimes think or wait for a second.
+    The other clients are unsuitable for this, because they can go a second without writing even in a healthy cluster.
     """
 
     def __init__(self, world: World, number: int) -> None:

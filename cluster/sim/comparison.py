@@ -1,7 +1,10 @@
 """The debugger's `compare` command: where two branches of a run diverge, which leader each elects, and how each ends.
 
-Both branches consume the same random sequence, so latencies also differ after the first difference. The output says so.
-A *turn* is one node's handling of one input.
+A *branch* is the original simulated run, or a variant in which the user changed something at one *step* (one event of
+the simulation). After two branches diverge, they assign the same random numbers to different messages, so their
+latencies differ too. The output warns of this.
+
+A branch's *trace* is its list of records, most of which are turns. A *turn* is one node's handling of one input.
 """
 
 from __future__ import annotations
@@ -19,11 +22,11 @@ from cluster.core.types import MS, NodeId
 from cluster.sim.branch import Branch
 from cluster.telemetry.turns import Record, Turn
 
-_EVENTS_SHOWN_MAX: Final = 4  # of one step
+_EVENTS_SHOWN_MAX: Final = 4  # the most events that the output lists for one step
 
 
 class Comparison(msgspec.Struct, frozen=True):
-    """Output lines: `divergence` describes the first difference between two runs, `consequences` what follows."""
+    """Output lines: `divergence` describes the first difference between two branches, `consequences` what follows."""
 
     divergence: list[str]
     consequences: list[str]

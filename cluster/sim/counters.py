@@ -13,10 +13,10 @@ class RunCounters(msgspec.Struct):
     pauses: int = 0
     disk_faults: int = 0
     snapshots: int = 0
-    config_changes: int = 0  # reports of a committed cluster membership
+    config_changes: int = 0  # the number of times that a node reported a committed cluster membership
     truncations: int = 0  # of conflicting log entries
     leader_changes: int = 0
-    # The remaining counters do not appear in every report.
+    # Some summaries of a run omit the counters below.
     link_faults: int = 0
     clock_faults: int = 0
     transfers: int = 0  # of leadership
@@ -30,7 +30,7 @@ class RunCounters(msgspec.Struct):
     def faults(self) -> int:
         """The number of injected faults.
 
-        `config_changes` is excluded, because every new leader reports the membership and so increments that counter.
+        `config_changes` is excluded, because every new leader increments it even if the membership has not changed.
         """
         return (
             self.crashes

@@ -1,6 +1,9 @@
-"""The debugger for simulated runs: the read-only commands plus branching, `blame`, `compare` and `save`.
+"""The debugger for simulated runs: extends `ReadOnlyDebugger` with branches, `blame`, `compare` and `save`.
 
-Invariant: a run is never modified. A command that changes the run creates a new branch and keeps the original.
+A *step* is one event of the simulation. A *branch* is the original run, or a variant of it in which the user changed
+something at one step.
+
+Invariant: a branch is never modified. A command such as `drop` or `crash` creates a new branch.
 """
 
 from __future__ import annotations
@@ -50,8 +53,8 @@ class Debugger(ReadOnlyDebugger[Branch]):
     def _show_part(self, nodes: Sequence[NodeId], part: str) -> Answer:
         """Describe one part of each node's state, such as "log" or "store".
 
-        The trace does not contain the parts in `PART_DESCRIBERS`, so the run is replayed up to the current step to read
-        them.
+        The parts listed in `PART_DESCRIBERS` are not recorded as the run advances. To read one of them, this method
+        replays the run up to the current step.
         """
         if part not in PART_DESCRIBERS:
             return super()._show_part(nodes, part)
@@ -141,7 +144,10 @@ class Debugger(ReadOnlyDebugger[Branch]):
         return self._create_branch(request)
 
     def _create_branch(self, action: StepAction, detail: str = "") -> Answer:
-        """Create a branch that applies an action before the next step, switch to it, and print it with `detail`."""
+        """Create a branch that applies an action before the next step, and switch to it.
+
+        `detail` is extra text for the answer that announces the branch.
+        """
         name = next((letter for letter in ascii_lowercase[:BRANCHES_MAX] if letter not in self.branches), "")
         if not name:
             raise UsageError(f"cannot create another branch: the limit is {BRANCHES_MAX}")

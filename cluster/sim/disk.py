@@ -1,7 +1,11 @@
 """A simulated disk that stores the real write-ahead log format, with write latency, faults and torn writes.
 
+A *request* (`Persist`) asks the disk to store log entries, Raft's term and vote, or a snapshot. A *group commit* stores
+all queued requests together. It consists of *stages*, each of which is one write or deletion. A write is *torn* if a
+crash leaves only a part of it on the disk.
+
 Invariants:
-- One write is in progress at a time. Requests that arrive meanwhile are written together (group commit), as in a node.
+- As in a live node, one group commit is in progress at a time. Requests that arrive meanwhile wait for the next one.
 - Nothing is reported durable before its bytes are, and a snapshot is durable before any record that depends on it.
 - A crash keeps all durable data. Of the write in progress it keeps nothing, everything, a prefix or some sectors. A
   snapshot in progress is kept whole or not at all, because the file is renamed into place. A write that a disk fault
@@ -32,7 +36,7 @@ class Disk:
     """The disk of one node.
 
     `call_later(delay_us, callback, argument)` schedules a call.
-    `on_durable(token)` is called when a group commit completes.
+    `on_durable(token)` is called when a group commit completes, with the token of its last request.
     """
 
     def __init__(
@@ -61,11 +65,11 @@ class Disk:
 
     @property
     def idle(self) -> bool:
-        """Whether all submitted writes are durable."""
+        """Whether all submitted requests are durable."""
         return not self._plan_stages and not self._waiting
 
     def submit(self, persist: Persist) -> None:
-        """Queue a write. Writes become durable in the order of submission."""
+        """Queue a request. Requests become durable in the order of submission."""
         self._waiting.append(persist)
         if not self._plan_stages and not self._is_held_by_fault:
             self._start_group_commit()
@@ -79,7 +83,7 @@ class Disk:
             self._start_group_commit()
 
     def _start_group_commit(self) -> None:
-        """Start a group commit of all queued writes, unless a fault blocks the disk."""
+        """Start a group commit of all queued requests, unless a fault blocks the disk."""
         if self._mode in ("hang", "fail"):
             self._is_held_by_fault = True
             return
@@ -122,7 +126,7 @@ class Disk:
     # ---- crash and recovery -------------------------------------------------------------------------------------
 
     def crash(self) -> None:
-        """Simulate a power loss: drop the queued writes, and keep a random part of the write in progress."""
+        """Simulate a power loss: drop the queued requests, and keep a random part of the write in progress."""
         if self._plan_stages:
             self.crashes_during_write += 1
             stage = self._plan_stages[0]
@@ -161,7 +165,11 @@ class Disk:
 
 
 def _plan_stages(group: list[Persist]) -> list[Stage]:
-    """Order a group commit as a node does: the term, the snapshot, the records that depend on it, segment removal."""
+    """Split a group commit into stages, in the order that a live node uses.
+
+    A group without a snapshot is one stage. Otherwise the order is: the term and vote, the snapshot, the records that
+    depend on the snapshot, and the removal of old log segments.
+    """
     if all(persist.snapshot is None for persist in group):
         return [group]
     stages: list[Stage] = []

@@ -2,8 +2,9 @@
 
 A repro (a file that reproduces a run) stores this recording, so that `debug` and `replay` can still show the failure
 after the simulator has changed.
-Memory and size are bounded: only the newest items are kept, preceded by the state of the cluster where they start.
-An *item* is a lab event, a lost message or a turn (one node's handling of one input).
+An *item* is a lab event, a lost message or a turn (one node's handling of one input). Only the newest items are kept,
+which bounds the memory and the file size. The recording begins with the state that the cluster had just before the
+oldest of these items.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Checks the gossip and failure detector invariants of a simulated run, with one monitor (checker) per invariant.
 
-Invariant: the checks run whether or not a `RunListener` is attached, and change neither the steps nor the trace hash
-of a passing run.
+The checks always run, whether or not a `RunListener` observes the run. Unless they find a violation, they have no
+effect on the simulation.
 """
 
 from __future__ import annotations

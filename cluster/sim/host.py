@@ -5,8 +5,8 @@ and returns *effects*, such as messages to send and data to persist.
 
 Invariants:
 - Effects are performed in the order in which the replica returns them, as in a live node.
-- A paused process handles no input and fires no timer. On resume it first learns how long it was paused (the clock
-  gap), then handles its queued inputs, and finally a tick.
+- A paused process handles no input and fires no timer. When it resumes, the replica first receives the length of the
+  pause (the *clock gap*) if the pause was long, then the queued inputs, and finally a tick.
 - A crash loses everything except the disk. Clients with open requests get a lost connection.
 """
 
@@ -51,7 +51,8 @@ NEVER_US: Micros = 1 << 62
 BACKLOG_MAX = 4_096
 # Each machine's clock starts at a random offset, because monotonic clocks share no origin.
 _CLOCK_START_MAX_US: Micros = 100_000 * SECOND
-# The invariant that is violated when a replica raises an unexpected exception, which would kill a real process.
+# The name of the invariant that is violated when a replica raises an unexpected exception, which would kill a real
+# process.
 NO_UNHANDLED_EXCEPTIONS: Final = "a node does not fail of itself"
 
 
@@ -61,7 +62,8 @@ class Host:
     Attributes:
         replica: None while the process is down.
         epoch: The number of times that the process has started.
-        handling_heartbeat: True while the replica handles a heartbeat, so that links can classify its response.
+        handling_heartbeat: True while the replica handles a heartbeat. The network then counts the messages that the
+            replica sends as heartbeat traffic.
     """
 
     __slots__ = (

@@ -1,11 +1,12 @@
 """A maintenance client that periodically deletes retired hot keys and compacts the store's revision history.
 
-Without it, the store would grow without bound in a long run, and so would every snapshot and restart. The workload
-regularly retires its shared keys and moves on to a fresh set, called a *key generation* (see `hot_keys`).
+Without it, the store would grow without bound in a long run, and so would every snapshot and restart. The *hot keys*
+are the keys that all workload clients share. The clients regularly retire them and move on to a fresh set, called a
+*key generation* (see `hot_keys`). A *round* is one deletion and compaction.
 
 Invariants:
 - The housekeeper has its own random stream, so it does not affect a run that ends before its first round.
-- A key is deleted only a full round after it was retired, when neither a client nor the auditor can still use it.
+- A key is deleted only a full round after it was retired, when no client can still use it.
 """
 
 from __future__ import annotations
@@ -21,12 +22,12 @@ from cluster.sim.hot_keys import generation_prefix
 if TYPE_CHECKING:
     from cluster.sim.world import World
 
-# A few thousand writes. Most runs of a sweep end earlier.
+# The time between two rounds, enough for a few thousand writes. Most runs end before the first round.
 HOUSEKEEPING_INTERVAL_US: Micros = 120 * SECOND
 # A round keeps the key generation that was current in the previous round, and this many older ones, because the
 # linearizability checker still tracks their keys.
 GENERATIONS_KEPT = 8
-_CLIENT_NUMBER = 999  # distinct from the process ids of other clients: a small number plus a multiple of 1,000
+_CLIENT_NUMBER = 999  # cannot clash with other clients' ids, which are a small number plus a multiple of 1,000
 _BEFORE_ALL_KEYS = "\0"  # no key has this prefix, so a scan returns only the current revision
 _THINK_US: Micros = 20 * MS
 
@@ -42,7 +43,7 @@ class Housekeeper(Client):
         self.rounds = 0
 
     def _retry_policy(self) -> ClientPolicy:
-        """Use the default policy: these operations are idempotent, so no session is needed."""
+        """Return the default retry policy. These operations are idempotent, so the store need not deduplicate them."""
         return self._world.policy.client
 
     def _choose_operation(self) -> Operation:
@@ -56,7 +57,10 @@ class Housekeeper(Client):
         return self._previous_generation - GENERATIONS_KEPT
 
     def on_finished(self, operation: Operation, reply: Reply) -> None:
-        """Advance the round. A failed deletion or compaction is not retried, because the next one covers it."""
+        """Schedule the next operation of this round, or the next round.
+
+        A failed deletion or compaction is not retried, because a later round covers the same data.
+        """
         if isinstance(operation, Compact):
             self._revision = 0
             self.rounds += reply.outcome == "ok"

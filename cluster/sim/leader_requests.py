@@ -1,8 +1,10 @@
 """Sends a script's leadership transfers and membership changes to the simulated leader.
 
+Each such command becomes a *request*, which stays open and is retried until it has a result or times out.
+
 Invariants:
 - As in a live lab, membership changes run one at a time, in the order in which they were requested.
-- A request that the leader accepts at the first attempt adds no step to the run.
+- A request that the leader accepts at the first attempt adds no step (simulated event) to the run.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 A *step* is one event of the simulation. `before 877 drop m906` drops message 906 just before step 877.
 
 Invariants:
-- Up to its step, a run with an override is identical to the run without it.
+- Until the step of an override, the run is identical to the run without that override.
 - An override that cannot be applied is an error. Skipping it would silently produce a different run.
 """
 
@@ -77,7 +77,7 @@ def _execute_command(world: World, command: Command) -> None:
 
 
 def apply_step_action(world: World, action: StepAction) -> None:
-    """Apply an action now. Raise `UsageError` if it does not apply, for example if the message is not in flight."""
+    """Apply an action now. Raise `UsageError` if that is impossible, as for a message that is not in flight."""
     if isinstance(action, LabCommand):
         _execute_command(world, action.command)
         return

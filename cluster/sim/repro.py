@@ -1,5 +1,7 @@
 """Repro files: the setup of a simulated run, its expected result, and a recording of how it ended.
 
+A *step* is one event of the simulation. An *override* is a debugger action at one step, such as dropping a message.
+
 The file alone determines the run, regardless of command-line options or the machine. A replay matches the stored run if
 the same checker reports a violation at the same step, and the trace hash (a hash of all node inputs) is the same. The
 text of the violation is not compared.
@@ -25,11 +27,13 @@ from cluster.sim.setup import Setup, check_setup, sample_environment
 from cluster.text.documents import DocumentError, decode_json
 from cluster.text.plaintext import TextDecodeError, decode_text
 
-# Version 2 added scripts, 3 debugger overrides and runs without a violation, 4 the revisions and the recording, and 5
-# the gossip rate, tuning and workload.
+# The version of the file format. Version 2 added scripts. Version 3 added debugger overrides and runs without a
+# violation. Version 4 added `simulator_revision`, `Setup.script_revision` and the recording. Version 5 added the gossip
+# rate, tuning and workload.
 VERSION: Final = 5
-# Raise this when a change to the protocols or the simulator alters the run of an existing seed. The repro corpus in the
-# tests detects that. Revision 2 changed only runs with more than 64 clients, whose final scan now covers all slots.
+# The version of the simulator's behaviour. Increment it when a change to the protocols or the simulator alters the run
+# of an existing seed; the saved repros in the tests detect such a change. Revision 2 affects only runs with more than
+# 64 clients: their final check now reads back the keys of every client.
 SIMULATOR_REVISION: Final = 2
 REPRO_BYTES_MAX: Final = 64 * 1024 * 1024
 _NO_VIOLATION = Violation("", 0, "")
@@ -51,8 +55,8 @@ class Repro(msgspec.Struct, frozen=True, kw_only=True):
     """A run in which checker `monitor` reports a violation at step `at_step`. `monitor` is empty if there is none.
 
     `evidence` describes the violation in one line, and `witness` lists the records that prove it; both are for display.
-    `simulator_revision` is 0, and `recording` empty, in files before version 4.
-    `edited` is not stored: it is true if the setup was changed by hand after the file was written.
+    In files before version 4, `simulator_revision` is 0 and `recording` is empty. `edited` is not stored: it is true if
+    the setup was changed by hand after the file was written.
     """
 
     format: str

@@ -1,5 +1,8 @@
 """Runs one simulation from start to finish and summarizes it as an `Outcome`.
 
+A *step* is one event of the simulation. A script's `expect` line is *missed* if its condition is not met, which
+normally ends the run with a violation.
+
 Invariant: the outcome is a pure function of the setup, so `Outcome.setup` is enough to reproduce it.
 """
 
@@ -30,7 +33,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
         virtual_us: The simulated time at the end of the run.
         exercised: The counts of faults, protocol events and client operations.
         trace_hash: A hash of all node inputs. Equal hashes mean identical runs.
-        schedule: The faults applied before the violation, as script lines. Empty if there is no violation.
+        schedule: The faults applied before the violation, in script syntax. Empty if there is no violation.
         violation: The first violation, detected at step `at_step`.
         unchecked_reason: The reason why part of the client history could not be checked, or "".
         gossip_cases: How many cases of each gossip and failure detector invariant were checked.
@@ -49,7 +52,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     violation: Violation | None = None
     at_step: int = 0
     unchecked_reason: str = ""
-    rejected_lines: tuple[str, ...] = ()  # executions of script lines that were rejected or failed, with the reasons
+    rejected_lines: tuple[str, ...] = ()  # one message for each time that a script line was rejected or failed
     lines: tuple[LineResult, ...] = ()  # the result of every script line
     later_violation: Violation | None = None  # a safety violation that followed a missed `expect` line
     gossip_cases: dict[str, int] = {}

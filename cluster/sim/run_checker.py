@@ -1,9 +1,9 @@
 """Checks a simulated run as it executes: feeds the monitors and the linearizability checker, and keeps the counters.
 
-A *monitor* checks one invariant. The monitors are those of a live lab, but get more data here: besides the periodic
-samples, they see a node's state after every role change and vote. The gossip monitors are in `World.gossip_checker`,
-which takes its own samples. A *listener* (`RunListener`) is an optional callback that observes the run.
-A *report* is an event that a node's protocol state machine (its replica) emits, such as `RoleChanged`.
+A *monitor* checks one invariant. A live lab uses the same monitors, and sends them each node's state periodically. The
+simulator also sends a node's state after every role change and vote. The gossip monitors are in `World.gossip_checker`,
+which takes its own samples. A *listener* (`RunListener`) is an optional callback that observes the run. A *report* is
+an event that a node's protocol state machine (its replica) emits, such as `RoleChanged`.
 
 Invariants:
 - The first violation ends the run, because later behaviour proves nothing more.
@@ -67,7 +67,8 @@ _MONITORED_REPORTS = frozenset(
 _REPORTS_WITH_STATE = frozenset({RoleChanged, VoteDecided})
 _GOSSIP_MONITOR_EVENTS = frozenset({NodeReady, FaultBegan, ClockGap, SuspicionChanged, TuningChanged})
 _SNAPSHOTS = frozenset({SnapshotTaken, SnapshotInstalled})
-# A sampled node state describes the end of its log as at most this many runs of entries with the same term.
+# A node's state summarizes the end of its log as ranges of entries with the same term. This is the maximum number of
+# ranges.
 _TERM_RUNS_MAX = 12
 # The number of shared keys (*hot keys*) whose history is kept. Clients use only a few at a time, so even the slowest
 # operation has finished before its key is dropped.
@@ -158,7 +159,10 @@ class RunChecker:
                 first = False
 
     def check_state(self, host: Host, *, even_if_unchanged: bool = True) -> None:
-        """Send a node's state to the monitors. Call it between inputs, when the state agrees with the reports."""
+        """Send a node's state to the monitors.
+
+        Call this only after the node has finished handling an input, so that the monitors have all of its reports.
+        """
         self.changed = False
         replica = host.replica
         if replica is None or replica.raft is None:

@@ -1,10 +1,10 @@
 """Backward compatibility: runs a script with its old semantics, for repros whose `Setup.script_revision` is 1.
 
-A repro (a saved run) must reach the same step with the same trace hash, so this keeps every old rule that affects the
-run, even the wrong ones. The differences from `script_run` are:
+A repro (a saved run) must replay exactly, so this module keeps every old rule that affects the run, even the wrong
+ones. The differences from `script_run` are:
 - Commands have no preconditions and no retries.
-- An `every` line is not registered as a fault, so it cannot be healed.
-- A script's own `put` does not count for `expect writes`.
+- `heal` cannot stop an `every` line (a repeated command).
+- `expect writes`, which checks that writes succeed, ignores the script's own `put` commands.
 - If an expectation is still undecided at its deadline, `expect … for` is met and `expect … within` is missed.
 - An `expect` inside an `every` receives events only if the script also has an `expect` outside one.
 """
@@ -31,10 +31,10 @@ class _Revision1Check(ExpectationCheck):
     """Evaluates one `expect` line with the rules of revision 1."""
 
     def evaluate(self, view: ClusterView, now_us: Micros) -> CommandResult | None:
-        """Return the result if it is certain by now.
+        """Return the result if it is already certain, and otherwise None.
 
-        Revision 1 notices that writes have stopped only while they are still stopped. It measures the gap from the last
-        write to the newest event, instead of to `now_us`.
+        For `expect writes`, revision 1 measures only the time from the last write to the newest event in `view`,
+        instead of to `now_us`. It therefore overlooks an outage that has already ended.
         """
         expect = self.expect
         if expect.condition != "writes" or expect.is_negated != bool(expect.within_us):

@@ -1,7 +1,8 @@
 """Runs a user's script in one simulated seed, with the evaluator of `cluster.telemetry.script`.
 
 A script is a list of timed commands. An *expectation* is an `expect` line: a condition that must hold within, or for,
-a period called its window. A *repetition* is an `every` line.
+a period called its window. The expectation is *missed* if the condition is not met. A *repetition* is an `every` line,
+which runs a command at an interval.
 
 Invariants:
 - As in a live lab, time counts from the first leader, and a target such as `leader` is resolved to a node when its line
@@ -131,7 +132,8 @@ class Execution(msgspec.Struct, frozen=True):
 class ScriptRun:
     """A running script.
 
-    Call `begin` first. If `needs_events` is true, pass every event to `on_event`. Call `stop` once `is_finished`.
+    Call `begin` first. If `needs_events` is true, pass every event to `on_event`. Call `stop` when `is_finished` is
+    true.
     """
 
     def __init__(self, world: World, script: Sequence[str]) -> None:
@@ -251,9 +253,10 @@ class ScriptRun:
         return isinstance(self._lines[execution.index].command, model.Every)
 
     def _client_name_for(self, execution: Execution, roster: Roster) -> str | None:
-        """Return the client name under which the command runs, or None if its repetition was healed.
+        """Return the name that owns any fault that the command starts, or None if the command must be skipped.
 
-        As in a live lab, a repetition is registered as a fault just before its first execution, so `heal` can end it.
+        As in a live lab, a repetition is registered as a fault just before its first execution, so that `heal` can end
+        it. Once `heal` has ended it, its remaining executions are skipped.
         """
         line = self._lines[execution.index]
         if not isinstance(line.command, model.Every):

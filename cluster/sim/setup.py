@@ -47,7 +47,7 @@ FAULTS: Mapping[str, str] = MappingProxyType(
         "group": "add, remove and replace voters and learners, one or several at a time",
     }
 )
-# Standard name -> stored name, for the kinds whose stored name differs.
+# Maps the name that users see to the key in `FAULTS`, for the fault kinds where the two differ.
 FAULT_ALIASES: Mapping[str, str] = MappingProxyType({"partition": "cut", "latency": "slow", "membership": "group"})
 CLOCK_FAULTS = ("skew", "drift")
 STEPS_DEFAULT = 20_000
@@ -56,8 +56,8 @@ CLIENTS_MAX = 1_000
 # The version of the script semantics. A saved run that has no version was written with revision 1, and is replayed with
 # the rules of that revision.
 SCRIPT_REVISION = 2
-# The version of the gossip rules. In revision 1, a `rumour` command did not make the run gossip at a live lab's rate
-# (see `uses_live_gossip_rate`), and a `rumour` in `Setup.schedule` was ignored, as were `tune` and `undo`.
+# The version of the gossip rules. Revision 1 ignores the commands `rumour`, `tune` and `undo` in `Setup.schedule`.
+# Also, in revision 1 a `rumour` command does not raise the gossip rate (see `uses_live_gossip_rate`).
 GOSSIP_REVISION = 2
 _ELECTION_US_MIN: Micros = 3  # the heartbeat interval is a third of this, and must be positive
 _GOSSIP_US: Micros = SECOND
@@ -130,14 +130,14 @@ class SimEnvironment(msgspec.Struct, frozen=True, kw_only=True):
     snapshot_trailing: int  # entries that stay in the log after a snapshot
     clients: int
     think_us: Micros
-    lease_reads: bool  # off if the run has clock faults, under which a lease read may legitimately be stale
+    lease_reads: bool  # whether clients send lease reads; off with clock faults, which can make such reads stale
     faults: tuple[str, ...]
     fault_gap_us: Micros  # the typical time between two faults
     fault_duration_us: Micros  # the typical duration of a fault
 
 
 def display_fault_kind(kind: str) -> str:
-    """Return the standard name of a key of `FAULTS`."""
+    """Return the name that users see for a key of `FAULTS`."""
     return next((alias for alias, stored in FAULT_ALIASES.items() if stored == kind), kind)
 
 

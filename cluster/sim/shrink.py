@@ -35,9 +35,9 @@ class _Search:
         return self._runs_left <= 0
 
     def keep_if_smaller(self, setup: Setup) -> bool:
-        """Run a candidate, and return whether it became the best outcome.
+        """Run a candidate, and return whether its outcome was kept as the new best one.
 
-        It does so if it violates the same invariant and is no larger than the best outcome so far.
+        The outcome is kept if it violates the same invariant and is no larger than the best outcome so far.
         """
         if self.is_finished:
             return False
@@ -93,7 +93,7 @@ def _reduce_steps(search: _Search) -> None:
 
 
 def _reduce_faults(search: _Search) -> None:
-    """Remove halves of the schedule, then quarters, down to single faults (Zeller's ddmin, complements only)."""
+    """Try removing each half of the fault schedule, then each quarter, down to single faults (delta debugging)."""
     if search.best.schedule != search.best.setup.schedule:
         # Drop the faults that were not applied.
         search.keep_if_smaller(search.best_setup_with(schedule=search.best.schedule))

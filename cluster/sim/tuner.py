@@ -1,8 +1,8 @@
 """Changes the protocol settings (`cluster.core.policy.Policy`) of the nodes while a simulation runs.
 
-A *tuning* is one `tune` command from a user. The *base* policy is the settings without any tuning. The simulator
-changes the base in two cases: to make the nodes stop setting and deleting gossip keys, and to fix the injected bugs for
-the debugger's `blame` command.
+A *tuning* is one `tune` command. Its *client* is the name of whatever issued the command, such as the script. The
+*base* policy is the settings without any tuning. The simulator changes the base in two cases: to make the nodes stop
+setting and deleting gossip keys, and to fix the injected bugs for the debugger's `blame` command.
 
 Invariants:
 - `World.policy` is always the base policy with the remaining tunings applied, so a restarted node keeps them.
@@ -57,7 +57,8 @@ class Tuner:
     def undo(self, client_name: str) -> str | None:
         """Revert the client's newest tuning and describe the result.
 
-        Return None if the client has no tuning, or has an active fault that it injected more recently.
+        Return None if the client has no tuning. Also return None if the client injected a fault after that tuning and
+        the fault is still active, because `undo` must then end the fault first.
         """
         own = [index for index, tuning in enumerate(self._tunings) if tuning.client_name == client_name]
         fault = self._world.leases.newest_of(client_name)
@@ -75,8 +76,8 @@ class Tuner:
     def fix_bugs(self) -> None:
         """Fix the injected bugs in all current and future processes.
 
-        Running nodes are modified directly. Sending them the usual `Retune` input would add inputs to the run, which
-        `blame` needs to be otherwise unchanged.
+        Running nodes are modified directly. The usual `Retune` input is not sent, because `blame` requires the fix to
+        be the only change to the run.
         """
         world = self._world
         for name in world.setup.mistakes:

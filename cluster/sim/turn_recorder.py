@@ -1,8 +1,10 @@
 """Builds the debugger's trace of a simulated run: node inputs and their effects, lost messages and faults.
 
-A *turn* is one node's handling of one input. A *step* is one event of the simulation, and can contain several turns.
-A trace *record* is a turn, a lost message, or an event outside the nodes such as a fault.
-Scheduled events have increasing ids (see `World.last_event_id`). A message has the id of the event that delivers it.
+A *turn* is one node's handling of one input. A *step* runs one scheduled event from the simulator's queue, and can
+contain several turns. Scheduled events have increasing ids, and a message has the id of the scheduled event that
+delivers it.
+
+A trace *record* is a turn, a lost message or a *lab event*, such as the start of a fault.
 
 Invariants:
 - Recording does not change the run.
@@ -92,15 +94,15 @@ class TurnRecorder:
         self._now = now
 
     def end_run(self) -> None:
-        """Record the time of the last step if that step never began.
+        """Make sure that the last step has a recorded time.
 
-        This happens if the run ends during the work just before a step (see `begin_step`).
+        The time is missing if the run ended during the work just before that step (see `begin_step`).
         """
         if self._step == len(self.times):
             self.times.append(self._now)
 
     def flush(self) -> None:
-        """Emit the record of the current input, if any, and then the losses and events that followed it."""
+        """Emit the current turn, if any, and then the lost messages and lab events that followed it."""
         host = self._host
         if host is not None:
             self._host = None
@@ -180,7 +182,7 @@ class TurnRecorder:
         queued.clear()
 
     def add_event(self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged) -> None:
-        """Record an event outside the nodes: a fault, a change of check status or a change of process state."""
+        """Record a lab event: a fault, a change of check status or a change of process state."""
         previous_state = ""
         if isinstance(event, ProcessChanged):
             previous_state = self._process_states.get(event.node, "")

@@ -1,7 +1,9 @@
 """`World`: one simulated cluster, with its event queue and virtual clock, hosts, links, clients and active faults.
 
-A *step* runs one event. A *host* is the simulated machine of one node. The *schedule* is the run's list of timed
-faults.
+A *step* runs one event from the queue. These events are distinct from the telemetry events (`Event`) that report what
+happens. A *host* is the simulated machine of one node. The *schedule* is the run's list of timed faults. A *client*
+sends the workload's operations. A `client_name` is something else: it names the issuer of a command, such as the script
+or the schedule, which owns the faults that the command starts.
 
 Invariants:
 - Events run one at a time, ordered by time and then by the order in which they were scheduled.
@@ -54,7 +56,7 @@ from cluster.telemetry.script.leader_request import LeaderCommand, encode_order
 from cluster.telemetry.script.preconditions import check_wipe, select_resume_targets
 
 STATE_INTERVAL_US: Micros = 100 * MS  # between two samples of the nodes' states for the checkers
-SCHEDULE_CLIENT = "seed"  # the client name that owns the faults of the schedule
+SCHEDULE_CLIENT = "seed"  # the issuer of the schedule's faults
 
 
 class World:
@@ -262,7 +264,7 @@ class World:
             self.end_lease(lease.id, "healed")
 
     def _undo(self, client_name: str) -> None:
-        """Revert the client's newest fault or `tune` command."""
+        """Revert this issuer's newest fault or `tune` command."""
         if self.tuner.undo(client_name) is not None:
             return
         newest = self.leases.newest_of(client_name)
@@ -351,7 +353,10 @@ class World:
             self.checker.emit(self.record_event(_fault_began_event(lease, self.now)))
 
     def start_repetition(self, every: model.Every, roster: Roster, client_name: str) -> Lease:
-        """Register an `every` command as a lease, so that it can be healed. The script runs it and ends the lease."""
+        """Register an `every` command as a lease, so that `heal` can stop it.
+
+        The caller runs the repeated command, and ends the lease when it expires.
+        """
         lease = self.leases.grant(every, roster, "", client_name, self.now)
         self.checker.emit(self.record_event(_fault_began_event(lease)))
         return lease
@@ -436,7 +441,7 @@ class World:
             self.checker.emit(PlanChanged(self.now, plan, partition_sides(plan, self.hosts)))
 
     def record_event(self, event: FaultBegan | FaultEnded | ProcessChanged) -> Event:
-        """Add an event to the debugger's trace, if one is being recorded, and return the event."""
+        """Add a telemetry event to the debugger's trace, if one is being recorded, and return the event."""
         if self.turn_recorder is not None:
             self.turn_recorder.add_event(event)
         return event

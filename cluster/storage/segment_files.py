@@ -7,11 +7,11 @@ other damage, it is expected and is discarded. Functions raise `OSError` if I/O 
 Invariants:
 - A segment is zero-filled, given its header and synced under a temporary name, then renamed. A file shorter than its
   recorded length is therefore damage, never a torn write.
-- A segment is marked as `followed` after its successor exists and before the successor is written to. A missing last
-  segment can therefore be distinguished from the end of the log.
+- The flag `followed` in a segment's header is set after the next segment has been created, and before any record is
+  written to the next segment. If the last segment on disk has this flag, a segment is missing.
 
-Earlier releases stored neither the length nor the `followed` mark in the header. A segment from such a release must be
-at least as long as `_planned_length` returns for its number. It is marked the next time the log is opened.
+Earlier releases stored neither the length nor the `followed` flag in the header. For their segments, `_planned_length`
+gives the minimum valid length, and `mark_all_followed` adds the missing flags when the log is next opened.
 """
 
 from __future__ import annotations
@@ -64,7 +64,9 @@ def list_segments(directory: Path) -> list[Path]:
 
 
 def read(directory: Path) -> tuple[wal.Replay, list[Segment], Snapshot | None]:
-    """Replay a log and read its newest snapshot, without reconciling the two or changing any file.
+    """Replay a log and read its newest snapshot, without changing any file.
+
+    The caller must check that the two fit together (see `wal.Replay.reconcile`).
 
     Raises `CorruptLog`, `NewerFormat` or `OSError`.
     """
@@ -132,7 +134,7 @@ def mark_followed(path: Path, header: wal.SegmentHeader) -> None:
 
 
 def mark_all_followed(segments: Sequence[Segment]) -> None:
-    """Mark every segment but the last as followed, where a crash or an earlier release left the mark out."""
+    """Set `followed` on every segment but the last. A crash or an earlier release may have left the flag unset."""
     for segment in segments[:-1]:
         if not segment.header.followed:
             mark_followed(segment.path, segment.header)

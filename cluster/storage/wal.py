@@ -10,7 +10,8 @@ Terms:
 - *Commit lag*: the commit index, encoded as its distance from the end of the log.
 - *Hard state*: Raft's term and vote.
 - `Persist`: one write request from Raft, which `wal_writer` encodes as one or more records.
-- `Origin`: the record that starts a later segment. It holds the hard state and the position of the last entry.
+- `Origin`: the first record of every segment except segment 1. It holds the hard state and the position of the last
+  entry.
 - *Torn write*: a last write that a crash left incomplete.
 - *Salt*: a number that is chosen per log and stored in each segment header.
 
@@ -20,12 +21,12 @@ Invariants:
   an invalid record had been durable, the log is corrupt. Any other invalid record is part of a torn write, whose
   sectors may reach the disk in any order, and the log ends before it.
 - The CRC is seeded with the log's salt, so client data cannot be mistaken for a record.
-- The hard state of a `Persist` is written first. A crash between its records leaves a newer term with an older log,
-  which is safe in Raft, and never entries from a term higher than the persisted one.
+- The hard state of a `Persist` is written before its entries. A crash in between leaves a newer term with an older log,
+  which is safe in Raft. The log never holds entries from a term higher than the stored term.
 - Old segments may be deleted once a snapshot covers their entries, if the next segment starts with an `Origin`. A
   remaining `Truncation` record may then refer to deleted entries. That is harmless, because the snapshot replaces them.
-- The segment length, the `followed` flag and the commit index use bytes that earlier releases write as zero and
-  ignore. Zero means unknown.
+- Earlier releases write zero for `SegmentHeader.length`, `SegmentHeader.followed` and the commit lag, and ignore these
+  fields when reading. Zero therefore means unknown.
 """
 
 from __future__ import annotations
@@ -49,7 +50,7 @@ RECORD_BODY_BYTES_TARGET: Final = 1024 * 1024
 RECORD_BODY_BYTES_MAX: Final = 4 * 1024 * 1024
 
 _SEGMENT_HEADER = struct.Struct(">8sHHQQII")  # magic, version, shape, number, first sequence, salt, header CRC
-# The shape field holds the segment's length in these units, and the `followed` flag.
+# The header field "shape" packs two values: the segment's length in these units, and the `followed` flag.
 LENGTH_UNIT_BYTES: Final = 64 * 1024
 _FOLLOWED: Final = 1 << 15
 # The second field holds the record type in its first byte, and the commit lag in the rest. The commit lag is
@@ -151,7 +152,11 @@ class SegmentHeader(msgspec.Struct, frozen=True):
 
 
 def decode_header(data: bytes, path: str) -> SegmentHeader:
-    """Decode a segment header. Raises `NewerFormat`, or `CorruptLog`, since a header is never torn by a crash."""
+    """Decode a segment header.
+
+    Raise `NewerFormat` if it comes from a later release. Raise `CorruptLog` if it is invalid, because a crash never
+    leaves a header incomplete.
+    """
     if len(data) < SEGMENT_HEADER_BYTES:
         raise CorruptLog(path, 0, "truncated segment header")
     magic, version, shape, number, first_sequence, salt, crc = _SEGMENT_HEADER.unpack_from(data)
@@ -197,9 +202,10 @@ class Replay:
         return self.first_index <= index <= self.last_index and self.entries[index - self.first_index].term == term
 
     def reconcile(self, snapshot: Snapshot | None, path: str) -> bool:
-        """Reconcile the log with a snapshot. Return True if the log was discarded; the caller must then log a `Reset`.
+        """Make the log consistent with a snapshot. Return True if that discarded the whole log.
 
-        Raises `CorruptLog` if there is a gap between the snapshot and the log.
+        In that case, the caller must write a `Reset` record. Raise `CorruptLog` if there is a gap between the snapshot
+        and the log.
         """
         first_index = self.first_index
         if snapshot is None:

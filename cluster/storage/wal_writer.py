@@ -79,7 +79,7 @@ class WalWriter:
         self._synced = self.sequence
 
     def rewind(self, sequence: int, origin: Origin) -> None:
-        """Return to an earlier position, because the records encoded since then were not written."""
+        """Restore an earlier `sequence` and `origin`, because the records encoded since then were not written."""
         self.sequence = sequence
         self.origin = origin
 

@@ -1,12 +1,13 @@
 """Serves the clients that attach to a lab (dashboards and scripts): receives their commands and sends them events.
 
 This is the server side of `Session` in `cluster.session`. An attached client is either an *operator*, which can run
-commands, or a read-only *observer*. *Periodic* events are node states, operation counts and the supervisor's heartbeat.
+commands, or a read-only *observer*. *Periodic* events are those that recur regularly, such as node states and operation
+counts (see `_coalescing_key`).
 
 Invariants:
-- A slow client loses only periodic events, of which the newest of each kind is kept.
+- A slow client misses only periodic events, and still receives the newest one of each kind.
 - A client that is too slow even for the other events is disconnected, so memory stays bounded.
-- Observers receive every event and cannot run commands.
+- Observers receive the same events as operators, but cannot run commands.
 - A client that has paused its events stays attached and receives only `LabClosed`.
 - A burst of commands from one client does not delay the others. A client with too many queued commands is disconnected.
 """
@@ -66,9 +67,9 @@ _QUEUED_COMMANDS_MAX = (
 )
 _TIME_SLICE_S = 0.005  # for one client's commands, before the other clients get a turn
 _BATCH_EVENTS_MAX = 500
-# The minimum time between two batches. An event after a quiet period is sent at once, and a burst is sent together.
-# `_DELAYABLE_EVENTS` use the longer delay, half a dashboard frame, because waking the UI process for each of up to 200
-# node states per second is expensive.
+# Events are sent in batches, and these are the minimum times between two batches. The longer time, half a dashboard
+# frame, applies if only `_DELAYABLE_EVENTS` are queued. There can be 200 of those per second, and waking the UI process
+# for each one is expensive.
 _BATCH_DELAY_S = 0.005
 _SLOW_BATCH_DELAY_S = 0.04
 _DELAYABLE_EVENTS = (NodeState, OpsCounted, Heartbeat, DigestReported, LeaderCommit, FaultPlanApplied, ShadowSuspicion)
@@ -91,7 +92,7 @@ class PendingEvents:
         return len(self._events)
 
     def add(self, event: Event, coalesce: bool) -> bool:
-        """Queue an event. Return False if the queue is full; periodic events are always accepted.
+        """Queue an event. Return False, without queuing it, if the queue is full and the event is not periodic.
 
         With `coalesce`, a periodic event replaces the previous one of its kind.
         """
@@ -182,7 +183,7 @@ class AttachedClient:
     def queue_trace_batch(self, batch: TraceBatch, frame: bytes) -> None:
         """Queue a batch of a node's trace for an attached debugger. `frame` is `batch`, already encoded.
 
-        If the connection is busy, drop the batch. The `missed` count of the next batch then reports the loss.
+        If the connection is busy, drop the batch. The next batch that is sent reports the loss in its `missed` field.
         """
         if not self._wants_trace or self._events_paused:
             return
@@ -297,8 +298,8 @@ class LabAttachServer(AttachServer[AttachedClient]):
 
     Args:
         on_command: Runs a command line. The response arrives as a `CommandDone` event.
-        on_operator_left: Called with False when the last operator (a client that is not an observer) has left, and
-            with True when an operator asks to end the lab. Returns whether the lab ends.
+        on_operator_left: Called when the last operator has left, or when an operator asks to end the lab. Its argument
+            is True in the second case. Returns whether the lab ends.
         on_debug_request: Handles a debugger's request to set breakpoints or to continue.
     """
 

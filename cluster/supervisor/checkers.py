@@ -11,7 +11,7 @@ Invariants:
 - Safety is checked from client histories and the invariant monitors, never from a node's own assessment.
 - History lines are sorted by timestamp before they are checked. Sockets are read in any order, and an effect must
   not be seen before its cause.
-- A check that cannot be decided is `unknown`, with a reason. Discarding state never turns it back to `ok`.
+- A check that cannot be decided is `unknown`, with a reason. It does not return to `ok` when old history is discarded.
 - Memory is bounded. Clients regularly move on to new keys, and the history of a key that is out of use is discarded.
 - Before a key's history is discarded, it is checked to the end, including operations with an unknown outcome. A later
   operation on that key makes `linearizable` unknown.
@@ -36,9 +36,9 @@ from cluster.telemetry.events import AckedCounted, CheckStatusChanged, Event, Op
 from cluster.telemetry.hot_keys import hot_key_unused_from
 from cluster.telemetry.violations import ViolationDetail
 
-# History lines are held for this long, and until every client's socket has been read, before they are checked. A client
-# writes an invocation to its socket before it sends the operation. When a completion is checked, the invocations of all
-# earlier operations have therefore arrived.
+# A history line is checked only after this delay, and after every client's socket has been read. A client reports an
+# invocation before it sends the operation. By the time a completion is checked, the invocations of all earlier
+# operations have therefore arrived.
 _HOLD_BACK_US: Micros = 100 * MS
 _QUEUED_LINES_MAX = 200_000
 # The history of a key is discarded after the key has been unused for this long.
@@ -77,7 +77,10 @@ class LiveCheckers:
         self.reset()
 
     def reset(self, now: Micros | None = None) -> None:
-        """Discard the checkers' state for a new cluster. `now` is the time of the reset, to record in the history."""
+        """Discard the checkers' state for a new cluster.
+
+        If `now` is given, record a reset at that time in the history.
+        """
         if now is not None:
             self._record_line(HistoryLine(-1, "info", RESET, "", (), now, ""))
         self._checker = LiveChecker()
@@ -110,7 +113,10 @@ class LiveCheckers:
             listener(at_us)
 
     def _count_operation(self, line: HistoryLine) -> None:
-        """Count a line by kind. A compare-and-set mismatch counts as `ok` here, although the checker sees a failure."""
+        """Count a history line by its kind, such as `ok` or `fail`.
+
+        A compare-and-set that found another value is a `fail` in the history, but is counted as `ok` here.
+        """
         kind = "ok" if line.error == NOT_SWAPPED else line.kind
         self._counts[kind] = self._counts.get(kind, 0) + 1
 

@@ -1,8 +1,11 @@
-"""Serves the supervisor's control socket: accepts nodes, workload clients and UI clients, and validates node events.
+"""Serves the supervisor's control socket: accepts connections, and validates the events that nodes send.
+
+A peer is a node, a workload client or an *attached client*, such as a dashboard. A *trace batch* lists inputs that a
+node has handled, for the debugger.
 
 Invariants:
-- A node may report only about itself, and only while it is the newest process of its name.
-- An implausible event is dropped and reported. The node stays connected.
+- A node may send events only about itself. After a restart, only its new process may send events.
+- An event that fails validation is dropped with a warning. The node stays connected.
 """
 
 from __future__ import annotations
@@ -48,7 +51,7 @@ class Collector:
     Args:
         greet_attached_client: Returns the handler for an attaching client, or raises `ProtocolError`.
         on_trace_batch: Called with each trace batch from a node.
-        on_breakpoint_hit: Called when a node stops at a current breakpoint.
+        on_breakpoint_hit: Called when a node stops at a breakpoint, unless the breakpoints have since been replaced.
     """
 
     def __init__(

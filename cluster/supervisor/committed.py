@@ -1,6 +1,7 @@
-"""Saves a lab's commit index in its data directory, so that the next lab on that data can detect lost entries.
+"""Saves the term and index of the newest committed Raft entry in a lab's data directory.
 
-Comparing the nodes' logs with each other cannot reveal a loss that affects all of them equally.
+The next lab that uses the directory can then detect lost entries. Comparing the nodes' logs with each other cannot
+reveal a loss that affects all of them equally.
 
 Invariants:
 - The stored entry was committed when it was written. The logs may hold later commits.
@@ -45,13 +46,13 @@ class CommittedProgress:
         self._saved = self.previous = self._newest
 
     def forget(self) -> None:
-        """Start from zero, because an operator has wiped data."""
+        """Forget the newest commit. Call this when an operator wipes data, so that it is not reported as lost."""
         self._newest = CommittedEntry()
 
     def handle_event(self, event: Event) -> None:
         if isinstance(event, LeaderCommit):
-            # The first commit replaces `before` even if it is older. That means lost entries, which are reported
-            # once, at startup.
+            # The first commit replaces `previous` even if it is older. An older commit means that entries were lost,
+            # and that loss is reported only once, at startup.
             known = CommittedEntry() if self._newest is self.previous else self._newest
             self._newest = max(known, CommittedEntry(event.term, event.index))
 

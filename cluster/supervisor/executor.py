@@ -1,8 +1,8 @@
 """Executes operator commands against a live lab, with one handler per verb.
 
-The *issuer* is the name of the client that sent a command. A *lease* is the record of an active fault or `every`.
-A *roster* is a snapshot of the nodes and their roles, against which targets are resolved. A handler that takes
-`unresolved` also receives the command as it was typed, for its error messages.
+The *issuer* is the name of the client that sent a command. A *lease* is the record of an active fault, or of an `every`
+command, which repeats another command. A *roster* is a snapshot of the nodes and their roles, against which targets are
+resolved. A handler's `unresolved` parameter is the command before its targets were resolved, for use in error messages.
 
 Invariants:
 - Targets that name a role, such as `leader`, are resolved to nodes here, at the moment the command runs.
@@ -136,7 +136,7 @@ class CommandExecutor:
     def _pause_or_crash(
         self, fault: model.Pause | model.Crash, roster: Roster, issuer: str, text: str
     ) -> CommandResult:
-        """Pause or crash the targets that have a process. Reject the command if all of them are down.
+        """Pause or crash the targets that have a process. Reject the command if no target has one.
 
         A lab starts its nodes in stages. A target that has not been started yet is started now, so that the fault
         applies to it. Otherwise a later stage would start it in spite of the fault.

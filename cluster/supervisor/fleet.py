@@ -1,9 +1,10 @@
 """Starts, pauses, resumes and kills the processes of one lab, so that each matches its desired state.
 
-A member is a node or a workload client. Its processes are forked by the zygote (see `cluster.processes.zygote`).
+A *member* is a node or a workload client. Each start of a member creates a new process. The *zygote*, a helper process,
+forks these processes and reports when they stop, continue or exit (see `cluster.processes.zygote`).
 
 Invariants:
-- Every change goes through one reconcile step, which sends the one signal or fork that is needed next.
+- Every change of the desired state goes through `_reconcile`, which sends one signal or starts one process.
 - `ProcessChanged` is emitted when the kernel reports a change, never when a signal is sent.
 - A node that exits by itself stays down until an operator restarts it. An automatic restart would hide the failure.
 """
@@ -35,7 +36,7 @@ class ManagedProcess:
     name: str
     build_launch: LaunchBuilder
     is_node: bool
-    is_external: bool = False  # runs a foreign program, in its own process group
+    is_external: bool = False  # runs a program that is not part of faultline, in its own process group
     can_pause: bool = True
     # Desired state.
     should_run: bool = False
@@ -50,7 +51,8 @@ class ManagedProcess:
     state: str = "down"  # as last reported in `ProcessChanged`
     is_ready: bool = False  # the node has reported that it is serving
     log_path: Path = Path()  # shared by all epochs
-    # Signals that were sent but not yet reported by the kernel. Any other report was caused from outside.
+    # Whether the fleet has sent a SIGSTOP or SIGCONT whose effect has not been reported yet. If a process stops or
+    # continues while its flag is false, the signal came from outside the lab.
     is_stop_pending: bool = False
     is_continue_pending: bool = False
 
@@ -147,7 +149,7 @@ class Fleet:
             self._children.signal(member.process_name, signal.SIGTERM)
 
     def _reconcile(self, member: ManagedProcess) -> None:
-        """Send the one signal or fork that moves the member toward its desired state, if any is needed."""
+        """Move the member one step toward its desired state, by signalling or starting its process if necessary."""
         if member.process_name and not member.should_run:
             if not member.is_killed:
                 member.is_killed = True

@@ -1,4 +1,4 @@
-"""Infers the initial voters of a data directory from its logs, for older releases that did not record them.
+"""Infers the initial voters from the Raft logs in a data directory of an older release, which did not record them.
 
 A lab needs the voters with which its cluster was first started, because they define the quorum until the first
 membership change. The first of these sources that exists is used:
@@ -8,8 +8,9 @@ membership change. The first of these sources that exists is used:
 
 Invariants:
 - A new lab's initial voters are a prefix of its nodes: n1, n2, and so on.
-- Unreadable data is ignored here, because its node reports the damage. Records before the damage still count.
-  Otherwise an initial voter with a truncated log would be permanently mistaken for a node that joined later.
+- Damage raises no error here, because the affected node reports it when it starts.
+- The records before the damage in a log are still used. If they were ignored, an initial voter with a truncated log
+  would be permanently mistaken for a node that joined later.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from cluster.storage import segment_files, snapshot_files, wal
 
 
 def infer_initial_voters(directory: Path, nodes: Sequence[NodeId]) -> tuple[NodeId, ...]:
-    """Return the initial voters among `nodes`, which must be sorted by number. Return () if the data does not tell."""
+    """Return the initial voters among `nodes`, which must be sorted by number. Return () if they are unknown."""
     disks = {node: disk for node in nodes if (disk := _read_node_disk(directory / node)) is not None}
     snapshots = [snapshot for _, snapshot in disks.values() if snapshot is not None]
     if snapshots:  # a snapshot's membership is committed, and precedes the remaining entries of every log

@@ -115,7 +115,10 @@ class Lab:
         self.time.handle_event(event)
 
     def add_node(self, node: NodeId) -> None:
-        """Start a new node, subject to the active faults. Raise `EnvironmentFailed` as `Members.add_node` does."""
+        """Start a new node, to which the active faults also apply.
+
+        Raise `EnvironmentFailed` if no port is free or the membership file cannot be written.
+        """
         self.members.add_node(node)
         self.faults.reconcile()
 
@@ -125,9 +128,9 @@ class Lab:
         self.members.erase_data(node)
 
     async def reset(self, issuer: str) -> bool:
-        """End all faults and tunings, wipe all nodes and restart every process, at the request of the client `issuer`.
+        """End all faults, revert all `tune` commands, wipe all nodes and restart every process.
 
-        Return whether a leader was elected in time.
+        `issuer` is the name of the client that requested the reset. Return whether a leader was elected in time.
         """
         self.time.resume_clock()
         self.faults.clear("healed")

@@ -32,9 +32,11 @@ class LabLocation(msgspec.Struct, frozen=True):
 
     Attributes:
         run: The name of the run directory.
-        first_epoch: An epoch (start number) that no earlier process on the same data has reached.
-        clock_path: The file that shares lab time with other processes. Empty if only this process needs it.
-        server_ports: The free ports for the servers and proxies of a server file.
+        secret: The key with which the lab's processes authenticate each other.
+        first_epoch: Each start of a process has a number, its epoch. This lab counts from `first_epoch`, which is
+            higher than any epoch of an earlier lab on the same data directory.
+        clock_path: The file that shares the lab's clock with other processes. Empty if only this process needs it.
+        server_ports: The free ports for real servers, such as etcd, and their proxies.
     """
 
     run: str

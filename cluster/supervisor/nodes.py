@@ -182,7 +182,7 @@ class ConnectedNodes:
         self._start_policy = policy
 
     def set_members(self, members: MembersChanged) -> None:
-        """Update the membership. Connected nodes are notified only if the addresses have changed."""
+        """Store the members' addresses and the voters. Send them to connected nodes only if the addresses changed."""
         previous = self._members
         self._members = members
         if previous is None or previous.members != members.members:
@@ -213,10 +213,12 @@ class ConnectedNodes:
         return True
 
     def continue_from_breakpoints(self, drop_at: tuple[NodeId, ...]) -> None:
-        """Continue the nodes that have reported a hit. Those in `drop_at` drop the message at which they stopped.
+        """Continue the nodes that have reported a breakpoint hit.
 
-        The freeze may have stopped another node before it could report its own hit. That node sends the report when it
-        resumes, and the lab then freezes again.
+        Each node in `drop_at` discards the message at which it stopped.
+
+        A hit freezes the whole lab, which can stop a second node before it reports a hit of its own. The second node
+        sends its report when it resumes, and the lab then freezes again.
         """
         stopped = self._at_breakpoint
         self._at_breakpoint = []

@@ -144,7 +144,11 @@ def build_lab_opened(
     committed: int = 0,
     committed_term: int = 0,
 ) -> LabOpened:
-    """Build the first event of a lab. `committed` and its term come from the previous lab on the same data."""
+    """Build the first event of a lab.
+
+    `committed` and `committed_term` are the index and term of the newest entry that the previous lab on the same data
+    directory committed, or 0.
+    """
     return LabOpened(
         at_us=now_us(),
         run=run,

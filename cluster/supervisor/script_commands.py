@@ -3,9 +3,10 @@
 `every` repeats another command at an interval. `expect` checks a condition on the cluster within a time window.
 
 Invariants:
-- An `every` command is tracked by a lease, the record that an active fault also has. It therefore has an ID, can be
-  healed and undone, and is suspended during a freeze.
-- A missed expectation sets the check `expectations` to violated for the rest of the run.
+- An `every` command is tracked by a *lease*, the same kind of record as an active fault. The command therefore has an
+  ID, is ended by `heal` or `undo`, and is suspended during a freeze.
+- If an expectation (an `expect` command) is not met, the check named "expectations" is violated for the rest of the
+  run.
 """
 
 from __future__ import annotations
@@ -74,8 +75,8 @@ class Expectations:
     def cancel_repeated(self, ended: tuple[Lease, ...], *, everything: bool = False) -> None:
         """Cancel the pending expectations that were submitted by the `every` commands in `ended`.
 
-        With `everything`, cancel those of all `every` commands. Otherwise an expectation could still be missed after
-        its `every` command had been healed.
+        This prevents an expectation from failing after its `every` command has been ended. If `everything` is true,
+        cancel the pending expectations of all `every` commands.
         """
         names = {repetition_client_name(lease.id) for lease in ended}
         for expectation in self._open:
@@ -83,7 +84,7 @@ class Expectations:
                 expectation.cancel()
 
     async def _wait(self, expectation: _OpenExpectation) -> CommandResult:
-        """Wait for the result, and report a miss as a violation."""
+        """Wait for the result, and report a violation if the expectation is not met."""
         check = expectation.check
         try:
             result = await expectation.wait()

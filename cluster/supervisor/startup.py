@@ -21,7 +21,7 @@ def complete(lab: Lab) -> None:
 
 
 async def _start_non_voters(lab: Lab) -> None:
-    """Start the other nodes after the first election, which 50 processes starting at once would delay.
+    """Start the non-voting nodes after the first election. Starting up to 50 nodes at once would delay that election.
 
     A node that has already been started and has gone down since stays down.
     """
@@ -33,9 +33,9 @@ async def _start_non_voters(lab: Lab) -> None:
 
 
 async def _start_workload(lab: Lab) -> None:
-    """Start the clients once the voters are up, and the load once there is a leader.
+    """Start the client processes once the voters are up, and let them send requests once there is a leader.
 
-    Clients that started earlier would compete with the voters for CPU, and failures without a leader prove nothing.
+    Starting the clients earlier would take CPU from the voters, and requests sent before the election would only fail.
     """
     await lab.event_hub.wait_until(
         lambda view: all(view.nodes[voter].process != "starting" for voter in lab.members.voters), _STAGE_TIMEOUT_US

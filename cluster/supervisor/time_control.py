@@ -14,7 +14,7 @@ from cluster.telemetry.events import Event, FreezeChanged, RoleReported
 
 
 class TimeControl:
-    """Controls lab time.
+    """Controls *lab time*, the shared clock on which nodes and clients measure all durations.
 
     Attributes:
         freeze_at: "role leader" if the lab must freeze when the next leader is elected, and otherwise "".
@@ -57,7 +57,10 @@ class TimeControl:
             self.freeze()
 
     def resume(self, freeze_at: str = "") -> None:
-        """Resume every process that no fault pauses. With `freeze_at`, freeze again when a leader is elected."""
+        """Resume the clock, and every process that is not paused by a fault.
+
+        If `freeze_at` is "role leader", the lab freezes again when the next leader is elected.
+        """
         self.freeze_at = freeze_at
         if self._leases.frozen:
             self.resume_clock()
@@ -79,7 +82,10 @@ class TimeControl:
             self._faults.announce(lease)
 
     def set_pace(self, pace: float) -> None:
-        """Change the speed of lab time for all processes, and resend the fault plan so that nodes reschedule timers."""
+        """Set the speed of lab time for all processes. A `pace` of 1.0 is real time.
+
+        The active faults are sent to the nodes again, which makes the nodes reschedule their timers.
+        """
         at_us = now_us()
         if not self._leases.frozen:
             self._clock.set_speed(round(pace * REAL_TIME_SPEED), at_us)

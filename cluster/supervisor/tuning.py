@@ -120,7 +120,10 @@ class Tuner:
             )
 
     def _apply_edits(self, changes: tuple[TuningChange, ...], cause: str, issuer: str) -> str:
-        """Derive both policies again, and send the fields of `changes` to the nodes. Describe what changed, if any."""
+        """Recompute both policies from the edits, and send the settings named in `changes` to the nodes.
+
+        Return a description of how the running policy changed.
+        """
         before = Tuning.from_policy(self._running)
         running = self._running_before_edits
         start = self._start_before_edits

@@ -51,12 +51,18 @@ class Workload:
         self._clients.set_rate(rate / max(1, len(self._fleet.clients)))
 
     def verify_acked_writes(self) -> None:
-        """Start a background task in which every client reads back its acknowledged writes, unless one is running."""
+        """Start a background task in which every client reads back its acknowledged writes.
+
+        Do nothing if such a task is still running.
+        """
         if self._verification is None or self._verification.done():
             self._verification = self._tasks.create_task(self._verify())
 
     async def _verify(self) -> None:
-        """Wait until the lab runs and has a leader, then pass the clients' read-back results to the checkers."""
+        """Make the clients read back their acknowledged writes, and pass the results to the checkers.
+
+        First wait until the lab is not frozen and has a leader.
+        """
         while not await self._event_hub.wait_until(lambda view: not view.frozen, LEADER_TIMEOUT_US):
             continue  # frozen clients cannot respond, so wait for as long as the freeze lasts
         if not await self._event_hub.wait_until(lambda view: find_running_leader(view) is not None, LEADER_TIMEOUT_US):

@@ -1,12 +1,13 @@
 """Runs a range of simulator seeds in parallel, aggregates the results in seed order and shrinks the failures.
 
-A *chunk* is a few consecutive seeds that one worker runs. An *engine* decides where chunks run: in this process, in a
+A *sweep* runs one simulation per seed. All of its runs use the same `Setup`, the *template*, apart from the seed. A
+*chunk* is a few consecutive seeds that one worker runs. An *engine* decides where chunks run: in this process, in a
 process pool or on Dask. *Shrinking* minimizes a failing run (see `cluster.sim.shrink`).
 
 Invariants:
 - The totals and the trace hash (a hash of all node inputs) depend only on the seeds, not on the number of workers or
   their timing.
-- Memory is bounded: only a window of chunks is pending, and passing runs are only counted.
+- Memory is bounded: only a few chunks per worker are pending, and passing runs are only counted.
 - A sweep that exercised nothing, or could not be checked, does not pass.
 - An interrupt or a lost worker ends the sweep, is reported, and keeps the results so far.
 - No worker process outlives its sweep.
@@ -40,7 +41,7 @@ from cluster.telemetry.gossip_invariants import DETECTOR_INVARIANTS, GOSSIP_INVA
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
 
-# Seeds per task: enough to amortize the handoff, and few enough for steady progress reports.
+# Large enough to amortize the cost of sending a chunk to a worker, and small enough for steady progress reports.
 SEEDS_PER_CHUNK = 4
 _CHUNKS_AHEAD_PER_WORKER = 4
 # The number of failing seeds to keep. More would only be repetitive.
@@ -205,9 +206,11 @@ def sweep(
 ) -> SweepTotals:
     """Run the seeds from `first` to `last` inclusive, and shrink failures with at most `shrink_runs` runs each.
 
-    `stop_after` ends the sweep after that many failing seeds (0: never). `script` is the source of `template.script`,
-    for its line numbers. `KeyboardInterrupt` sets `interrupted` in the result. `EnvironmentFailed` also sets
-    `error_message`, or propagates if no seed has finished.
+    `stop_after` ends the sweep after that many failing seeds (0: never). `script` holds the parsed lines of
+    `template.script`, and supplies their line numbers.
+
+    On `KeyboardInterrupt`, return the totals so far with `interrupted` set. On `EnvironmentFailed`, do the same and
+    also set `error_message`, but raise the error again if no seed has finished.
     """
     began_s = time.monotonic()
     totals = SweepTotals()

@@ -40,17 +40,17 @@ PROTOCOL: Final = "protocol"
 NO_CRASHES: Final = "no crashes"  # for servers; the crash of a message node violates `PROTOCOL`
 AVAILABILITY: Final = "availability"
 ELECTION_SAFETY: Final = "election safety"
-NEMESIS: Final = "nemesis"  # the client name of the nemesis, which injects random faults
+NEMESIS: Final = "nemesis"  # the name under which the injector of random faults submits its commands
 SUCCESSES_MIN: Final = 10  # a run with fewer successful operations is vacuous
 
 _PARTITION_KINDS = ("cut", "isolate", "reject")
 _CHECK_BY_SEVERITY = {Severity.VIOLATION: PROTOCOL, Severity.TWO_LEADERS: ELECTION_SAFETY, Severity.CRASH: NO_CRASHES}
 _READ_OPERATIONS = ("read", "poll", "list_committed_offsets")
-# The start of the client name under which an `every` command submits its commands.
+# An `every` command repeats another command, and submits it under a name that starts with this prefix.
 _EVERY_CLIENT_PREFIX = repetition_client_name(0).removesuffix("0")
 _LATENCIES_MAX = 2_000_000
 _WITNESS_LINES_MAX = 60
-# Above this share of timeouts without any fault, the nodes are too slow for the rate.
+# If a larger share of the operations times out in a run without faults, the nodes are too slow for the request rate.
 _OVERLOAD_RATIO = 0.1
 
 
@@ -144,7 +144,7 @@ class OwnCheckers(LiveCheckers):
     def _count_checked(self) -> dict[str, int]:
         """Return how many items each check has examined, such as the number of messages for `PROTOCOL`.
 
-        The result has only the checks that a `Problem` can violate and that apply to this run.
+        The result covers only the checks that `report_problem` can fail and that apply to this run.
         """
         checked = {PROTOCOL: self._traffic.messages}
         if self._terms_seen:

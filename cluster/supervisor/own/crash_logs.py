@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-# The first line of an error in Python, Go, Rust, JavaScript, Java, C# and Ruby. Stack frames are indented, or are
-# function calls without a space, as in Go. Go's errors for command-line flags precede the usage text.
+# Matches the first line of an error message in Python, Go, Rust, JavaScript, Java, C# and Ruby, but not the lines of a
+# stack trace. It also matches Go's errors for command-line flags, which the usage text would otherwise hide.
 _ERROR_LINE = re.compile(
     r"""(?:[\w.$]*(?:error|exception)(?:\ \[\w+\])?(?::|$)
       | panic: | fatal\ error: | thread\ .*\ panicked | exception\ in\ thread | unhandled\ exception | caused\ by:
@@ -14,14 +14,15 @@ _ERROR_LINE = re.compile(
       | \S.*\(\w+Error\)$)""",
     re.IGNORECASE | re.VERBOSE,
 )
-# A JSON log record, which may be truncated. A long stack trace can follow these fields.
+# These match a fatal JSON log record and its message fields. The record is not parsed as JSON, because a long stack
+# trace at its end may have been truncated.
 _FATAL_RECORD = re.compile(r'\{.*"level": ?"(?:fatal|panic)"', re.IGNORECASE)
 _RECORD_TEXT = re.compile(r'"(?:msg|message|error)": ?"((?:[^"\\]|\\.)*)')
 _SEARCHED_LINES_MAX = 200
 
 
 def find_error(lines: Sequence[str]) -> str:
-    """Return the last error message, which a stack trace may follow, or else the last line."""
+    """Return the last error message in `lines`, without its stack trace. If there is none, return the last line."""
     lines = [line for line in lines[-_SEARCHED_LINES_MAX:] if line.strip()]
     for number in reversed(range(len(lines))):
         if _FATAL_RECORD.match(lines[number]) and (texts := _RECORD_TEXT.findall(lines[number])):

@@ -111,7 +111,7 @@ class OwnLab(Lab):
 
     @property
     def phase(self) -> str:
-        """The run's phase: `STARTING`, `RUNNING`, `FINISHING`, `FINISHED` or `FAILED` from `traffic`."""
+        """The run's phase: `STARTING`, `RUNNING`, `FINISHING`, `FINISHED` or `FAILED` (`cluster.telemetry.traffic`)."""
         return self.event_hub.view.traffic.phase
 
     def _enter_phase(self, phase: str) -> None:
@@ -176,7 +176,10 @@ class OwnLab(Lab):
             self._schedules.pop().cancel()
 
     def finish(self) -> None:
-        """Heal all faults, stop the workload, and start the final reads and checks. Do nothing unless running."""
+        """Heal all faults, stop the workload, and start the final reads and checks.
+
+        Do nothing unless the phase is `RUNNING`.
+        """
         if self.phase != traffic.RUNNING or self.ending:
             return
         self._enter_phase(traffic.FINISHING)
@@ -224,7 +227,7 @@ class OwnLab(Lab):
         self.router.send(SetPlan(plan))
 
     def handle_process_report(self, report: Report) -> None:
-        """Handle a process report. Defer a node's exit until the router has saved the stderr that explains it."""
+        """Handle a change in a process's state. If a node has exited, first let the router save the node's stderr."""
         node = report.name.partition(".")[0]
         if isinstance(report, Started):
             self._started_us[node] = report.at_us

@@ -118,7 +118,7 @@ def _describe_action(operation_name: str, values: tuple[str | None, ...]) -> str
 
 
 def _unquote(text: str | None) -> str | None:
-    """Undo the batch checker's EDN quoting of a history value, which is itself JSON text."""
+    """Return a value's original JSON text, by removing the quotes and escapes that the batch checker added."""
     if text is None or not text.startswith('"'):
         return text
     return text[1:-1].replace('\\"', '"').replace("\\\\", "\\")

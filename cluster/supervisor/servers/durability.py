@@ -1,8 +1,10 @@
 """Checks that the acknowledged writes to slots survive until the final reads.
 
-A *slot* is a key that the workload writes only once (see `cluster.maelstrom.workloads.durable_kv`). Every final read
-must therefore return the written value. A write is *lost* if no read returns it. If only some reads miss it, the check
-still fails, but reports stale reads: a replica may only be lagging.
+A *slot* is a key that the workload writes only once (see `cluster.maelstrom.workloads.durable_kv`). The *final reads*
+read the slots back at the end of the run, and each of them must return the written value.
+
+A write is *lost* if its slot was read and no read returned the value. If some reads returned the value and others did
+not, the check also fails, but reports stale reads instead of a loss, because a replica may only be lagging.
 """
 
 from __future__ import annotations
@@ -18,7 +20,11 @@ from cluster.telemetry.violations import ViolationDetail
 
 
 class DurabilityCheck:
-    """`feed` it the history lines of slots, with times since the lab opened. `names` maps nodes to server names."""
+    """Finds lost writes and stale reads. `names` maps node IDs to server names.
+
+    Call `feed` with each history line (an operation's invocation or result) for a slot, and then call `finish`. The
+    timestamps of the lines must be relative to the start of the lab.
+    """
 
     name = "acked"
 
@@ -47,7 +53,7 @@ class DurabilityCheck:
         return [write for key, write in self._writes.items() if key in self._missed_by and key not in self._found]
 
     def count_lost(self) -> Counter[NodeId]:
-        """Return the number of lost writes that each server acknowledged."""
+        """Count the lost writes by the server that acknowledged them."""
         return Counter(write.node for write in self._list_lost())
 
     def finish(self) -> CheckStatus:
