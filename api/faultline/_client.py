@@ -28,8 +28,8 @@ __tracebackhide__ = is_deliberate
 
 _EXIT_TIMEOUT_S = 6.0
 _CHECKER_TIMEOUT_S = 10.0
-# How long to wait for the live checker to catch up. It delays each operation by 100 ms, so that it can sort the
-# operations of all clients by time.
+# An operation has reached the live checker after this time. The checker holds each operation back for 100 ms, so that
+# it can sort the operations of all clients by time; the rest is a margin.
 _CHECKER_LAG_US: Micros = 150 * MS
 
 
@@ -108,9 +108,10 @@ class LabClient(LabDriver):
             raise self.describe_end()
 
     def describe_end(self) -> BaseException:
-        """Return the exception for a lab that has stopped.
+        """Return the exception to raise because the lab has stopped, normally `LabStopped`.
 
-        An exception that a signal handler raised inside the receiver, as pytest-timeout does, is returned unchanged.
+        If the task that receives events failed, return its exception instead. For example, the signal handler of
+        pytest-timeout can raise an exception inside that task.
         """
         if not self._receiver.cancelled() and (error := self._receiver.exception()) is not None:
             return error
@@ -181,9 +182,9 @@ class LabClient(LabDriver):
             await self.wait_until(lambda: self._has_checked_history(checked_by_us), _CHECKER_TIMEOUT_S)
 
     async def _complete_short_workload(self) -> None:
-        """If too few operations have succeeded for a verdict, heal all faults and wait for more.
+        """If too few operations have succeeded for a verdict, heal all faults and let the workload continue.
 
-        Stop waiting if the workload is turned off.
+        Return once enough operations have succeeded, or the workload is turned off.
         """
         from cluster.supervisor.own.checkers import SUCCESSES_MIN
 
@@ -199,7 +200,10 @@ class LabClient(LabDriver):
             await self.wait_until(is_complete, _CHECKER_TIMEOUT_S)
 
     def _has_checked_history(self, by_us: Micros) -> bool:
-        """Return whether the checker has run after `by_us`, and has seen an operation unless the workload is off."""
+        """Return whether the linearizability checker has caught up with the time `by_us`.
+
+        While the workload is on, the checker must also have examined at least one operation.
+        """
         ops = self.view.ops  # emitted after each second run of the checker
         check = self.view.checks.get("linearizable")
         if ops is None or check is None or ops.at_us < by_us:

@@ -8,9 +8,10 @@ from cluster.core.errors import UsageError as UsageError
 
 
 def is_deliberate(caught: object) -> bool:
-    """Return whether pytest's `ExceptionInfo` holds one of these errors.
+    """Return whether `caught`, a pytest `ExceptionInfo`, holds a `FaultlineError`.
 
-    As a module's `__tracebackhide__`, this makes pytest show such an error at the line of the user's test.
+    The API's modules assign this function to `__tracebackhide__`. pytest then hides their frames from the traceback of
+    such an error, so that the traceback ends in the user's test.
     """
     return isinstance(getattr(caught, "value", None), FaultlineError)
 

@@ -89,7 +89,11 @@ class EventsDropped(Event):
 
 
 class EventLog:
-    """The newest public events of a lab. Each reader keeps its own position, which counts all events so far."""
+    """A buffer of the newest `EVENTS_KEPT` public events of a lab.
+
+    Events are numbered from 0, and `total` is the number of events so far, including discarded ones. Each reader keeps
+    its own *position*: the number of the next event to read.
+    """
 
     def __init__(self, initial: ClusterView) -> None:
         assert initial.lab is not None, "a session begins with `LabOpened`"
@@ -117,7 +121,10 @@ class EventLog:
                 self.total += 1
 
     def read(self, position: int) -> tuple[Event, int]:
-        """Return the event at `position`, which must be below `total`, and the reader's next position."""
+        """Return the event at `position`, which must be below `total`, and the reader's next position.
+
+        If that event has been discarded, return `EventsDropped` and the position of the oldest event in the buffer.
+        """
         oldest = self.total - len(self._events)
         if position < oldest:
             return EventsDropped(time=self._events[0].time, count=oldest - position), oldest

@@ -69,10 +69,12 @@ def check(
     """Check a client history. Raise `UsageError` if it is malformed or cannot be read.
 
     Args:
-        history: The path of a history file or a recording, or records in the shape of the JSON Lines format.
+        history: The path of a history file or a recording, or the history itself as mappings. Each mapping has the
+            fields of one line of a JSON Lines history file.
         workload: The kind of history, such as "lin-kv" or "txn-list-append". By default it is detected.
         consistency: The consistency models for transactions, separated by commas.
-        initial: The initial value of every key of a "lin-kv" history, or None if the keys start absent.
+        initial: The initial value of every key of a "lin-kv" history, or None if the keys start absent. By default, the
+            initial value is unknown.
         steps: The maximum number of search steps, after which the verdict is "unknown".
     """
     if steps < 1:

@@ -1,6 +1,7 @@
 """`run_incident`: runs an incident on real processes, like `faultline run`.
 
-The package `scenarios` is imported only inside the function, so that a user's module of that name breaks nothing else.
+faultline's package `scenarios` is imported only when `run_incident` is called. If a user's project has its own module
+named `scenarios`, the rest of the API therefore still works.
 """
 
 from __future__ import annotations

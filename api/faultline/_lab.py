@@ -75,7 +75,8 @@ class Endpoint:
         port: The client port.
         group: The name of the server's `[server.NAME]` table.
         ports: All ports of the server, by their names in the server file.
-        proxy_ports: The port of the proxy in front of each proxied port. Servers advertise these to each other.
+        proxy_ports: The ports of the fault injection proxies, by the name of the port that each forwards to. The
+            servers connect to each other through these proxies.
     """
 
     host: str
@@ -231,10 +232,11 @@ class Lab:
         return await self.wait_for_leader()
 
     async def wait_for_leader(self, *, other_than: str | None = None, timeout: float = LEADER_TIMEOUT_S) -> str:
-        """Wait until a node other than `other_than` leads, and return its name.
+        """Wait until a node other than `other_than` is the leader, and return its name.
 
-        The leader is the most recently elected one that is running. An isolated leader therefore counts until it steps
-        down or has a successor. Raise `WaitTimeout` after `timeout` seconds.
+        If several running nodes claim to be the leader, the one with the highest term counts. An isolated leader
+        therefore remains the leader until it steps down or another node is elected. Raise `WaitTimeout` after `timeout`
+        seconds.
         """
         client = self._running()
         if other_than is not None and other_than not in self.nodes:
@@ -340,7 +342,10 @@ class Lab:
         return (await self._run_exactly(model.Get(key))).value
 
     async def _run_exactly(self, command: model.Put | model.Get) -> CommandResult:
-        """Run a put or a get. Reject it if parsing its command text would change the key or the value."""
+        """Run a put or a get, which is sent to the lab as a line of text.
+
+        Raise `UsageError` if that text cannot represent the key or the value exactly, such as a key with a space.
+        """
         text = command.canonical()
         try:
             is_exact = parse(text, self._running().view.dialect) == command

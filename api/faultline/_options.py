@@ -17,9 +17,9 @@ from faultline._errors import UsageError
 
 StrPath = str | os.PathLike[str]
 
-_BUILT_IN_RATE = 40.0
-_OWN_RATE = 20.0
-_SHARED_OPTIONS = ("rate", "seed", "record", "log_dir")
+_BUILT_IN_RATE = 40.0  # the default operations per second for the built-in cluster
+_OWN_RATE = 20.0  # the default operations per second for a user's program or servers
+_SHARED_OPTIONS = ("rate", "seed", "record", "log_dir")  # valid for every kind of cluster
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -42,7 +42,10 @@ class LabOptions:
     consistency: str | None
 
     def build_spec(self) -> LabSpec:
-        """Raise `UsageError` if an option is invalid, or `EnvironmentFailed` if a server's program is missing."""
+        """Validate the options, and convert them to a `LabSpec`.
+
+        Raise `UsageError` if an option is invalid, or `EnvironmentFailed` if a server's program is not installed.
+        """
         if self.servers is not None:
             spec = self._build_server_spec(self.servers)
         elif self.program is not None:
@@ -120,7 +123,7 @@ class LabOptions:
 
 
 def choose(option: str, text: str, choices: Sequence[str]) -> str:
-    """Return the choice that `text` is a spelling of. Raise `UsageError` if there is none."""
+    """Return the choice that matches `text`, ignoring case and separators. Raise `UsageError` if there is none."""
     found = match_name(text, choices)
     if found is None:
         hint = did_you_mean(text, choices) or f" (choose from {', '.join(choices)})"

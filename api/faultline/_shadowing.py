@@ -1,6 +1,7 @@
-"""Detects a user's module that hides one of faultline's top-level packages, whose names are common words.
+"""Detects a user's module that shadows one of faultline's top-level packages, such as `cluster` or `scenarios`.
 
-Only this process is affected. Child processes get faultline's directory first on their import path.
+Shadowing can occur only in the user's own process. The processes that faultline starts have faultline's directory first
+on their import path.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ _MARKER = b'PROJECT = "faultline"'  # a line of each package's `__init__.py`
 
 
 def require_own_package(name: str) -> None:
-    """Raise `ImportError` unless `import NAME` yields faultline's package. The other module is never executed."""
+    """Raise `ImportError` if importing `name` would not load faultline's package. The check imports nothing."""
     if name in sys.modules:
         module = sys.modules[name]
         if getattr(module, "PROJECT", "") == "faultline":

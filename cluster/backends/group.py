@@ -1,7 +1,8 @@
-"""The interface between the incident runner and a backend's servers, which keeps the runner independent of their kind.
+"""The interface through which the incident runner manages the servers of any backend.
 
-The runner forks every server from one parent process, the zygote. It can freeze a run, which stops the run's processes
-and its clock.
+A *backend* is a set of servers that an incident depends on, such as a Redis primary and its replicas. The runner forks
+every server from one parent process, the *zygote*. The runner can also *freeze* a run: stop its processes and its
+clock.
 
 A *kind* is a type of backend, such as "redis". Each has a module that is listed in `KINDS` and implements the `Kind`
 protocol. The module's `prepare` function returns a `Group`: the servers of that backend in one run.
@@ -53,7 +54,8 @@ class GroupSpec(msgspec.Struct, frozen=True):
         folder: A directory reserved for this backend.
         options: Options from the incident spec, with references to the incident's settings replaced by their values.
         scale: The run's time scale. The backend multiplies the timers in `options` by it.
-        registry: The URLs of another backend in which these servers look up a node to join (ring store only).
+        registry: For a ring store, the URLs of the key-value backend in which a starting node looks up a peer to
+            contact.
         clock: The path of the run's shared clock (see `run_clock`) if the run can be frozen, or else "".
     """
 
@@ -75,7 +77,7 @@ class Launch(msgspec.Struct, frozen=True):
 
 
 def pid_file(folder: Path, name: str) -> Path:
-    """Return the path of a server's PID file, from which a proxy between servers identifies the connecting one."""
+    """Return the path of a server's PID file. A proxy reads these files to identify which server connected to it."""
     return folder / f"{name}.pid"
 
 

@@ -78,7 +78,11 @@ def _describe_tls_failure(error: ssl.SSLError) -> str:
 
 
 def _describe_os_error(error: OSError) -> str:
-    """Describe a connection error. asyncio joins the errors of a host's addresses; use the first known one."""
+    """Describe a connection error.
+
+    If a host has several IP addresses, asyncio may combine their errors into one that has no `errno`. In that case,
+    search its message for the error numbers in `_REASON_BY_ERRNO`.
+    """
     if error.errno is None:
         known = (text for number, text in _REASON_BY_ERRNO.items() if f"[Errno {number}]" in str(error))
         return next(known, str(error) or _REASON_BY_ERRNO[errno.ECONNRESET])

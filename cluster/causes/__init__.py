@@ -11,6 +11,6 @@ The modules of this package know only messages, losses, timers, faults and causa
 search patterns and questions through an `explainer.Explainer`: see the subpackages `raft`, `gossip` and `detector`.
 The subpackage `lab` combines these three for the built-in cluster, and `own` traces user-supplied nodes.
 
-Invariant: an answer contains only recorded causes, each with a step that the debugger can go to. Nothing is guessed,
-except that the causes of a user-supplied node's messages are inferred by the router (see `own.explainer`).
+Invariant: an answer contains only causes that the trace records, each with a step that the debugger can go to.
+User-supplied nodes do not report why they send a message, so their trace records inferred causes (see `own.explainer`).
 """

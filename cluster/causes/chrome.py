@@ -1,13 +1,14 @@
 """Exports a trace in Chrome's Trace Event Format for Perfetto, with a track per node and an arrow per message.
 
-A *slice* is a bar on a track. There is one for each turn (one node's handling of one input), leader term and fault.
+A *slice* is a bar on a track. There is one for each turn (one node's handling of one input), leader term and fault. A
+*marker* is an event without a duration, and shows lost messages or a violation.
 
 Invariants:
-- Perfetto binds an arrow to the innermost open slice. Slices on a track therefore nest and never cross, an arrow is
-  written after its slice, and a loss (a zero-length slice) is written after the arrows.
+- Perfetto attaches each end of an arrow to the innermost open slice. For that to be the slice of the right turn, slices
+  on a track never partly overlap, and events with the same timestamp are written in `_PHASE_ORDER`.
 - Arrow ids are message ids, so they are unique.
-- Handling an input takes no time, but its slice extends to the node's next input, up to `_SLICE_MAX_US`, so that its
-  name is readable.
+- A turn has no duration in the trace. To make its name readable, its slice extends to the node's next turn, but is at
+  most `_SLICE_MAX_US` long.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ _SLICE_SEPARATION_US: Final = 0.001  # separates two inputs of one node in the s
 _SLICE_MAX_US: Final = 100.0
 _PROCESS_ID: Final = 1_000  # differs from every track id, or Perfetto would label that track as the main thread
 _FIRST_FAULT_TRACK: Final = _PROCESS_ID + 1  # the id of the first fault track
-_N0_TRACK: Final = _PROCESS_ID - 1  # the track of node n0, which cannot be 0 because Perfetto reserves that id
+_N0_TRACK: Final = _PROCESS_ID - 1  # other nodes use their number as the track id, but Perfetto reserves 0
 # The order of events with the same timestamp, by Chrome's phase code: slice, arrow start, arrow end, marker.
 _PHASE_ORDER: Final = ("X", "s", "f", "i")
 
@@ -163,7 +164,7 @@ def _term_as_leader(trace: RunTrace, turn: Turn) -> int:
 
 
 def _arrow_events(trace: RunTrace, turns: list[Turn], slices: list[_SliceBounds]) -> Iterator[ChromeEvent]:
-    """Yield the start and end events of an arrow for each received message, except background traffic."""
+    """Yield the start and end events of an arrow for each received message. Omit background traffic such as gossip."""
     received_slices = {
         turn.trigger: bounds
         for turn, bounds in zip(turns, slices, strict=True)
@@ -184,7 +185,11 @@ def _arrow_events(trace: RunTrace, turns: list[Turn], slices: list[_SliceBounds]
 
 
 def _loss_events(turns: list[Turn], trace: RunTrace) -> Iterator[ChromeEvent]:
-    """Yield one marker for all messages that a node loses at the same time, since a crash can lose hundreds."""
+    """Yield markers for lost messages.
+
+    Messages that are lost at the same node, at the same time and for the same cause share one marker, because a crash
+    can lose hundreds.
+    """
     lost: dict[tuple[NodeId, Micros, str], list[SentMessage]] = {}
     for turn in turns:
         for sent in turn.sent:

@@ -4,8 +4,8 @@ A step is one numbered event of the run, and a turn is one node's handling of on
 referred to by id: an integer field named `message`, `messages` or `fault` holds ids.
 
 Invariants:
-- Every claim has a `step` that the debugger can go to. A claim describes the state after that step, unless it has a
-  field that names another step.
+- Every claim has a `step` that the debugger can go to, which the docstrings below call "this step". A claim describes
+  the run just after that step. Some claims also refer to other steps, in fields such as `until`.
 - A claim states only what the trace shows. Where data is missing, the answer has a `TraceIncomplete` claim instead.
 - The tests in `tests/cluster/causes` verify every subclass of `Claim` against the simulator's state.
 
@@ -142,7 +142,10 @@ class Claim(Tagged, frozen=True):
 
     @property
     def subject_node(self) -> NodeId:
-        """The node that a search can select this claim by (`Pattern.subjects`), such as the suspected node, or ""."""
+        """The node that the claim is about, or "" if there is none. For a suspicion, it is the suspected node.
+
+        A search compares it with `Pattern.subjects`.
+        """
         return ""
 
 
@@ -161,7 +164,9 @@ class Handled(Claim, frozen=True):
 class WriteSubmitted(Claim, frozen=True):
     """`node` submitted the disk write numbered `token`.
 
-    The write completed at `synced_step`, or the process ended first, at `crashed_step`. If neither, both are None.
+    Attributes:
+        synced_step: The step at which the write completed, or None if it has not completed.
+        crashed_step: The step at which the process ended with the write still pending, or None if it did not.
     """
 
     node: NodeId
@@ -305,7 +310,7 @@ class TraceIncomplete(Claim, frozen=True):
 
 
 class ChainCutOff(Claim, frozen=True):
-    """The answer stops here because the causal chain is too long. The next cause is the turn at this step."""
+    """The chain of causes is too long, so the answer omits the turn at this step and all of its causes."""
 
 
 class Omitted(Claim, frozen=True):

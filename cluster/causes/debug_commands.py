@@ -80,7 +80,10 @@ class Why(msgspec.Struct, frozen=True):
 
 
 class Show(msgspec.Struct, frozen=True):
-    """Show `nodes` (empty: all). `part` names a part or a field of their state, or is "" for a one-line status."""
+    """Show the state of `nodes`, or of all nodes if `nodes` is empty.
+
+    `part` selects what to show: a single field such as "term", a listing such as "log", or "" for a one-line status.
+    """
 
     nodes: Targets
     part: str = ""
@@ -108,16 +111,17 @@ class LabCommand(msgspec.Struct, frozen=True):
 class Continue(msgspec.Struct, frozen=True):
     """Run for `duration_us`.
 
-    A duration of 0 means until the end of the run or, in a live cluster, until a breakpoint or the time limit.
+    If `duration_us` is 0, a simulated or recorded run continues to its end. A live cluster continues until it hits a
+    breakpoint or the command times out.
     """
 
     duration_us: Micros = 0
 
 
 class Break(msgspec.Struct, frozen=True):
-    """Set a breakpoint in a live cluster.
+    """Set a breakpoint on `pattern` in a live cluster.
 
-    Without a pattern, list the breakpoints or, if `remove_all`, remove them all.
+    If `pattern` is None, list the breakpoints instead. If `remove_all` is set, remove all breakpoints.
     """
 
     pattern: Pattern | None = None
@@ -147,7 +151,7 @@ class Save(msgspec.Struct, frozen=True):
 
 
 class Blame(msgspec.Struct, frozen=True):
-    """Find the step at which an injected bug causes the violation."""
+    """Find the step at which an injected bug causes the run's invariant violation."""
 
 
 class ExportSteps(msgspec.Struct, frozen=True):

@@ -6,7 +6,7 @@ one checkable statement in the answer to a `why` question.
 
 Invariants:
 - No command here changes the run.
-- Positions mean the same in every command: step 877 is the 877th step, and m906 is the message with id 906.
+- Every command uses the same notation for positions: `877` is step 877, and `m906` is the message with id 906.
 - A simulated run advances on demand. Any other run has only the steps that were recorded.
 """
 
@@ -58,10 +58,14 @@ class NotReached(UsageError):
 
 
 class Answer(msgspec.Struct, frozen=True, kw_only=True):
-    """The result of one command: the new position and the output lines (`text`).
+    """The result of one command.
 
-    `branch` is the name of the current branch. `reasons` (the causes) and `hits` (the search matches) repeat parts of
-    `text` as structured data.
+    Attributes:
+        step: The current step after the command.
+        branch: The name of the current branch.
+        text: The output lines.
+        reasons: The claims in `text`, as structured data.
+        hits: The search matches in `text`, as structured data.
     """
 
     step: int
@@ -70,7 +74,7 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
     text: tuple[str, ...]
     reasons: tuple[Reason, ...] = ()
     hits: tuple[Hit, ...] = ()
-    # The index in `text` at which the summary starts. The UI omits the earlier lines, because its diagram shows them.
+    # The index of the first line of `text` that the UI displays. Its diagram already shows what the earlier lines say.
     summary_line: int = 0
 
 
@@ -374,7 +378,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         return explain_step(trace, self.step)
 
     def _explain_violation(self) -> list[Claim]:
-        """Explain the violation at the current step, or else the one that `to violation` goes to."""
+        """Explain the violation at the current step. If there is none, call `go_to_violation` first."""
         trace = self.run.trace
         if self.step not in dict(list_violations(trace)):
             self.go_to_violation()
@@ -407,14 +411,18 @@ class ReadOnlyDebugger(Generic[RunT]):
         return f"step {self.step if command.step is None else command.step}: {NO_TURN_TEXT}"
 
     def _no_message_text(self, message_id: int) -> str:
-        """Explain why `message_id` is not a message. Timers, disk writes and requests share the same id sequence."""
+        """Return the error text for an id that does not belong to a message.
+
+        Timers, disk writes and client requests take their ids from the same sequence as messages. If `message_id`
+        belongs to one of those, the text says so.
+        """
         turn = self.run.trace.handling_turn(message_id)
         if turn is None or turn.input_kind not in _NON_MESSAGE_INPUT_PHRASES:
             return f"there is no message m{message_id} in {self.run.steps_available:,} steps"
         return f"m{message_id} is {_NON_MESSAGE_INPUT_PHRASES[turn.input_kind]} {turn.node}, not a message"
 
     def _suggest_later_step(self, pattern: Pattern) -> str:
-        """Suggest a later step at which the pattern matches, for a question that was asked too early."""
+        """Return a suffix for a `why` question that has no answer yet. It names a later step to try, if one exists."""
         trace = self.run.trace
         for explainer in trace.protocols.explainers:
             find_subject = explainer.subject_finder(trace, pattern, self.run.nodes, self.step)

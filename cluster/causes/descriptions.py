@@ -1,6 +1,7 @@
 """Describes single trace records for the diagram, searches and exports. The wording comes from `rendering`.
 
-A turn is one node's handling of one input.
+A *turn* is one node's handling of one input. Its *effects* are the state changes that other nodes can notice, such as a
+new role. Its *protocol events* are other notable things that happened in it, such as the start of a suspicion.
 """
 
 from __future__ import annotations
@@ -52,7 +53,7 @@ def describe_input(protocols: ProtocolSet, turn: Turn) -> str:
 
 
 def describe_effects(protocols: ProtocolSet, turn: Turn) -> str:
-    """Describe the effects of a turn that other nodes can notice, or return "" if there are none."""
+    """Describe the effects of a turn, or return "" if it has none."""
     return rendering.describe_effect_list(describe_input_and_effects(protocols, turn).effects)
 
 

@@ -1,11 +1,14 @@
 """Lays out a trace as the rows of the debugger's sequence diagram, in which time runs down and each node is a column.
 
-Related messages, such as one broadcast, share a row even if others arrived in between. Consecutive rows of routine
-traffic are collapsed into one row, called a *fold*. A message is *routine* if its kind is unimportant or it arrives too
-late to matter, and it has no visible effect on its receiver. Routine messages of a *background* kind, such as gossip,
-appear only inside folds (see `explainer.Prominence`).
+Related messages, such as those of one broadcast, share a row even if other messages arrived in between.
 
-A *step* is one numbered event of the run, and a *turn* is one node's handling of one input.
+Terms:
+- *Step*: one numbered event of the run.
+- *Turn*: one node's handling of one input.
+- *Routine message*: a message that has no visible effect on its receiver and is also unimportant. Unimportant means
+  that its kind is not `Prominence.NOTABLE`, or that the receiver no longer waits for it.
+- *Background message*: a routine message of a very frequent kind, such as gossip. It appears only inside a fold.
+- *Fold*: one row that replaces consecutive rows of routine messages.
 
 Invariants:
 - Every received or lost message appears in exactly one row. A fold counts the messages in it.
@@ -59,9 +62,9 @@ class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
         message_kind: The kind of all messages in the row.
         count_by_kind: In a fold, the number of messages of each kind.
         lost_count: In a fold, how many of those messages were lost.
-        early_role_changes: Role changes, as (node, step), that appear above this row although they happened after it
-            began. This occurs when the message that changes a role joins an earlier row. This row is drawn with the new
-            role, so that the node's column does not switch back to the old one.
+        early_role_changes: Role changes, as (node, step), that are drawn above this row but happened after it began. A
+            message can join an earlier row of related messages, and its role change is then drawn in that row. The rows
+            below must show the new role too, or the node would appear to return to its old role.
         is_background: Whether the row's messages are background traffic, such as gossip.
     """
 
@@ -318,7 +321,10 @@ class Diagram:
             self._row_of[sent.receiver] = max(row.index, self._row_of.get(sent.receiver, 0))
 
     def _add_event(self, external_event: ExternalEvent) -> None:
-        """Add a fault or process event. Events of one step share a row, and so do consecutive first starts."""
+        """Add a fault, a process state change or a violation.
+
+        Events of the same step share a row. So do consecutive events for which `is_first_start` is true.
+        """
         row = self._rows[-1] if self._rows else None
         if (
             row is None
@@ -408,13 +414,15 @@ class _FoldBuilder:
         self._lost += len(row.messages) * (row.kind == LOSS)
 
     def _flush(self, *, is_lull: bool) -> None:
-        """Collapse the queued rows into a fold. If they have too few messages, show the routine rows individually.
+        """Move the queued rows to the output, as a fold or individually.
 
-        If all queued rows are background rows, they stay in the queue unless `is_lull` is set.
+        - If they have at least `FOLD_MESSAGES_MIN` non-background messages, all queued rows become one fold.
+        - If they have fewer, the non-background rows are output individually, and the background rows stay queued.
+        - If they have none, the background rows become a fold if `is_lull` is set, and otherwise stay queued.
 
         Args:
-            is_lull: Whether the trace ends here, or the rows were queued during a lull: the rows that stay visible
-                before and after them are more than `ROW_SPAN_MAX_US` apart.
+            is_lull: Whether the trace ends here, or more than `ROW_SPAN_MAX_US` separates the previous non-routine row
+                from the next one.
         """
         waiting = self._waiting
         routine = self._routine

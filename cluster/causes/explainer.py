@@ -7,9 +7,10 @@ message kinds already gets searches, causal chains, the diagram and the exports.
 A turn is one node's handling of one input, a step is one numbered event of the run, and a claim is one checkable line
 of an answer. A pattern is a search expression such as `role leader` (see `patterns`).
 
-A node's *fields* are the values that the trace follows (`Explainer.fields`). Three field names have a fixed meaning:
+A node's *fields* are the state variables whose changes the trace records (`Explainer.fields`). The debugger itself uses
+three fields, if a protocol has them:
 - "role" and "term" determine which nodes the targets `leader` and `followers` select.
-- "role" and "leader" are the fields whose changes a bare node name, used as a pattern, matches.
+- A pattern that is only a node name, such as `n3`, matches any change of that node's "role" or "leader".
 """
 
 from __future__ import annotations
@@ -36,8 +37,8 @@ class Prominence(Enum):
 
     NOTABLE = auto()  # always has its own row in the diagram
     ROUTINE = auto()  # collapsed in the diagram
-    PERIODIC = auto()  # like ROUTINE, and a Mermaid export shows only their count
-    BACKGROUND = auto()  # like PERIODIC, and omitted from the other exports and from a step's list of messages
+    PERIODIC = auto()  # like ROUTINE; in addition, a Mermaid export only counts these messages
+    BACKGROUND = auto()  # like PERIODIC; also omitted from other exports and from a step's list of sent messages
 
 
 class MessageKind(msgspec.Struct, frozen=True):
@@ -47,7 +48,8 @@ class MessageKind(msgspec.Struct, frozen=True):
         alias: Another name that patterns accept.
         is_response: Whether this kind is a response. In the diagram, similar responses to one node share a row. For
             other kinds, the messages of one broadcast share a row.
-        awaited_by: The role in which a node waits for this message. In any other role, the message is routine.
+        awaited_by: The role in which a node waits for this kind of message, or "". If the receiver has another role,
+            the message arrived too late to matter, and the diagram may collapse it.
     """
 
     name: str
@@ -68,13 +70,16 @@ class EventType(msgspec.Struct, frozen=True):
     """An event that `to`, `find`, `break` and `why` accept, by default as `NAME [VALUE] [of NODES]` or `NODE NAME`.
 
     Attributes:
-        matches: Checks whether a turn contains the event. None for an event outside the nodes, such as a crash.
-        is_input: Whether `to` stops before the matching turn instead of after it.
+        matches: A function that checks whether a turn contains the event. It is None for an event that is not part of
+            any turn, such as a crash.
+        is_input: Whether the event is a node's input, such as a timer. The `to` command stops just before an input, but
+            just after any other event.
         choices: The valid values, if the event's value is one of a few words.
         shorthands: Words that stand for the event with a value, as (word, value).
-        parse_arguments: A parser for the words after the name, which replaces the default syntax. It completes the
-            given pattern, in which `event` is already set, and `at_nodes` too if the user typed `NODE NAME`.
-        check_trace: Raises `UsageError` if a trace cannot contain the event, such as one from an older release.
+        parse_arguments: A custom parser for the words after the event's name. It receives a partial pattern and returns
+            the complete one. The partial pattern has `event` set, and also `at_nodes` if a node preceded the name.
+        check_trace: A function that raises `UsageError` if a trace cannot contain the event, for example because an
+            older release recorded the trace.
     """
 
     name: str
@@ -169,15 +174,18 @@ class Explainer:
     # ---- causes -------------------------------------------------------------------------------------------------
 
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
-        """Find the causes of a turn, if there is more to it than its input."""
+        """Find the protocol-specific causes of a turn. By default, the turn's input is its only cause."""
         return None
 
     def find_decision(self, trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
-        """Find the turn that decided to send a message, if the message left in the later turn `sending_turn`."""
+        """Find the turn that decided to send `sent`, if sending was deferred to the later turn `sending_turn`.
+
+        For example, a Raft node sends its vote only after the disk write of that vote has completed.
+        """
         return None
 
     def find_later_messages(self, trace: RunTrace, turn: Turn) -> Sequence[int]:
-        """Find the ids of the messages that `turn` decided to send, and that left in later turns."""
+        """Find the ids of the messages that `turn` decided to send, but that were sent in later turns."""
         return ()
 
     def explain_pattern(
@@ -189,10 +197,11 @@ class Explainer:
     def subject_finder(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> Callable[[], tuple[int, str] | None] | None:
-        """Return a function that finds the step from which a `why` question has an answer.
+        """Return a search function for a `why` question that was asked too early, or None to use the default search.
 
-        The debugger suggests that step if the question was asked too early, such as `why commit 21` before entry 21
-        exists. The function searches the trace so far, and returns (step, description), or None if it finds none.
+        For example, `why commit 21` has no answer before entry 21 exists. The search function looks in the trace for
+        the first step at which the question has an answer, so that the debugger can suggest that step. The function
+        returns (step, description), or None if the trace has no such step yet.
         """
         return None
 
@@ -220,16 +229,16 @@ class Explainer:
         raise NotImplementedError(part)
 
     def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
-        """Return a snapshot of a node's protocol state at `step`, to begin a trace whose older steps are discarded."""
+        """Return a snapshot of a node's protocol state at `step`. It replaces the earlier steps in a trimmed trace."""
         return ()
 
 
 class ProtocolSet:
-    """The explainers of a run's protocols, with their tables merged. If several could answer, the first one does.
+    """The explainers of a run's protocols. If several of them can answer a question, the first one is used.
 
     Attributes:
-        is_observed: Whether the trace was observed from outside the nodes. Its messages are then JSON text of any
-            type, and most of the nodes' state is unknown.
+        is_observed: Whether the nodes are user-supplied programs, which can be observed only from outside. Their
+            messages are arbitrary JSON, and most of their state is unknown.
         chain_turns_max: The number of turns after which a causal chain is cut off, or 0 to follow it to its end.
     """
 

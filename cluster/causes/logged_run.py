@@ -1,7 +1,7 @@
 """`LoggedRun`: the base class of the runs that the debugger can read but not advance: live labs and recordings.
 
-The run's *trace* is its ordered list of events, numbered as *steps*. Unlike a simulation, a lab has no alternative
-continuations, so the run is always the original branch, "a".
+The run's *trace* is its ordered list of events, numbered as *steps*. The debugger can fork a simulated run into
+*branches*, and names the original branch "a". A lab cannot be forked, so its only branch is "a", which has no parent.
 """
 
 from __future__ import annotations

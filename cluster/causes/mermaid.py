@@ -1,9 +1,9 @@
 """Exports a trace as a Mermaid sequence diagram, which GitHub renders in Markdown files.
 
-- Heartbeats, their responses and gossip are omitted unless they change a node's role or leader, or truncate its log.
-  A note counts the omitted messages.
-- GitHub renders at most `CHARACTERS_MAX` characters, so a longer diagram is truncated and ends with a note.
-- A page scales a diagram down to its own width, so arrow labels are wrapped into short lines.
+- Heartbeats, their responses and gossip are omitted, unless they change the receiver's role or leader or make it remove
+  log entries. A note counts the omitted messages.
+- GitHub renders at most `CHARACTERS_MAX` characters, so a longer diagram is cut short and ends with a note.
+- GitHub shrinks a wide diagram to fit the page. Arrow labels are wrapped into short lines to keep the diagram narrow.
 """
 
 from __future__ import annotations
@@ -135,7 +135,7 @@ def _lines_of_turn(trace: RunTrace, turn: Turn) -> Iterator[str]:
 
 
 def _describe_changes(trace: RunTrace, turn: Turn) -> str:
-    """Describe the effects if the node changed its role or leader or truncated its log. Otherwise return ""."""
+    """Describe a turn's state changes if they include a new role, a new leader or removed log entries, else ""."""
     changed = turn.change("role") is not None or turn.change("leader") is not None or turn.truncated_range is not None
     return describe_effects(trace.protocols, turn) if changed else ""
 

@@ -52,8 +52,8 @@ def sent_claims(protocols: ProtocolSet, turn: Turn) -> list[claims.MessagesSent]
 def responsible_fault_id(trace: RunTrace, lost: LostMessage) -> int:
     """Return the id of the fault that caused a loss, or 0 if the trace does not identify it.
 
-    If a link has several faults, `lost.fault` is only the one that is most likely to drop messages. A loss to
-    throttling is therefore attributed to `lost.fault` only if that is a throttle fault.
+    This is normally `lost.fault`. On a link with several faults, however, `lost.fault` is merely the fault that is most
+    likely to drop messages. If throttling dropped the message and `lost.fault` is another kind of fault, return 0.
     """
     if lost.cause != "throttle":
         return lost.fault
@@ -133,7 +133,8 @@ def _earlier_copy(trace: RunTrace, turn: Turn, sent: SentMessage) -> int:
 def claim_of_turn(trace: RunTrace, turn: Turn) -> Claim:
     """Return the claim for a turn.
 
-    A RECORD turn marks the start of tracing and has no input, so its claim reports the gap before it.
+    A turn whose `input_kind` is `RECORD` only marks the point at which tracing started or resumed. Its claim reports
+    the gap before that point.
     """
     if turn.input_kind != RECORD:
         return describe_handled(trace, turn)
@@ -141,7 +142,7 @@ def claim_of_turn(trace: RunTrace, turn: Turn) -> Claim:
 
 
 def gap_claim(gap: Gap, step: int) -> TraceIncomplete:
-    """Return a claim that part of the trace is missing, placed at `step` or at the gap's end if that is earlier."""
+    """Return the claim that reports `gap`. The claim's step is `step` or the end of the gap, whichever is earlier."""
     return TraceIncomplete(
         step if gap.until_step is None else min(step, gap.until_step),
         gap.node,

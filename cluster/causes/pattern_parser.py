@@ -77,11 +77,12 @@ class WordReader:
 def read_pattern(line: WordReader, protocols: ProtocolSet) -> Pattern:
     """Parse a pattern. The forms are:
 
-    - `KIND [from NODES] [to NODES] [lost] [with FIELD > 1 and …]`
+    - `KIND [from NODES] [to NODES] [lost] [with FIELD > 1 and …]`, where KIND is a kind of message
     - `EVENT [VALUE] [of NODES]`, or `NODE EVENT [VALUE]`
     - `NODE`, which matches any change of that node's role or leader
 
-    In a trace of user-supplied nodes (an *observed* trace), any other word is text to find in a message's body.
+    In a trace of user-supplied nodes (an *observed* trace), a pattern that starts with neither a node nor an event is
+    parsed by `_read_observed_message`. It can also contain text to find in a message's body.
     """
     start = line.column - 1
     if (
@@ -161,7 +162,10 @@ def pattern_names(protocols: ProtocolSet) -> tuple[str, ...]:
 
 
 def _read_event(line: WordReader, protocols: ProtocolSet, nodes: Targets) -> Pattern | None:
-    """Parse an event, or return None if the next word names none. `nodes` holds the node that preceded it, if any."""
+    """Parse an event, or return None if the next word is not the name of an event.
+
+    For the form `NODE EVENT`, the caller has already consumed the node and passes it in `nodes`.
+    """
     for event in event_types(protocols).values():
         pattern = Pattern(text="", event=event.name, at_nodes=nodes)
         shorthands = dict(event.shorthands)

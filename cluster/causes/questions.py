@@ -1,7 +1,8 @@
 """Answers `why PATTERN`, and describes the events and node states of one step.
 
 An answer is a list of claims (checkable statements). It covers the run up to the step at which the question is asked.
-A pattern is a search expression such as `role leader`, and a hit is one match (see `patterns`).
+A step is one numbered event of the run. A pattern is a search expression such as `role leader`, and a `Hit` is one
+match of a pattern (see `patterns`).
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from cluster.telemetry.turns import ExternalEvent, Turn
 
 
 def explain_newest_match(trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int) -> list[Claim]:
-    """Explain the newest match of `pattern` up to `step`. Return nothing if the trace has none."""
+    """Explain the newest match of `pattern` up to `step`. Return an empty list if there is no match."""
     for explainer in trace.protocols.explainers:
         if (own_answer := explainer.explain_pattern(trace, pattern, nodes, step)) is not None:
             return list(dict.fromkeys(own_answer))
@@ -79,7 +80,10 @@ def claims_at_step(trace: RunTrace, step: int) -> list[Claim]:
 
 
 def writes_submitted_at(trace: RunTrace, step: int) -> list[Claim]:
-    """List the disk writes submitted at `step` with their outcomes, to expose a node that acknowledges too early."""
+    """List the disk writes submitted at `step`, each with the step at which it completed or was lost in a crash.
+
+    This shows whether a node acknowledged data before it was durable.
+    """
     return [_write_outcome(trace, turn) for turn in trace.turns_at(step) if turn.writes]
 
 

@@ -53,7 +53,7 @@ from cluster.telemetry.roster import build_roster
 from cluster.workload.run_clock import to_run_time_us
 
 # The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
-# Needed only for an external etcd. It is not preloaded, because gRPC must not be imported before a fork.
+# aetcd is needed only for an external etcd. It is not in `PRELOAD_MODULES`: gRPC must not be imported before a fork.
 REQUIRED_PACKAGES = ("aetcd",)
 PRELOAD_MODULES = ("cluster.node.process", "cluster.backends.etcd.raft_client")
 URL_FORMAT = ETCD
@@ -258,7 +258,10 @@ class RaftGroup(Group):
     def _trace_event(
         self, event: RoleReported | FaultPlanApplied | NodeState, kind: str, fields: dict[str, object]
     ) -> None:
-        """Write an event to its node's trace file, with the timestamp on the run's clock, which stops in a freeze."""
+        """Write an event to its node's trace file.
+
+        The timestamp is converted to the run's clock, which does not advance while the run is frozen.
+        """
         self._trace(self._process_of_node[event.node], kind, {"mono_ns": to_run_time_us(event.at_us) * 1_000, **fields})
 
     async def _wait_for_event(self) -> None:

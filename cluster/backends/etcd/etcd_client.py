@@ -3,8 +3,8 @@
 Import this module only in a process that will not fork again: gRPC's threads do not survive a fork.
 
 Invariants:
-- A failed write raises `OutcomeUnknown` unless etcd explicitly rejected it. "Unavailable" can occur before or
-  after commit.
+- A write that etcd explicitly rejects raises `Refused`. Any other failed write raises `OutcomeUnknown`. This includes
+  the gRPC status UNAVAILABLE, which can occur before or after the write commits.
 - Reads have no effect, so they are retried, and each member gets an equal share of the timeout.
 - Comparisons, revisions and leases have etcd's semantics. Lease TTLs are rounded up to whole seconds.
 """
@@ -55,8 +55,8 @@ _REJECTION_CODES = (
     rpc.StatusCode.NOT_FOUND,
     rpc.StatusCode.PERMISSION_DENIED,
 )
-# These tables convert a `Compare` to etcd's gRPC message. The first two are keyed by its target, and the last by its
-# relation.
+# The next three tables convert a `Compare` to etcd's gRPC message. They map the compared property to its enum name, the
+# compared property to the field that holds the operand, and the comparison operator to its enum name.
 _GRPC_COMPARE_TARGETS = {"version": "VERSION", "create": "CREATE", "mod": "MOD", "value": "VALUE", "lease": "LEASE"}
 _GRPC_OPERAND_FIELDS = {
     "version": "version",

@@ -3,8 +3,9 @@
 Invariants:
 - A member is ready when `/health`, which performs a linearizable read, reports it healthy.
 - Members listen on loopback only, without authentication. Any local user can connect during the run.
-- Leadership comes from polling the status of each running member five times per second.
-- Members cannot inject link faults. They connect to the peer URLs given to `launch`, which can be the runner's proxies.
+- The leader is identified by polling the status of each running member five times per second.
+- etcd has no fault injection of its own. To inject link faults, the incident runner puts proxies between the members,
+  and passes the proxies' URLs to `launch`.
 """
 
 from __future__ import annotations
@@ -88,7 +89,11 @@ class EtcdGroup(Group):
         self.peers = self._peer_listen_urls if count > 1 else ()
 
     def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
-        """Return the launch command of a member. `urls` are the advertised peer URLs of all members, including it."""
+        """Return the launch command of the member `name`.
+
+        `urls` are the peer URLs to advertise, one for each member of the cluster. By default, members connect to each
+        other directly.
+        """
         peers = dict(zip(self._spec.names, urls if self.peers and urls else self._peer_listen_urls, strict=True))
         client = f"http://127.0.0.1:{self._ports[name]}"
         heartbeat_ms = heartbeat_interval_ms(self._spec)

@@ -32,8 +32,9 @@ class KvLock:
     async def acquire(self, name: str, owner: str, ttl_ms: int) -> int | None:
         """Try once to acquire the lock. Return its fencing token, or None if it was not acquired.
 
-        Raise `Refused` if the store rejects the initial read or the lease grant. Any other rejection, and any unknown
-        outcome of a write, returns None.
+        An attempt reads the key, grants a lease and then creates the key. Raise `Refused` if the store rejects the read
+        or the grant. Return None if the lock is taken, if the outcome of the grant is unknown, or if the creation of
+        the key is rejected or has an unknown outcome.
         """
         if await self.holder(name) is not None:
             return None  # this read is cheap; granting and revoking an unused lease costs two writes

@@ -3,8 +3,10 @@
 Keys of `timers_ms`:
     heartbeat: The heartbeat interval, in milliseconds or as a fraction of the election timeout ("T/3", "T*0.9").
     election: The minimum election timeout.
-    spread: The maximum election timeout: "wide" is twice the minimum, as in the Raft paper; "narrow" is 10% above it.
-    lease: The shortest lease TTL that clients request. The Raft cluster does not use it; an etcd server must allow it.
+    spread: The range of the randomized election timeout. With "wide", the maximum is twice the minimum, as in the Raft
+        paper. With "narrow", it is 10% above the minimum.
+    lease: The shortest lease TTL that clients request. The built-in cluster ignores this key. It matters when real etcd
+        replaces that cluster, because etcd has a minimum TTL.
 
 Times are in milliseconds. The run's time scale multiplies all timers equally, including the defaults.
 """

@@ -1,6 +1,7 @@
 """Patches amqtt's broker to meet the session guarantees of MQTT 3.1.1. Only the broker process imports this module.
 
 A *persistent* session keeps a client's subscriptions and messages while it is offline. A *clean* session does not.
+A *message flow* is the exchange of packets that delivers and acknowledges one message.
 
 amqtt 0.12.1 has these defects:
 - It discards an unacknowledged message (in a `finally`) when the subscriber disconnects, or after five seconds.
@@ -49,7 +50,11 @@ class PersistentHandler(BrokerProtocolHandler):
         await super().start()
 
     async def _handle_message_flow(self, app_message: Any) -> None:
-        """Keep an outgoing message in flight until it is fully acknowledged, even if this flow is interrupted."""
+        """Run the message flow of one message.
+
+        An outgoing message stays in the session's in-flight list until it is fully acknowledged, so that it can be
+        resent if the connection closes first.
+        """
         if app_message.direction == INCOMING or app_message.qos == _QOS_0:
             await super()._handle_message_flow(app_message)
             return

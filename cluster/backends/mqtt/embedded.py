@@ -1,7 +1,8 @@
 """The built-in MQTT backend: password-protected amqtt brokers on loopback, which exit with their parent process.
 
 Invariants:
-- The password reaches the broker through the zygote's socket and clients through their URL, never a command line.
+- The password never appears on a command line. The broker receives it in its launch parameters, which are sent over a
+  socket. Clients receive it in the broker's URL.
 - A broker is ready when it accepts a CONNECT, not when its port is open.
 """
 

@@ -108,7 +108,10 @@ class StreamClient:
         return self._received_messages.popleft()
 
     async def _next_pubsub_message(self) -> dict[str, Any]:
-        """Return the next pub/sub event. Buffer messages, because they can arrive before a subscribe confirmation."""
+        """Wait for the next pub/sub event, such as a message or a subscription confirmation, and return it.
+
+        A message is also queued for `receive`, so that it is not lost if it arrives while `subscribe` is waiting.
+        """
         while (event := await self._pubsub.get_message(timeout=None)) is None:
             pass
         if event["type"] == "message":

@@ -4,8 +4,7 @@ Node IDs equal process names, so that logs match the UI. The fault plan is the v
 seed is a node through which a starting node joins the ring, and the registry is a key-value store that names the seed.
 
 Invariants:
-- At first start, a node is ready once a read at consistency level ALL succeeds through it, which shows that it can
-  reach every replica of the key.
+- A node is ready once it has coordinated a successful test read.
 - A link fault is in effect once every running node has confirmed the fault plan.
 """
 
@@ -133,7 +132,11 @@ class StoreGroup(Group):
         return Launch(_NODE_ENTRY_POINT, msgspec.msgpack.encode(spec))
 
     async def wait_ready(self, name: str) -> None:
-        """Wait until a read through this node succeeds at level ALL. After a restart use ONE, as peers may be down."""
+        """Wait until the node has coordinated a successful test read.
+
+        At the node's first start, the read uses consistency level ALL, so every replica of the test key must respond.
+        After a restart, it uses level ONE, because other nodes may be down.
+        """
         while name not in self._plan_versions:
             await self._state_changed.wait()
         client = StoreClient(self.urls, f"wait.{name}")
@@ -159,7 +162,7 @@ class StoreGroup(Group):
             self._wake_waiters()
 
     def resolve(self, role: str) -> tuple[str, ...]:
-        """Return the nodes of the rack named `role`, as in the target `db.r2`."""
+        """Return the nodes of the rack named `role`. For example, the fault target `db.r2` selects rack "r2"."""
         nodes = nodes_in_rack(self._layout.ring, role)
         if not nodes:
             raise UsageError(f"unknown rack {role!r}: no node of the ring store is in that rack")

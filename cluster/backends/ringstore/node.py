@@ -3,9 +3,10 @@
 The node works in *steps*. Socket callbacks only queue their input, and the next step handles all of it.
 
 Invariants:
-- Each step handles, in order: a detected process pause, TCP input (peer messages and client requests), one gossip
-  datagram, timers, and the remaining datagrams. After a pause, waiting client requests are therefore handled before any
-  gossip that reports this node as down.
+- A step first checks whether the process has been paused. It then handles TCP input (peer messages and client
+  requests), the first gossip datagram, due timers, and the other datagrams, in that order.
+- Because of this order, client requests that arrived during a pause are handled before the node learns from gossip that
+  its peers have marked it down.
 - The state machine's effects (messages, replies and disk writes) are performed in order. A step's disk writes are
   committed together at its end.
 """
@@ -116,7 +117,7 @@ class LiveNode:
     # ---- input --------------------------------------------------------------------------------------------------
 
     def add_peer_messages(self, sender: NodeId, messages: Sequence[Message]) -> None:
-        """Queue peer messages, dropping any beyond `INBOX_MAX`. The sender then times out as for a dead node."""
+        """Queue peer messages. Drop those that exceed `INBOX_MAX`, so that the sender's requests time out."""
         self._waiting_inputs.extend(
             [MessageReceived(sender, message) for message in messages[: INBOX_MAX - len(self._waiting_inputs)]]
         )

@@ -1,25 +1,31 @@
 """Builds the `Policy` (protocol settings) of a ring store from the backend options in an incident spec.
 
-Keys of `policy`, besides the boolean fields of `RingstorePolicy` ("on" or "off"):
+A node *convicts* a peer when its failure detector decides that the peer is down. A *seed* is a node that a restarted
+node must reach before it serves requests. A *hint* is a write that a node keeps for a replica that is down.
+
+The option `policy` accepts every boolean field of `RingstorePolicy`, as "on" or "off", and these keys:
     factor: The replication factor: "3", or "eu:3 us:3" per data center.
     placement: "topology" places replicas per data center; "simple" ignores data centers.
-    hints: "memory", "durable" or "off".
+    hints: Where hints are stored: "memory", "durable" (on disk) or "off".
     read_repair: "blocking", "background" or "off".
-    on_suspect: "mark_down", or "decommission" to remove a convicted node from the ring.
-    detector: "timeout", "phi_exponential", "phi_normal" or "akka".
-    phi: The conviction threshold of the φ detector.
+    on_suspect: What happens to a convicted peer: "mark_down", or "decommission" to remove it from the ring.
+    detector: The failure detector: a fixed "timeout", or the φ accrual detector "phi_exponential", "phi_normal" or
+        "akka".
+    phi: The suspicion level at which a φ detector convicts a peer.
     local_pause: Whether a node convicts no peers for a while after it was paused itself.
     racks: Racks per data center. By default each node has its own.
     tokens: Tokens per node.
-    seeds: The nodes that a restarted node must reach before serving: "none", "one", "each_rack", or "registry" to look
-        them up in the backend that the spec names as `registry`.
-    on_no_seed: "exit" or "wait".
-    order: The order in which nodes restart: "together", "seeds_first" or "seeds_last". The phases are one second apart.
+    seeds: Which nodes are seeds: "none", "one" or "each_rack". With "registry", nodes look the seed up in a key-value
+        backend.
+    on_no_seed: What a node does if it cannot reach a seed: "exit" or "wait".
+    order: The restart order. With "seeds_first" or "seeds_last", the seeds restart one second before or after the other
+        nodes. With "together", no node is delayed.
 
-Keys of `timers_ms`: `write_timeout`, `read_timeout`, `hint_every`, `hint_window`, `gossip`, and:
+The option `timers_ms` accepts `write_timeout`, `read_timeout`, `hint_every`, `hint_window`, `gossip`, and:
     repair_every: The anti-entropy interval, or "off".
     ring_delay: How long a node searches for seeds.
-    suspect: The silence after which a peer is convicted. Without it, the φ detector decides.
+    suspect: The silence after which the "timeout" detector convicts a peer. Setting it makes "timeout" the default
+        detector.
 
 The run's time scale multiplies all timers equally, including the defaults.
 """

@@ -36,7 +36,8 @@ class StoreSpec(msgspec.Struct, frozen=True):
         incarnation: The incarnation number, which increases with every start.
         ports: The port of every node, on 127.0.0.1.
         seed: The random seed. It is unrelated to `seeds`.
-        seeds: The nodes to reach before serving. () means that `registry` names them; None means no seeds are needed.
+        seeds: The seed nodes to contact before serving. If this is empty, the node looks its seed up in `registry`. If
+            it is None, the node needs no seed.
         start_delay_us: The delay between the start of the process and the start of the node.
     """
 

@@ -1,8 +1,11 @@
-"""Seed discovery for the ring store: a leased key in a key-value store (the registry) names the node to join through.
+"""Seed discovery for the ring store. The *seed* is the node that a starting node contacts to join the ring.
+
+The *registry* is a key-value store with one *entry*: a key that names the seed, and that expires unless the seed renews
+it. The entry is implemented as a `KvLock`. An *incarnation* is one start of a node's process.
 
 Invariants:
 - There is one seed at a time. Every node, serving or starting, tries to create the entry if it is missing.
-- An entry names one incarnation (start) of a node. A node ignores an entry left by its own previous incarnation.
+- The entry names one incarnation of a node. A node ignores an entry that names one of its own earlier incarnations.
 - While the registry is unreachable, the last known entry stays in effect.
 """
 
@@ -49,7 +52,10 @@ async def follow_seed_registry(
 
 
 async def _renew_or_read_entry(lock: KvLock, incarnation: str, ttl_ms: int) -> str:
-    """Renew or acquire the entry if possible, and return its holder, or "" if it has just expired."""
+    """Renew the entry if it names `incarnation`, or create it if it is missing.
+
+    Return the incarnation that the entry names afterwards, or "" if there is no entry.
+    """
     if (
         await lock.extend(_SEED_LOCK_NAME, incarnation, ttl_ms)
         or await lock.acquire(_SEED_LOCK_NAME, incarnation, ttl_ms) is not None

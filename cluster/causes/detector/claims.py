@@ -1,7 +1,9 @@
 """The claims about the failure detector. Each is one checkable line of a `why` answer.
 
 `node` is the observer, and `subject` the node that it monitors. Durations are measured on the observer's clock.
-The detector suspects the subject when φ, a suspicion level that grows with the silence, reaches a threshold.
+The subject's *heartbeat* is a counter that it increments and spreads by gossip. The *silence* is the time since the
+observer last received a heartbeat. The observer suspects the subject when φ, a suspicion level that grows with the
+silence, reaches a threshold.
 """
 
 from __future__ import annotations
@@ -32,14 +34,14 @@ class SuspicionEnded(_PairClaim, frozen=True):
 
 
 class PhiReading(_PairClaim, frozen=True):
-    """The detector's assessment at the observer's last gossip message or timer up to this step.
+    """The observer's φ for `subject`, as of the last gossip message or timer that the observer handled.
 
     Attributes:
         detector: The detector algorithm in effect at that time.
         phi: None before the first heartbeat.
-        silence_us: The time without a heartbeat from the subject, as the detector counts it.
+        silence_us: The silence at that time.
         limit_us: The silence at which φ reaches `threshold`.
-        suspended_us: The remaining time in which the observer starts no suspicion, because it was recently paused.
+        suspended_us: After the observer has been paused, it starts no suspicion for a while. This is the time left.
         grace_us: What remains of the startup grace period.
     """
 
@@ -69,7 +71,7 @@ class ArrivalStatistics(_PairClaim, frozen=True):
 
 
 class StaleHeartbeatCounted(_PairClaim, frozen=True):
-    """The detector counted a message from `sender` as a heartbeat, although the subject's heartbeat did not advance."""
+    """A message from `sender` had no newer heartbeat of `subject`, but the detector counted it as a heartbeat."""
 
     sender: NodeId
     message: int

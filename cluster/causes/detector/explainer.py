@@ -37,7 +37,8 @@ from cluster.telemetry.turns import TraceReport, Turn
 # The names of two events in search patterns: a node begins to suspect another, and it stops suspecting it.
 SUSPECTED: Final = "suspected"
 CLEARED: Final = "cleared"
-# `not suspected` is parsed as the event `CLEARED`. This `Pattern.value` distinguishes it from `cleared`.
+# The patterns `cleared` and `not suspected` are both parsed as the event `CLEARED`. To distinguish them, the parser
+# sets `Pattern.value` to `NEGATED` for `not suspected`.
 NEGATED: Final = "negated"
 
 

@@ -1,4 +1,4 @@
-"""Answers `why n3 suspected`: why an observer suspects a node, why it did earlier, or why it does not yet.
+"""Answers `why n3 suspected`: explains a current suspicion, a past suspicion, or the absence of one.
 
 The *observer* is the node whose failure detector monitors the *subject*. Its *verdict* is whether it suspects the
 subject, and a *conviction* is the start of a suspicion. A turn is one node's handling of one input.
@@ -89,9 +89,12 @@ def explain_suspected(
 ) -> list[Claim]:
     """List the nodes that suspect `subject`, then explain the verdict of one observer.
 
-    The chosen observer is:
-    - The first node that suspected the subject in its newest outage, if there is such a node.
-    - Otherwise, or with `negated` (`why n3 not suspected`), the node that is closest to suspecting the subject.
+    The observer is chosen by the first rule that applies:
+    1. If some nodes suspect the subject now, choose the one whose suspicion began first.
+    2. If the subject was suspected earlier and is healthy now, use `_first_observer_of_newest_outage`.
+    3. Choose the node that is closest to suspecting the subject.
+
+    `negated` is set for the question `why n3 not suspected`, which always uses the last rule.
     """
     summary = summarize_suspicions(trace, subject, nodes, step)
     suspicions = _newest_suspicions(trace, subject, step)
@@ -119,7 +122,7 @@ def _is_faulty(trace: RunTrace, subject: NodeId, step: int) -> bool:
 def _first_observer_of_newest_outage(suspicions: Sequence[_Suspicion]) -> NodeId:
     """Return the observer that was the first to suspect the subject in its newest outage.
 
-    A suspicion belongs to that outage if it is the newest one, or if it ended no earlier than the newest one began.
+    The *newest outage* consists of the suspicion that began last, and the other suspicions that overlap it in time.
     """
     newest = max([suspicion.started.step for suspicion in suspicions])
     concurrent = [each.started for each in suspicions if (each.ended or each.started).step >= newest]
@@ -194,7 +197,7 @@ def _explain_past_suspicion(trace: RunTrace, suspicion: _Suspicion, subject: Nod
 
 
 def _move_faults_first(explanation: list[Claim]) -> list[Claim]:
-    """Move the faults directly below the first claim, so that the root cause is visible without scrolling."""
+    """Move the `FaultStarted` claims to just after the first claim, so that the root cause is near the top."""
     return [explanation[0], *sorted(explanation[1:], key=lambda claim: not isinstance(claim, FaultStarted))]
 
 

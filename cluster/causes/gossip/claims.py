@@ -1,7 +1,7 @@
 """The claims about gossip: heartbeats, keys and rumors. Each is one checkable line of a `why` answer.
 
-`node` is the node whose state a claim describes, and `subject` the node that this state is about. A `message` of 0
-means that the sending was not traced.
+`node` is the node whose state a claim describes, and `subject` the node that this state is about. The field `message`
+is a message id, or 0 if the trace does not record that the message was sent.
 
 Each node publishes a state: a heartbeat number and a set of keys. Its *generation* identifies one start of its process,
 a *version* orders the changes within a generation, and a *tombstone* is the record of a deleted key.
@@ -71,7 +71,7 @@ class HeartbeatReceived(_Reception, frozen=True):
 
 
 class HeartbeatSpread(Claim, frozen=True):
-    """How far the heartbeats of `subject` that `node` lacks have spread.
+    """Compares the newest heartbeat of `subject` that `node` has with those that other nodes have.
 
     Attributes:
         process: The state of the subject's process: "up", "paused" or "down".
@@ -169,7 +169,7 @@ class RumourRelayed(_Reception, frozen=True):
 
 
 class RumourSpread(Claim, frozen=True):
-    """Which nodes have ever had a rumor. The trace cannot tell for the nodes in `unknown`."""
+    """Lists the nodes that a rumor has and has not reached. For the nodes in `unknown`, the trace is incomplete."""
 
     origin: NodeId
     text: str
@@ -179,9 +179,10 @@ class RumourSpread(Claim, frozen=True):
 
 
 class RumourArrival(Claim, frozen=True):
-    """Whether `node` had the rumor `delay_us` after the rumor began.
+    """Reports when a rumor reached `node`, or that it has not arrived.
 
-    If `has_arrived`, the node learned the rumor at that moment. Otherwise, it had not learned it yet.
+    If `has_arrived`, `delay_us` is the time that the rumor took to arrive. Otherwise, it is the time since the rumor
+    started.
     """
 
     node: NodeId

@@ -1,4 +1,8 @@
-"""Finds, for `why` answers, what kept a heartbeat, key or rumor from a node: lost or delayed gossip, and faults."""
+"""Finds what prevented a heartbeat, key or rumor from reaching a node: lost gossip, delayed gossip and faults.
+
+A node is *informed* once it has the heartbeat, key or rumor in question. The results are claims: the checkable lines of
+an answer to the debugger's `why` command.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,7 @@ from cluster.causes.trace import RunTrace
 from cluster.core.types import MS, Micros, NodeId, sorted_by_number
 from cluster.telemetry.turns import GOSSIP, SentMessage
 
-# Whether a node had the news (a heartbeat, a key or a rumor) at a step.
+# Returns whether a node was informed at a step.
 IsInformed = Callable[[NodeId, int], bool]
 # A message that has been in flight for less than this is not worth reporting.
 _DELAY_MIN_US: Final[Micros] = 50 * MS
@@ -32,10 +36,10 @@ def find_obstacles(
 ) -> list[Claim]:
     """List what hindered gossip to and from `nodes` between steps `since_step` and `until_step`.
 
-    A node is *informed* once it has the heartbeat, key or rumor in question. The result lists:
-    - Gossip lost between an informed node and an uninformed one of `receivers` (by default, `nodes`). Both directions
-      count, because an exchange needs both.
-    - The oldest gossip from an informed node that is still on its way to the first of `nodes`.
+    The result has, in order:
+    - Lost gossip that one of `nodes` sent or should have received, if its loss may have kept one of `receivers`
+      uninformed. By default, `receivers` is `nodes`.
+    - The oldest gossip message from an informed node that is still in flight to `nodes[0]`.
     - The faults that caused those losses or targeted one of `nodes`.
     """
     period = trace.losses[
@@ -61,7 +65,10 @@ def find_obstacles(
 
 
 def _could_inform(sent: SentMessage, is_informed: IsInformed, receivers: Collection[NodeId]) -> bool:
-    """Check whether `sent` is gossip between an informed node and an uninformed one of `receivers`."""
+    """Check whether `sent` is gossip between an informed node and an uninformed node that is in `receivers`.
+
+    The direction does not matter, because a gossip exchange needs messages in both directions.
+    """
     uninformed = [node for node in (sent.sender, sent.receiver) if not is_informed(node, sent.step)]
     return sent.kind == GOSSIP and len(uninformed) == 1 and uninformed[0] in receivers
 
@@ -69,7 +76,10 @@ def _could_inform(sent: SentMessage, is_informed: IsInformed, receivers: Collect
 def _find_oldest_delayed(
     trace: RunTrace, node: NodeId, is_informed: IsInformed, since_step: int, until_step: int
 ) -> SentMessage | None:
-    """Find the oldest gossip from an informed node that `node` has still not read, although it was running."""
+    """Find the oldest gossip message from an informed node that is still in flight to `node`.
+
+    Return None if there is none, or if `node` was paused or down during the period.
+    """
     turns = trace.turns[
         bisect_left(trace.turns, since_step, key=_step) : bisect_right(trace.turns, until_step, key=_step)
     ]

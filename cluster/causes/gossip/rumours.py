@@ -1,6 +1,7 @@
 """Answers `why rumor`: the infection path along which a rumor reached a node, and what delayed it.
 
-A turn is one node's handling of one input. A node is infected in the turn in which it starts or learns the rumor.
+A turn is one node's handling of one input. A node is *infected* in the turn in which it starts or learns the rumor. The
+*origin* is the node that started the rumor.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from cluster.core.gossip.ready import RumourReceived
 from cluster.core.types import NodeId
 from cluster.telemetry.turns import Turn
 
-_DELAYED_NODES_MAX: Final = 4  # the nodes whose delay `why rumor` explains
+_DELAYED_NODES_MAX: Final = 4  # the maximum number of nodes whose delay one answer explains
 
 
 class _Rumour:
@@ -36,7 +37,8 @@ class _Rumour:
 
     Attributes:
         start: The turn that started the rumor, or None if the trace does not have it.
-        infections: The turns of each infected node, oldest first. A node that restarts is infected again.
+        infections: For each node, the turns that infected it, oldest first. There can be several, because a node
+            forgets the rumor when it restarts.
     """
 
     def __init__(self, trace: RunTrace, infection: Turn, report: RumourReceived, until_step: int) -> None:
@@ -81,7 +83,10 @@ def rumour_claims(turn: Turn) -> list[Claim]:
 def explain_rumour(
     trace: RunTrace, text: str, targets: Sequence[NodeId], nodes: Sequence[NodeId], step: int
 ) -> list[Claim]:
-    """Explain how the newest rumor with `text` (empty: any) reached `targets` or, by default, the slowest nodes."""
+    """Explain how the newest rumor with `text` reached the nodes `targets`. An empty `text` matches any rumor.
+
+    If `targets` is empty, summarize the rumor's spread among `nodes`, and explain the most delayed nodes.
+    """
     seen = [(turn, report) for turn in trace.turns if turn.step <= step for report in matching_rumours(turn, text)]
     if not seen:
         return []
@@ -109,7 +114,7 @@ def explain_infection(trace: RunTrace, turn: Turn, report: RumourReceived) -> li
 
 
 def _earliest_relevant_step(rumour: _Rumour) -> int:
-    """Return the step from which a node's trace must be complete to show that the node never had the rumor."""
+    """Return the first step at which a node can have had the rumor: the rumor's start, or 0 if that is not traced."""
     return 0 if rumour.start is None else rumour.start.step
 
 

@@ -5,6 +5,7 @@ Terms:
 - *Report*: a record that a protocol attached to a turn.
 - *Update*: a report of gossip or failure detector state. It is either a complete snapshot or a set of changes.
 - *Endpoint*: one node's copy of the heartbeat and the keys of some node, possibly itself.
+- *Gap*: a period that is missing from a node's trace.
 
 The state at a step is the last snapshot with all later updates applied.
 """
@@ -51,7 +52,7 @@ def reports_of(turn: Turn, kind: type[ReportT]) -> list[ReportT]:
 
 
 def turns_back_to_start(turns: Iterable[Turn]) -> Iterator[Turn]:
-    """Yield `turns` (one node's, newest first) up to and including the turn that started its process or its trace."""
+    """Yield one node's `turns`, which are newest first. Stop after a turn in which its process or tracing started."""
     for turn in turns:
         yield turn
         if turn.input_kind in (START, RECORD):

@@ -1,7 +1,8 @@
 """Answers `why violation` for the gossip invariants, such as a deleted key that survives on another node.
 
 Each node (the *subject*) publishes its own state, and every other node (an *observer*) holds a copy. The answer
-compares the history of the original with that of the copy. A turn is one node's handling of one input.
+compares the history of the original with that of the copy. A *tombstone* is the record of a deleted key. A *turn* is
+one node's handling of one input.
 """
 
 from __future__ import annotations
@@ -92,9 +93,10 @@ def _key_state_and_version(endpoint: EndpointSnapshot, key: str) -> tuple[KeySta
 
 
 def _key_changes(trace: RunTrace, node: NodeId, subject: NodeId, key: str, until_step: int) -> list[KeyChanged]:
-    """List the changes of one key at `node`, oldest first.
+    """List the changes of one key in the copy of the subject's state at `node`, oldest first.
 
-    Omit a change that may have happened during a period that is missing from the trace.
+    If part of the trace is missing between two recorded values of the key, the time of the change is unknown, and the
+    change is omitted.
     """
     changes = []
     state = (KeyState.ABSENT, 0)

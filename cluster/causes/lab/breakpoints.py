@@ -3,8 +3,8 @@
 A breakpoint is a search pattern, such as `RequestVote from n4` (see `cluster.causes.patterns`). A turn is one node's
 handling of one input.
 
-A node can break only on what it observes while it handles an input, so not on a lost message, a crash or a fault.
-Roles follow the node's own view: `from leader` means the leader that it currently follows.
+A node can stop only on events that it observes while it handles an input. It cannot observe a lost message, a crash or
+a fault. Roles follow the node's own view: `from leader` means the leader that it currently follows.
 """
 
 from __future__ import annotations
@@ -37,7 +37,10 @@ def parse_breakpoints(texts: tuple[str, ...]) -> tuple[Pattern, ...]:
 
 
 def should_stop_before(pattern: Pattern, node: NodeId, input: FromPeer | FromGossip, leader: NodeId | None) -> bool:
-    """Check whether `node` must stop before it handles a message. Gossip matches only if the pattern names it."""
+    """Check whether `node` must stop before it handles a message.
+
+    A pattern that names no message kind matches every kind except gossip.
+    """
     if pattern.event != MESSAGE:
         return False
     message = input.message
@@ -67,7 +70,10 @@ def should_stop_after(pattern: Pattern, turn: Turn, leader: NodeId | None) -> bo
 
 
 def _is_among_targets(node: NodeId, targets: Targets, leader: NodeId | None) -> bool:
-    """Check whether `targets` (empty: any) includes a node, by name or by its role under `leader`."""
+    """Check whether `targets` includes `node`, by name or by role. Empty `targets` include every node.
+
+    The role "leader" selects the node `leader`, and "followers" selects every other node.
+    """
     return (
         not targets
         or node in targets

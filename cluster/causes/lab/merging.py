@@ -1,7 +1,8 @@
 """Merges the reports of live nodes into one trace, so that the debugger can treat a lab like a simulated run.
 
 Each node reports its own *turns* (one per handled input), without step numbers or message ids. The merger sorts the
-turns into numbered *steps*, matches each received message to its sending, and adds lab events such as faults.
+turns into numbered *steps*, matches each received message to its sending, and adds lab events such as faults. Its
+output is a sequence of *trace records*.
 
 Reports are stamped with *machine time*, the host's clock. *Trace time* counts from the start of the trace, and does not
 advance while the lab is frozen. A *gap* is a period in which a node's reports were dropped or tracing was off.
@@ -189,7 +190,7 @@ class TraceMerger:
             self._stale.add(node)
 
     def _on_turn(self, node: NodeId, report: TurnReport) -> None:
-        """Add a node's turn. After a gap, the first report that has `raft_state` also restores the node's state."""
+        """Add a node's turn. A gap makes the node's state unknown until the next report that has `raft_state`."""
         if report.input == RECORD and node in self._fields:
             self._stale.add(node)  # tracing was off
         if node not in self._stale or not report.raft_state:
@@ -283,8 +284,10 @@ class TraceMerger:
     def _accept_event(self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged) -> bool:
         """Check whether an event belongs in the trace, and remember it.
 
-        This filters out extensions of a fault, pauses caused by a freeze, and all check results except the first
-        violation of each invariant.
+        The trace omits:
+        - A repeated `FaultBegan`, which the lab emits when an active fault changes.
+        - A process state that is "starting", is unchanged, or is a pause caused by freezing the lab.
+        - All check results except the first violation of each invariant.
         """
         if isinstance(event, CheckStatusChanged):
             known = event.state != "violated" or event.check_name in self._violated_checks
@@ -322,14 +325,14 @@ class TraceMerger:
                     self._add_event(ProcessChanged(event.at_us, node, "paused", 0, 0, f"pause #{event.id}"), "up")
 
     def _lose_in_flight(self, node: NodeId, step: int, at_us: Micros) -> None:
-        """Record all messages in flight to a stopped process as lost."""
+        """Record as lost all messages in flight to `node`, whose process has exited."""
         for copies in self._in_flight.pop(node, {}).values():
             for sent in copies:
                 self._add_record(LostMessage(sent.number, step, at_us, "receiver", "down", 0))
 
 
 def _stops_tracing(event: CommandDone) -> bool:
-    """Check whether `event` reports a successful `messages off` command."""
+    """Check whether `event` reports the success of the command `messages off`, which turns tracing off."""
     if not event.ok:
         return False
     try:

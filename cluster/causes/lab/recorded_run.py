@@ -22,7 +22,7 @@ from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.telemetry.events import CheckStatusChanged, Event, LabOpened, NodeAdded
 from cluster.telemetry.turns import SentMessage
 
-STEPS_MAX: Final = 100_000  # a few minutes, or 60 MB
+STEPS_MAX: Final = 100_000  # a few minutes of a typical lab, or about 60 MB of memory
 
 
 class RecordedRun(LoggedRun):
@@ -67,9 +67,9 @@ class RecordedRun(LoggedRun):
         return self._trimmed_to_step > 0
 
     def add_reports(self, node: NodeId, body: bytes, dropped_count: int = 0) -> None:
-        """Add a batch of reports that follows `dropped_count` dropped ones.
+        """Queue an encoded batch of reports from `node`. Raise `ProtocolError` if `body` is malformed.
 
-        Raise `ProtocolError` if it is malformed.
+        `dropped_count` is the number of reports that were dropped before this batch.
         """
         self._dropped_count += dropped_count
         self._merger.add_reports(node, body, dropped_count)
@@ -82,7 +82,7 @@ class RecordedRun(LoggedRun):
         self._merger.add_event(event)
 
     def merge_until(self, until_us: Micros) -> None:
-        """Add the queued reports up to machine time `until_us` to the trace, and trim the trace if it is full."""
+        """Append the queued reports up to `until_us` (on the host's clock) to the trace, and trim it if it is full."""
         self._merger.merge_until(until_us)
         if not self.over and self.steps_available - self._trimmed_to_step > self._steps_max:
             self._trimmed_to_step = self.steps_available - self._steps_max // 2

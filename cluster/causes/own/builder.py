@@ -1,9 +1,11 @@
 """Converts the events of a lab of user-supplied nodes, in time order, into the records of a trace.
 
-A *step* is one numbered event of the trace. A *turn* is a step in which a node, client or service receives or sends
-messages, changes its role or restarts. A *routine* message is one that the debugger's diagram may collapse.
+The *router* is the process that relays and logs the nodes' messages. A *step* is one numbered event of the trace. A
+*turn* is a step in which a node, client or service receives or sends messages, changes its role or restarts. A
+*routine* message is one that the debugger's diagram may collapse.
 
-Invariant: a message is delivered or lost only after a turn has sent it, even if its sending was not logged.
+Invariant: in the trace, every message is sent before it is delivered or lost. If the router logged only the delivery or
+the loss, the builder adds the turn that sent the message.
 """
 
 from __future__ import annotations
@@ -36,13 +38,15 @@ from cluster.text.plaintext import mask_controls
 
 LabEvent = FaultBegan | FaultEnded | FreezeChanged | CheckStatusChanged | ProcessChanged | RoleReported
 
-# `Turn.input_kind` of a turn that sends messages, and of one that changes a role. A delivery has its message's type.
+# The `Turn.input_kind` of a turn that sends messages, and of a turn that changes a role. For a turn that receives a
+# message, `input_kind` is the message's type.
 SEND_INPUT_KIND: Final = "(send)"
 ROLE_INPUT_KIND: Final = "(role)"
-# The names traced for a message without a type, and for all new types once there are `TYPES_MAX` of them.
+# Placeholder message types. `NO_TYPE` is for a message without a type. Once the trace has `TYPES_MAX` distinct types,
+# all further types are traced as `OTHER_TYPES`.
 NO_TYPE: Final = "(no type)"
 OTHER_TYPES: Final = "(other)"
-# A message type is routine once the nodes send it this many times each, on average, within `ROUTINE_WINDOW_US`.
+# A message type is *frequent* if it was sent this many times per node, on average, within `ROUTINE_WINDOW_US`.
 ROUTINE_MESSAGES_PER_NODE: Final = 3
 ROUTINE_WINDOW_US: Final[Micros] = 3 * SECOND
 
@@ -171,8 +175,8 @@ class TraceBuilder:
     def _is_routine(self, record: MessageRecord) -> bool:
         """Count a new message, and return whether it is routine.
 
-        It is routine if it involves a client or service, or if its type is frequent between nodes. A message that an
-        operator has acted on never is.
+        A message that an operator has sent, held or changed is never routine. Any other message is routine if it is to
+        or from a client or service, or if its type is frequent.
         """
         if record.is_manual:
             return False
@@ -217,7 +221,10 @@ class TraceBuilder:
         self.trace.add(ExternalEvent(step, replace(event, at_us=at_us), previous_state))
 
     def _add_process_change(self, event: ProcessChanged) -> None:
-        """Add a start, crash, pause or resumption. Skip a pause that no pause fault caused, such as a freeze."""
+        """Add the start, crash, pause or resumption of a process.
+
+        Freezing the lab also pauses processes. A pause is therefore added only if a pause fault targets the node.
+        """
         previous = self._processes.get(event.node, "")
         if event.state in ("starting", previous):
             return

@@ -1,6 +1,7 @@
-"""The claims about user-supplied nodes. They state what the router observed, and say so where a cause is inferred.
+"""The claims about user-supplied nodes. A claim is one checkable line of a `why` answer (see `cluster.causes.claims`).
 
-A claim is one checkable line of a `why` answer (see `cluster.causes.claims`).
+These nodes do not report their state. The claims are based on the log of the *router*, the process that relays the
+nodes' messages and infers the cause of each one. The text of a claim states whether a cause is inferred.
 """
 
 from __future__ import annotations
@@ -27,8 +28,8 @@ class Origin(Input, frozen=True):
 
     Attributes:
         message: The id of the message that was sent.
-        kind: "edit" if an operator changed the body. Otherwise the router's `MessageRecord.cause_kind`, such as
-            "request" (the message is a response) or "timer".
+        kind: The kind of cause. It is "edit" if an operator changed the message's body. Otherwise, it is the router's
+            `MessageRecord.cause_kind`, such as "request" for a response to a request, or "timer".
         cause: The id of the message that caused this one, or 0.
     """
 

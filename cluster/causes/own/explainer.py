@@ -1,7 +1,7 @@
 """Explains the messages of user-supplied nodes, using the causes that the router inferred.
 
-A response is caused by its request. Any other message is attributed to its sender's preceding input or, if there was
-none shortly before, to a timer.
+The *router* is the process that relays the nodes' messages. It attributes a response to its request. It attributes any
+other message to the last message that the sender received shortly before, or to a timer if there is none.
 
 A *turn* is one entry of the trace, in which a node receives a message, sends messages or changes its role.
 """
@@ -52,7 +52,7 @@ class MessagesByCause:
 
 
 class StderrIndex:
-    """The nodes' stderr lines, with the trace's times."""
+    """The lines that the nodes wrote to stderr. Their timestamps count from the start of the trace."""
 
     def __init__(self) -> None:
         self._lines: dict[NodeId, list[StderrLine]] = {}
@@ -152,7 +152,7 @@ class ObservedExplainer(Explainer):
         return (NodeObserved(step, node, process, leadership),)
 
     def list_state(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
-        """List the last lines that `node` wrote to stderr before the first turn after `step`."""
+        """List the latest stderr lines of `node` as of `step`, including those written before the next turn."""
         later = trace.turns_after(step)
         lines = self.stderr.between(node, 0, later[0].at_us if later else 1 << 62)[-_STDERR_LINES_SHOWN:]
         return StateListing([f"  {format_seconds(line.at_us)}  {mask_controls(line.text)}" for line in lines])
@@ -174,7 +174,7 @@ def _find_first_leader_output(trace: RunTrace, role_turn: Turn) -> Turn | None:
 
 
 def _cause_if_earlier(cause: Turn | None, effect: Turn) -> Turn | None:
-    """Return `cause` if it precedes `effect`. Otherwise a damaged recording could make a chain circular."""
+    """Return `cause` if it precedes `effect`, or else None. This prevents causal cycles in a damaged recording."""
     return cause if cause is not None and cause.step < effect.step else None
 
 

@@ -1,7 +1,7 @@
 """`ObservedRun`: gives the debugger a live or recorded lab of user-supplied nodes.
 
-The nodes are *observed* from outside, through the router. A *step* is one numbered event of the trace, and *machine
-time* is the host's monotonic clock.
+The nodes are *observed* from outside, through the log of the *router*, the process that relays their messages. A *step*
+is one numbered event of the trace, and *machine time* is the host's monotonic clock.
 
 Invariants:
 - Steps are in time order, although the router reports messages later than the supervisor reports faults.
@@ -36,16 +36,16 @@ from cluster.telemetry.events import (
 )
 from cluster.telemetry.traffic import MessageRecord
 
-STEPS_MAX: Final = 100_000  # two per message
+STEPS_MAX: Final = 100_000  # a message takes up to two steps: its sending, and its delivery or loss
 # Messages with the same sender, type and cause form one broadcast if they are sent within this time.
 BROADCAST_SPAN_US: Final[Micros] = 5 * MS
-# The router reports its message log more often than this.
+# An upper bound on the interval between two batches of the router's message log.
 _LOG_INTERVAL_US: Final[Micros] = 100 * MS
 # Used as the message ID in a `_SortKey`, to sort an event after all messages with the same time.
 _AFTER_ALL_MESSAGES: Final = 1 << 62
 
-# The sort key of a queued entry: (time, message ID, 0 for sending or 1 for a later state). The ID orders the messages
-# of one router iteration.
+# The sort key of a queued entry: (time, message ID, 0 for sending or 1 for a later state). The ID orders messages with
+# the same time.
 _SortKey = tuple[Micros, int, int]
 # A queued entry: the sending of one or more messages (a list), a later state of one message, or a lab event.
 _QueueEntry = list[MessageRecord] | MessageRecord | LabEvent

@@ -1,7 +1,8 @@
 """The claims about Raft: node states, elections and log entries. Each is one checkable line of a `why` answer.
 
-An entry is *synced* once it is durable on a node's disk. Fields named `message` hold a message id or summary, and
-section numbers (§) refer to the Raft paper.
+Every claim has a `step`, the number of one event of the run, which the docstrings below call "this step". An entry is
+*synced* once it is durable on a node's disk. An integer field named `message` is a message id. Section numbers (§)
+refer to the Raft paper.
 """
 
 from __future__ import annotations
@@ -174,7 +175,7 @@ class PeerSilent(Claim, frozen=True):
 
 
 class VoteReceived(Claim, frozen=True):
-    """A candidate received a granted vote. `duplicate_of` is an earlier message with the same voter's vote, if any."""
+    """A candidate received a granted vote. `duplicate_of` is the id of an earlier vote from that voter, if any."""
 
     message: MessageSummary
     duplicate_of: int | None
@@ -212,9 +213,9 @@ class TimerReset(Claim, frozen=True):
 
 
 class TimerExpiredBefore(Claim, frozen=True):
-    """The election timer of `node` expired `count` times in a row before the timeout at step `until`.
+    """The election timeout of `node` at step `until` was not its first: `count` consecutive timeouts preceded it.
 
-    The first of these expirations was at this step.
+    The earliest of those was at this step.
     """
 
     node: NodeId
@@ -231,7 +232,7 @@ class _EntryClaim(Claim, frozen=True):
 
 
 class EntryCommitted(_EntryClaim, frozen=True):
-    """The leader `node` committed the entry. `quorum` counts the voters of that moment that had synced it."""
+    """The leader `node` committed the entry. `quorum` shows which voters had synced the entry by this step."""
 
     quorum: Quorum | None  # None: the trace does not show the configuration or the entry's term
 

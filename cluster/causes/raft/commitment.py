@@ -1,8 +1,8 @@
 """Answers the debugger's `why commit INDEX`: why a Raft log entry is or is not committed at a node.
 
 The answer is a list of *claims* (checkable statements). It says whether the entry is committed, which voters have
-*synced* it (written it durably to disk), and which messages failed. Entries that were removed from the same index
-earlier are explained last.
+*synced* it (written it durably to disk), and which messages failed. If the node previously held other entries at that
+index, the answer ends by explaining how it lost them.
 
 A *turn* is one node's handling of one input, and a *gap* is a period that is missing from a node's trace. A *step* is
 one numbered event of the trace.
@@ -159,7 +159,7 @@ def _describe_leader_commit(trace: RunTrace, turn: Turn, index: int) -> Iterator
 
 
 def _gaps_hiding_quorum(trace: RunTrace, node: NodeId, quorum: Quorum | None, step: int) -> list[Claim]:
-    """Report the gaps that keep a quorum from being counted in full."""
+    """Report the gaps that hide the set of voters, or hide whether a voter has synced the entry."""
     if quorum is None:
         leader = trace.value(node, "leader", step)
         nodes = (node, leader) if isinstance(leader, str) else (node,)
@@ -328,7 +328,8 @@ def _received_append_entries(turn: Turn) -> AppendEntries:
 def _find_rejection_reason(trace: RunTrace, turn: Turn) -> Rejection | None:
     """Return why a follower rejected the AppendEntries of a turn, or None if the trace shows no rejection.
 
-    The response may wait for a disk write, so this applies the follower's rules (§5.1, §5.3) to its state.
+    The follower's response may be sent in a later turn, after a disk write. The reason is therefore derived from the
+    follower's term and log, with the rules in §5.1 and §5.3 of the Raft paper.
     """
     message = _received_append_entries(turn)
     if message.term < int(trace.value_before(turn, "term") or 0):

@@ -45,10 +45,11 @@ def explain_role_change(trace: RunTrace, turn: Turn) -> Causes | None:
 
 
 def find_raft_decision(trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
-    """Find the turn that decided to send `sent`, which left the node in the turn `sending_turn`.
+    """Find the turn that decided to send `sent`, if Raft may have deferred sending it until `sending_turn`.
 
-    The two can differ for a TimeoutNow (leadership transfer), and for a vote request, vote or acknowledgement that
-    waited for a disk write. Return None for any other message.
+    Raft defers two groups of messages. Return None for all others.
+    - A TimeoutNow (leadership transfer) can be sent after the turn that handled the `transfer` command.
+    - A vote request, vote or acknowledgement can wait for a disk write.
     """
     if isinstance(sent.message, TimeoutNow):
         return _find_transfer_command(trace, sent, sending_turn) or sending_turn
@@ -79,7 +80,7 @@ def _find_transfer_command(trace: RunTrace, sent: SentMessage, sending_turn: Tur
 
 
 def _is_response(sent: SentMessage, trace: RunTrace, turn: Turn) -> bool:
-    """Check whether `sent` responds to the message that `turn` received. Responses repeat fields of their request."""
+    """Check whether `sent` responds to the request that `turn` received, by comparing fields such as the term."""
     delivery = trace.find_message(turn.trigger)
     request = None if delivery is None else delivery.sent.message
     match sent.message, request:

@@ -85,7 +85,8 @@ def _membership_reports(turn: Turn) -> list[MembershipChanged]:
 def configuration_of_commit(trace: RunTrace, turn: Turn) -> LeaderConfiguration | None:
     """Return the configuration in which a leader decided to commit in `turn`, or None if the trace does not show it.
 
-    A commit can start the next phase of a membership change at once, so this is the configuration before the turn.
+    This is the configuration in effect before the turn, because the commit itself can start the next phase of a
+    membership change. If the node became leader in this turn, it is the first configuration reported in the turn.
     """
     role = turn.change("role")
     if role is not None and role.after == "leader":
@@ -98,9 +99,10 @@ def configuration_of_commit(trace: RunTrace, turn: Turn) -> LeaderConfiguration 
 
 
 def current_configuration(trace: RunTrace, node: NodeId, until_step: int) -> LeaderConfiguration | None:
-    """Return the last configuration reported by a leader whose term is not above that of `node` at step `until_step`.
+    """Return the leader's configuration that applies to `node` at step `until_step`.
 
-    Return None if there is none, or if a gap may hide a newer one.
+    This is the newest configuration that a leader has reported, ignoring leaders with a higher term than `node`. Return
+    None if there is no such configuration, or if a gap may hide a newer one.
     """
     term = trace.int_value(node, "term", until_step)
     reports = [

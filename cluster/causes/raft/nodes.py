@@ -22,8 +22,9 @@ from cluster.telemetry.violations import ViolationDetail
 def explain_raft_violation(trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]) -> list[Claim] | None:
     """List the client requests and node states that explain a violation.
 
-    Return None if the checker cites evidence records and a node handled an input at the violation's step. The caller
-    then lists the causes of that step instead.
+    Some checkers cite the records that prove the violation, in which case `violation.cited_nodes` is not None. For
+    those violations, return None if a node handled an input at the violation's step, so that the caller explains that
+    input instead. If no node did, list only the node states.
     """
     step = violation.step
     if violation.cited_nodes is not None:

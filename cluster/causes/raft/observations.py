@@ -1,4 +1,7 @@
-"""Reads Raft's messages, effects and node states from single turns. A turn is one node's handling of one input."""
+"""Builds descriptions of Raft messages, effects and node states from a trace.
+
+A *turn* is one node's handling of one input. Its *effects* are the state changes that other nodes can notice.
+"""
 
 from __future__ import annotations
 
@@ -81,8 +84,8 @@ def summarize_operation(operation: object) -> Operation:
 def is_election_timeout(turn: Turn) -> bool:
     """Check whether the election timer expired in a turn.
 
-    A change of the election deadline is not enough: a new process and a leader that steps down also set a deadline,
-    although no election timer was running before.
+    An expiry appears in the trace as a timer input that changes the election deadline. Two such changes are excluded,
+    because no election timer was running: a new process sets its first deadline, and a leader that steps down sets one.
     """
     role = turn.change("role")
     timer = turn.change("election_due_us")
@@ -95,7 +98,7 @@ def is_election_timeout(turn: Turn) -> bool:
 
 
 def effects_of(turn: Turn) -> RaftEffects:
-    """Return the changes that a turn caused.
+    """Return the effects of a turn.
 
     START (a process starts) and RECORD (tracing starts) turns have no effects: they only report the existing state.
     """
@@ -127,7 +130,11 @@ def _role_change(turn: Turn) -> RoleChange | None:
 
 
 def refine_handled(handled: Handled, turn: Turn) -> Handled:
-    """Add Raft's effects to the description of a turn, and what Raft knows about its input."""
+    """Add Raft's details to the description of a turn.
+
+    The details are the turn's effects and, depending on the input, whether the node rejected the message, whether the
+    timer was the election timer, or the first client operation.
+    """
     input = handled.input
     if isinstance(input, MessageInput):
         responses = (sent.message for sent in turn.sent if sent.receiver == turn.sender)
@@ -143,7 +150,7 @@ def refine_handled(handled: Handled, turn: Turn) -> Handled:
 
 
 def node_status(trace: RunTrace, node: NodeId, step: int) -> NodeStatus | TraceIncomplete:
-    """Describe a node's state after `step`, or the gap that hides it."""
+    """Describe a node's state after `step`. Return `TraceIncomplete` if that part of the trace is missing."""
     gap = trace.gap_at(node, step)
     if gap is not None:
         return gap_claim(gap, step)
