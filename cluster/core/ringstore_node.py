@@ -50,9 +50,10 @@ _member_decoder = msgspec.json.Decoder(Member)
 class RingStoreNode:
     """The state machine of one ring store node.
 
-    `ring` holds the members known from the incident spec or from disk, including this node. `generation` increases on
-    every start. `seeds` are the nodes to contact in the shadow round: pass () to wait for a registry to supply them
-    (`SeedsDiscovered`), or None to skip the shadow round and trust `ring`.
+    `ring` holds the initial members, including this node, as configured or as saved on disk. `generation` is the gossip
+    generation, a number that increases each time the node starts. `seeds` are the nodes to contact in the shadow round:
+    pass () to wait for a service registry to supply them (`SeedsDiscovered`), or None to skip the shadow round and
+    trust `ring`.
     """
 
     def __init__(
@@ -77,7 +78,7 @@ class RingStoreNode:
         self._shadow = None if seeds is None else ShadowRound(node, ring, seeds, policy.ringstore)
 
     def deadline(self) -> Micros:
-        """Return the time at which the next `Tick` is due, or 0 before the first input."""
+        """Return the time at which the next `Tick` is due, or 0 if `handle` has never been called."""
         if self._shadow is not None:
             return self._shadow.deadline()
         return min(self.store.deadline(), self.gossip.deadline(), self.detector.deadline())
@@ -190,9 +191,11 @@ class RingStoreNode:
     def _accepts_ring_entry(self, author: NodeId, key: str) -> bool:
         """Return whether to accept the ring entry that `author` gossips under `key`.
 
-        An entry that announces a removal is accepted only while `author` is a full member of the ring. If a removed
-        author rejoins, its announcements become acceptable again, so that all nodes converge on the same ring. As an
-        exception, a node that is not serving accepts its own removal from any author, because its ring may be stale.
+        Only entries that announce a removal can be rejected. Such an entry is accepted in two cases:
+        - The status of `author` is NORMAL or LEAVING. A rejected entry is therefore accepted later if its author
+          rejoins the ring, so all nodes converge on the same ring.
+        - The entry announces the removal of this node, and this node is not serving. Its ring may then be too stale to
+          show the author's true status.
         """
         is_member = self.store.placement.ring[author].standing in (MemberStatus.NORMAL, MemberStatus.LEAVING)
         return (

@@ -19,10 +19,12 @@ SECOND: Micros = 1_000_000
 
 KEY_BYTES_MAX = 256
 VALUE_BYTES_MAX = 64 * 1024
-# A larger length prefix indicates an attack or a bug, and closes the connection.
+# The largest message on a stream connection. A frame that declares a larger size indicates an attack or a bug, so the
+# receiver closes the connection.
 FRAME_BYTES_MAX = 4 * 1024 * 1024
-# Loopback allows 64 KiB datagrams, but a gossip exchange larger than this is spread over several rounds. The limit
-# exceeds the default socket buffers of macOS: call `cluster.runtime.platform.allow_datagram_size` on gossip sockets.
+# The largest gossip datagram. Gossip state that does not fit is sent over several rounds. Loopback would allow 64 KiB.
+# Even this smaller limit exceeds the default socket buffers of macOS, so call
+# `cluster.runtime.platform.allow_datagram_size` on gossip sockets.
 DATAGRAM_BYTES_MAX = 16 * 1024
 # Limits per AppendEntries message. They bound how long one message can block a follower's event loop.
 APPEND_ENTRIES_MAX = 512

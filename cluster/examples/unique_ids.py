@@ -7,7 +7,7 @@ import time
 from node import Message, Node
 
 node = Node()
-started_ns = time.time_ns()  # the sequence starts again after a restart
+started_ns = time.time_ns()  # keeps IDs unique after a restart, which resets `sequence`
 sequence = itertools.count()
 
 

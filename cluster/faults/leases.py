@@ -1,13 +1,15 @@
-"""The table of a lab's active faults. Each is a lease with an owner, an effect and a deadline.
+"""The table of a lab's active faults, which records who injected each fault and when it expires.
 
-A lease here is the record of one injected fault, which ends when it expires or is healed. It is unrelated to the leases
-of Raft reads and of the key-value store. A command is *resolved* once its targets, such as "leader", have been replaced
-by node names. The *pace* is the speed of lab time, where 1.0 is real time.
+A *lease* is the record of one active fault, or of one `every` command, which repeats another command. A lease ends when
+it expires or is healed. It is unrelated to the leases of Raft reads and of the key-value store.
+
+A command is *resolved* once its targets, such as "leader", have been replaced by node names. The *pace* is the speed at
+which the lab runs, where 1.0 is real time. A *freeze* stops the whole lab.
 
 Invariants:
 - Faults may overlap. The state of a node or link is computed from all leases, never from the latest change alone.
 - A crash ends the node's pause faults, because the node restarts as a new process, which is not paused.
-- Deadlines follow lab time: a lease does not age during a freeze, and lasts twice as long at half speed (`pace`).
+- A lease does not age during a freeze, and lasts twice as long at a pace of 0.5.
 """
 
 from __future__ import annotations
@@ -28,7 +30,7 @@ MEMORY_LOST = "in-memory state is lost"
 
 
 class Lease(msgspec.Struct, frozen=True, kw_only=True):
-    """An active fault or repeating command.
+    """An active fault or `every` command.
 
     Attributes:
         requested_text: The command as it was requested, before its targets were resolved.
@@ -56,7 +58,7 @@ class Lease(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def residue(self) -> str:
-        """The damage that remains after the lease ends, or ""."""
+        """A description of the damage that remains after the lease ends. Empty for everything but a crash."""
         return MEMORY_LOST if isinstance(self.command, model.Crash) else ""
 
 
@@ -196,7 +198,7 @@ class LeaseTable:
             self._frozen_since = now
 
     def thaw(self, now: Micros) -> tuple[Lease, ...]:
-        """End a freeze, postpone every deadline by its duration, and return the updated leases."""
+        """End a freeze, postpone every deadline by the length of the freeze, and return the updated leases."""
         if self._frozen_since is None:
             return ()
         frozen_us = now - self._frozen_since

@@ -31,7 +31,11 @@ class LinkFault(msgspec.Struct, frozen=True, array_like=True):
 
 
 class NodeFault(msgspec.Struct, frozen=True, array_like=True):
-    """Clock and disk faults of one node. `disk`: "ok" | "slow" | "hang" | "fail"."""
+    """The clock and disk faults of one node.
+
+    `skew_us` is the offset of the node's clock, and `drift` is the clock's speed, where 1.0 is normal. `disk` is "ok",
+    "slow", "hang" or "fail". A slow disk delays each write by `disk_delay_us`.
+    """
 
     node: NodeId
     skew_us: Micros = 0
@@ -46,13 +50,17 @@ class FaultPlan(msgspec.Struct, frozen=True, array_like=True):
     version: int = 0
     links: tuple[LinkFault, ...] = ()
     nodes: tuple[NodeFault, ...] = ()
-    # The speed of the lab's clock, where 1.0 is real time. Processes read the speed from the shared clock itself. This
-    # copy is for display, and for notifying them that the speed has changed.
+    # The speed of the lab's clock, where 1.0 is real time. Processes read the speed from the clock that they share.
+    # This field is only for display, and for notifying the processes that the speed has changed.
     pace: float = 1.0
 
 
 class Decision(msgspec.Struct, frozen=True):
-    """The delay of each copy of a message to send (none if it is dropped), and the id of the responsible fault."""
+    """What happens to one message on a link.
+
+    `delays_us` has one delay for each copy to send, and is empty if the message is dropped. `fault_id` identifies the
+    responsible fault.
+    """
 
     delays_us: tuple[Micros, ...]
     fault_id: int = 0
@@ -156,7 +164,7 @@ def plan_for_node(plan: FaultPlan, node: NodeId) -> FaultPlan:
 
 
 def partition_sides(plan: FaultPlan, nodes: Iterable[NodeId]) -> tuple[tuple[NodeId, ...], ...]:
-    """Return the connected components of the network, largest first. There is one if it is not partitioned.
+    """Return the connected components of the network, largest first. An unpartitioned network has one.
 
     Two nodes count as connected unless both directions are blocked, so a one-way partition does not separate them.
     """

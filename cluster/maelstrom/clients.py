@@ -1,11 +1,14 @@
 """Sends client requests, matches and validates their responses, and records the history.
 
+The *history* is the log of client operations that the checker reads. As in Jepsen, an operation is *open* from its
+invocation until it is recorded as `ok`, `fail` (it had no effect) or `info` (its outcome is unknown).
+
 Invariants:
-- Every operation completes within `LATE_RESPONSE_WINDOW_US` of its timeout. An operation that stayed open would stall
-  the live checker.
+- An operation stays open for at most `LATE_RESPONSE_WINDOW_US` after it times out. Otherwise it would stall the
+  checker, which reads the history during the run.
 - A history *process* (a logical client, as in Jepsen) has at most one open operation. After a timeout or an
   indefinite error, the client continues under a new process number.
-- A read never ends as `info` (outcome unknown). A read has no effect, so it can safely be recorded as `fail`.
+- A read never ends as `info`. A read has no effect, so it can safely be recorded as `fail`.
 """
 
 from __future__ import annotations
@@ -72,15 +75,15 @@ class _Request:
 
 
 class Clients:
-    """All clients of a run. `c0` is reserved for setup requests, which the engine handles.
+    """All clients of a run. The name `c0` is reserved for the requests that initialize a node.
 
     Attributes:
         ready: The nodes that accept requests. A request to any other node fails without being sent.
         route: A function that takes the node to which a client is assigned, and returns the node that receives the
             client's next request. It returns None if requests must go to the leader and there is no leader.
         unsolicited: For each node, the number of its responses that matched no request.
-        silent_since_us: For each node, the lab time of the first request since its last output. The caller removes
-            the entry when the node writes a line.
+        silent_since_us: For each node that has written nothing since a request was sent to it, the lab time of the
+            first such request. The caller removes the entry when the node writes a line.
     """
 
     def __init__(self, workload: Workload, network: Transport, clock: Clock, outbox: Outbox) -> None:
@@ -104,7 +107,7 @@ class Clients:
         return Client(node, self._next_process_number())
 
     def create_manual_client(self) -> str:
-        """Create a client for the `send` command, and return its name. Its responses are not checked."""
+        """Create a client for an operator's `send` command, and return its name. Its responses are not checked."""
         name = f"c{self._next_process_number()}"
         self._ignored.add(name)
         return name
@@ -137,7 +140,8 @@ class Clients:
     ) -> None:
         """Start an operation on `node`, or else on the node that `route` selects.
 
-        `on_done` is called once, when the operation completes or times out. That can happen before this method returns.
+        `on_done` is called once, possibly before this method returns. If the request times out, `on_done` is called at
+        the timeout, and a late response affects only the history.
         """
         node = node or self.route(client.node)
         request = _Request(

@@ -1,6 +1,9 @@
-"""The messages between the supervisor and the router, the process that carries the messages of user-supplied nodes.
+"""The control messages between the supervisor and the router.
 
-These messages are never recorded, so their format can change. A `request` field is a sequence number that the
+The *supervisor* is the process that controls a lab. The *router* is the process that carries the traffic of the user's
+programs.
+
+Control messages are never recorded, so their format can change. A `request` field is a sequence number that the
 matching `Response` repeats.
 
 A lab runs either *message nodes*, which exchange JSON messages on stdin and stdout, or *servers*: real programs, such
@@ -29,7 +32,7 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
         control_path: The supervisor's socket for the router.
         pipes_path: The router's socket, to which each node process sends its pipes before it runs the program.
         records_stdin: Whether to report the input that is written to each node, as `StdinWritten` events.
-        servers: The servers of a server file, with their placeholders expanded.
+        servers: The servers of a server file, with placeholders such as `{data}` replaced by their values.
         proxies: One (server, proxy's port, server's port) tuple for each proxied port.
     """
 
@@ -57,7 +60,7 @@ class LaunchSpec(msgspec.Struct, frozen=True, kw_only=True):
     """The configuration of one node process. `epoch` increases each time the node is started.
 
     Attributes:
-        process: The name under which the router knows the process, if it is not `node`.
+        process: The process's name if it differs from `node`, as an adapter's does. Otherwise "".
         server: Set if the program is a server, which exchanges no messages on stdin and stdout.
     """
 
@@ -80,19 +83,19 @@ def adapter_process_name(server: str) -> str:
 
 
 class SetFrozen(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """Freezes or resumes the router's network and clients."""
+    """A request to freeze or resume the router's network and clients."""
 
     is_frozen: bool
 
 
 class SetPaused(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """Lists the nodes that a `pause` fault has stopped."""
+    """The nodes that `pause` faults have stopped."""
 
     nodes: tuple[NodeId, ...]
 
 
 class SetServerPlan(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """Replaces the faults between servers.
+    """A request to replace the faults between servers.
 
     `plan` merges all faults on a link into one. `partitions` lists the links of each partition separately, so that
     blocked traffic can be attributed to every partition that covers a link.
@@ -103,28 +106,31 @@ class SetServerPlan(msgspec.Struct, frozen=True, array_like=True, tag=True):
 
 
 class RunCommand(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """Runs a command with resolved targets, such as `put`, `hold` or `finish`."""
+    """A request to run a command, such as `put`. Targets such as "leader" have been replaced by node names."""
 
     request: int
     text: str
 
 
 class DrainOutput(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """Reads the remaining output of a process that has exited, so that its log is complete."""
+    """A request to read the remaining output of a process that has exited, so that its log is complete."""
 
     request: int
     node: NodeId
 
 
 class AwaitQuiescence(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """Waits until a node has processed all of its input."""
+    """A request that gets its response once a node has processed all of its input."""
 
     request: int
     node: NodeId
 
 
 class AwaitCluster(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """Waits until the workload can start: its clients are ready, and a leader is known or the wait has timed out."""
+    """A request that gets its response once the workload can start.
+
+    The router waits for the workload's clients to be ready, and for a limited time also for a leader.
+    """
 
     request: int
 
@@ -145,7 +151,11 @@ ToRouter = (
 
 
 class Response(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """The response to a request. `value` is the value that `get` read, or the node to which `step` delivered."""
+    """The response to a request.
+
+    For the `get` command, `value` is the value that was read. For the `step` command, it is the node that received the
+    delivered message.
+    """
 
     request: int
     is_ok: bool = True
@@ -185,7 +195,7 @@ class Telemetry(msgspec.Struct, frozen=True, array_like=True, tag=True):
 
 
 class Operations(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """Client history in real-time order, and the round-trip times of the completed operations."""
+    """New lines of the client history, in the order in which they occurred, and the completed operations' latencies."""
 
     lines: list[HistoryLine]
     latencies_us: list[Micros]

@@ -1,13 +1,14 @@
-"""The router's state machine: node output and commands go in; node input and reports come out.
-
-The caller sets `clock`, passes each line of output to `receive`, calls `advance` and `tick`, and then writes the
-buffers of `network.inboxes` to the nodes and sends `outbox` to the supervisor. `advance` does the work that is due at
-an exact time (`next_due_us`), and `tick` does the periodic checks.
-
-The *final reads* end a run: after `finish`, they are repeated until the nodes converge (see `generator.FinalReads`).
+"""The router's state machine, which routes messages and runs commands without doing any I/O.
 
 The *router* is the process that carries all messages between user-supplied nodes, their clients and the built-in
-services.
+services. It receives commands from the *supervisor*, the process that controls the lab.
+
+The caller sets `clock`, passes each line of a node's output to `receive`, calls `advance` and `tick`, and then writes
+the buffers of `network.inboxes` to the nodes and sends `outbox` to the supervisor. `advance` does the work that is due
+at an exact time (`next_due_us`), and `tick` does the periodic checks.
+
+The `finish` command ends a run with the *final reads*: client reads that are repeated until the nodes converge (see
+`generator.FinalReads`).
 """
 
 from __future__ import annotations
@@ -56,8 +57,8 @@ class Engine:
 
     Attributes:
         paused: The nodes that a fault has paused. The caller maintains it.
-        unconfirmed_finish_request: The request number of a `finish` command whose final reads are complete,
-            until `confirm_finish` responds to the command.
+        unconfirmed_finish_request: The request number of the `finish` command. It is set when the final reads are
+            complete, and reset to None when `confirm_finish` responds to the command.
     """
 
     def __init__(self, spec: RouterSpec, clock: Clock, create_rng: Callable[[str], Rng]) -> None:
@@ -179,7 +180,7 @@ class Engine:
             self.outbox.report_problem(message.sender, f"response {severity}", f"{message.sender}: {error}", severity)
 
     def _respond(self, request: Message, body: Body) -> None:
-        """Send a service's response to the request's `src`, which is a client if the request was forwarded."""
+        """Send a service's response to the request's `src`. That is a client if a node forwarded the request."""
         if request.src not in self._nodes and not self._clients.exists(request.src):
             raise InvalidMessage(f"unknown src {request.src[:TYPE_CHARS_MAX]!r} in a request to {request.dest}")
         if request.header.msg_id is not None:
@@ -211,7 +212,7 @@ class Engine:
             (self._final_reads or self._generator).advance()
 
     def tick(self, inspect_pipes: Callable[[NodeId], PipeState]) -> None:
-        """Handle timeouts and report the message log. Call this about every 50 ms."""
+        """Handle timeouts and report the newly logged messages. Call this about every 50 ms."""
         self._clients.time_out_overdue()
         self._initializer.time_out_overdue(self.paused, inspect_pipes)
         self._leaders.expire_claims()
@@ -294,7 +295,10 @@ class Engine:
         self._final_reads = None
 
     def confirm_finish(self) -> None:
-        """Respond to `finish` if the final reads are complete. Report the last counters before calling this."""
+        """Respond to the `finish` command if the final reads are complete.
+
+        The caller must first send the final traffic counters (see `count_traffic`) to the supervisor.
+        """
         if self.unconfirmed_finish_request is not None:
             self.outbox.flush_problems(force=True)
             self.outbox.send(Response(self.unconfirmed_finish_request))

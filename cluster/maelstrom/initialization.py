@@ -1,4 +1,7 @@
-"""Sends `init` and the workload's setup request to each new node process, and reports when the node is ready."""
+"""Sends `init` and the workload's setup request to each new node process, and reports when the node is ready.
+
+This exchange is the *handshake*. Its requests come from a reserved client, the *setup client*.
+"""
 
 from __future__ import annotations
 
@@ -94,7 +97,7 @@ class Initializer:
         self._network.send_immediately(parse_line(self._network.next_id(), SETUP_CLIENT, line))
 
     def receive(self, message: Message) -> None:
-        """Handle a message for the setup client. Raise `InvalidMessage` if no handshake expects one."""
+        """Handle a message for the setup client. Raise `InvalidMessage` if its sender has no pending handshake."""
         node = message.sender
         handshake = self.handshakes.get(node)
         number = message.header.in_reply_to

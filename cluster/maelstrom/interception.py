@@ -1,7 +1,7 @@
 """Executes the commands that act on single messages: hold, deliver, drop, delay, duplicate, edit and break.
 
 A *rule* is a `hold` or `break` command that stays in force. A `hold` rule keeps matching messages from being delivered,
-and a `break` rule freezes the lab just before such a delivery.
+and a `break` rule (a *breakpoint*) freezes the lab just before a matching message is delivered.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class _ActiveRule:
 
     @property
     def remaining_command(self) -> str:
-        """The rule as a command, with the number of matches that are left."""
+        """The text of the rule's command, with its match limit reduced by the matches so far."""
         return replace(self.rule, times=self.rule.times and self.rule.times - self.match_count).canonical()
 
 
@@ -48,7 +48,7 @@ def _describe_message(message: Message) -> str:
 
 
 class Interceptor:
-    """Holds the `hold` and `break` rules. Its commands raise `UsageError` if they do not apply."""
+    """Keeps the active rules and executes the commands. A command that cannot be executed raises `UsageError`."""
 
     def __init__(self, network: Network, clock: Clock, outbox: Outbox) -> None:
         self._network = network
@@ -98,7 +98,7 @@ class Interceptor:
         return message, self._deliver(message)
 
     def resume(self) -> None:
-        """Deliver the message at which a breakpoint stopped the lab, if it is still there."""
+        """Deliver the message that triggered a breakpoint, unless a command has already delivered or removed it."""
         if (message := self._stopped_at) is not None:
             self._withdraw(message)
             self._network.deliver_now(message)
@@ -158,7 +158,8 @@ class Interceptor:
     def _select_message(self, message_id: int) -> Message:
         """Return the held or in-flight message with this ID.
 
-        For 0, return the one at the breakpoint, or else the oldest held one.
+        If `message_id` is 0, return the message that triggered a breakpoint. If there is no such message, return the
+        oldest held message.
         """
         if message_id:
             message = self._network.find(message_id)

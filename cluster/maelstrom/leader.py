@@ -20,7 +20,8 @@ from cluster.maelstrom.message import Message
 from cluster.maelstrom.outbox import Clock, Outbox
 from cluster.telemetry.events import RoleReported
 
-# A claim ends after this long without a message. It is several times the slowest usual heartbeat interval.
+# A claim ends when its node has sent no leader message for this long. This is several times the slowest usual heartbeat
+# interval.
 CLAIM_TIMEOUT_US: Final[Micros] = 3 * SECOND
 
 _DEFAULT_LEADER_MESSAGE_TYPES = frozenset(
@@ -40,7 +41,11 @@ _TERM_MAX = 2**62
 
 @dataclass(slots=True)
 class _Claim:
-    """A node's leader messages in one term. The claim is established once at least half the nodes are `receivers`."""
+    """A node's progress towards a claim in one term.
+
+    `receivers` are the nodes to which it has sent leader messages. `is_established` is set once they are at least half
+    the nodes.
+    """
 
     term: int
     last_message_us: Micros
@@ -114,7 +119,10 @@ class LeaderTracker:
             self.leader = None
 
     def expire_claims(self) -> None:
-        """End the claims of silent nodes. Without terms, a remaining claimant becomes the leader."""
+        """End the claims of the nodes that have sent no leader message for `CLAIM_TIMEOUT_US`.
+
+        If there is then no leader and the messages have no term, a node that still has a claim becomes the leader.
+        """
         for node, claim in list(self._claims.items()):
             if self._clock.lab_us - claim.last_message_us > CLAIM_TIMEOUT_US:
                 self.end_claim(node)

@@ -1,6 +1,7 @@
 """Parses and builds the lines of the Maelstrom protocol.
 
-Invariant: a node's line is delivered byte for byte. Routing reads only `src`, `dest` and the fields of `Header`.
+Invariant: a node's line is delivered byte for byte, unless an operator edits the message. Routing reads only `src`,
+`dest` and the fields of `Header`.
 """
 
 from __future__ import annotations
@@ -120,7 +121,7 @@ def build_line(src: str, dest: str, body: Any) -> bytes:
 
 
 def raw_body(message: Message) -> bytes:
-    """Return the JSON text of the body, or the whole line if that is nested too deeply to find the body."""
+    """Return the JSON text of the body. If the line is nested too deeply to parse, return the whole line."""
     try:
         return bytes(_decode_raw_envelope(message.line).body)
     except RecursionError:
@@ -179,7 +180,7 @@ class LineSplitter:
         self.partial = bytearray()
 
     def feed(self, data: bytes) -> list[bytes | None]:
-        """Return the lines that `data` completes. `data` must be shorter than the limit."""
+        """Return the lines that `data` completes. `data` must be shorter than `bytes_max`."""
         *complete, rest = data.split(b"\n")
         lines: list[bytes | None] = list(complete)
         if complete and self._is_discarding:

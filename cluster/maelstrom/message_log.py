@@ -1,4 +1,4 @@
-"""Builds the `MessageRecord`s of the timeline, up to a rate limit, and infers the cause of each message."""
+"""Records messages and their causes as `MessageRecord`s for the UI's timeline, up to a rate limit."""
 
 from __future__ import annotations
 
@@ -12,7 +12,8 @@ from cluster.maelstrom.outbox import Clock
 from cluster.telemetry.traffic import BODY_CHARS_MAX, HELD, IN_FLIGHT, MessageRecord, MessagesLogged
 
 RECORDS_PER_S_MAX: Final = 2_000
-# A message is attributed to its sender's last input if it follows within this time, and otherwise to a timer.
+# If a node sends a message within this time of receiving one, the received message counts as the cause. Otherwise the
+# cause is assumed to be a timer.
 CAUSE_WINDOW_US: Final[Micros] = 50 * MS
 
 _RECENT_MESSAGES_MAX = 2_000
@@ -43,10 +44,12 @@ class MessageLog:
         self.round_trip_us: dict[str, Micros] = {}
 
     def add(self, message: Message, cause_id: int = 0, cause_kind: str = "") -> None:
-        """Record a new message. A response gets its request as the cause, instead of the given one.
+        """Record a new message.
 
         `cause_id` is the ID of the message that led to this one, or 0. `cause_kind` says why the message was sent:
-        "request", "input", "timer", "client", "manual" or "duplicate".
+        "request", "input", "timer", "client", "manual" or "duplicate". If the message responds to a recorded request,
+        both arguments are ignored and the request is the cause, except for a message that an operator created or
+        changed.
         """
         self.budget -= 1
         message.is_logged = True
@@ -72,7 +75,10 @@ class MessageLog:
             self.recent[message.id] = message
 
     def _match_request(self, message: Message) -> int:
-        """Remember a request, and return the ID of the request that the message responds to, or 0."""
+        """Return the ID of the request that `message` responds to, or 0.
+
+        If `message` is itself a request, remember it so that its response can be matched later.
+        """
         header = message.header
         if type(header.msg_id) is int:
             self._requests[message.src[:TYPE_CHARS_MAX], header.msg_id] = (message.id, self._clock.lab_us)

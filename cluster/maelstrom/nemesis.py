@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from cluster.core.types import NodeId, Rng
 
 NEMESIS_KINDS = ("partition", "pause", "kill")
-# `Nemesis` tracks which sets of peers it has used only if there are at most this many. Otherwise it picks at random.
+# If there are more possible sets of peers than this, `Nemesis` picks one at random instead of using each in turn.
 _ENUMERATED_PEER_SETS_MAX = 1_000
 
 

@@ -1,5 +1,7 @@
 """The simulated network between nodes, clients and services: faults, latency, backpressure and held messages.
 
+An operator can *hold* a message, which keeps it from being delivered. Later messages on its link wait behind it.
+
 Invariants:
 - Link faults affect only messages between two nodes. The link is determined by the process that sent the message, not
   by the message's `src` field.
@@ -25,11 +27,13 @@ from cluster.telemetry.traffic import CLIENTS, DELIVERED, DROPPED, HELD, HELD_MA
 
 QUEUE_MESSAGES_MAX: Final = 10_000
 QUEUE_BYTES_MAX: Final = 8 * 1024 * 1024
-# An inbox drops messages beyond this multiple of its limits. It needs that margin because throttling (not reading a
-# sender's output) takes effect only after the current read, and never applies to clients and services.
+# An inbox is full once it exceeds one of the limits above. Nodes that send to it are then *throttled*: the router stops
+# reading their output. The inbox still accepts messages up to this multiple of its limits, because throttling takes
+# effect only after the current read, and never applies to clients and services.
 _OVERFLOW_FACTOR = 3
-# After this long, a full queue drops messages instead of throttling senders. Otherwise a paused node would stop all
-# the others, and two nodes that flood each other would deadlock.
+# A full inbox has *stalled* if its receiver has consumed nothing for this long. It then drops new messages instead of
+# throttling their senders. Otherwise a paused node would stop all the others, and two nodes that flood each other would
+# deadlock.
 STALL_TIMEOUT_US: Final[Micros] = SECOND
 # The name under which further message types are counted, once there are too many to count separately.
 OTHER_TYPES: Final = "(other)"
@@ -41,7 +45,7 @@ class Inbox:
     Attributes:
         queued: The number of messages that are in flight, held or in `buffer`.
         buffer: A node's delivered lines, until the router writes them to its stdin.
-        progress_us: The last lab time at which the queue had room or the receiver consumed a message.
+        progress_us: The last lab time at which the inbox had room or the receiver consumed a message.
     """
 
     def __init__(self, name: str, *, is_node: bool) -> None:
@@ -76,7 +80,7 @@ class Counters:
 
 
 class Link(Counters):
-    """One direction between two endpoints. `held` lists a withheld message, then the messages queued behind it."""
+    """One direction between two endpoints. `held` lists a held message, then the messages waiting behind it."""
 
     def __init__(self, source: Inbox, target: Inbox) -> None:
         super().__init__()
@@ -275,7 +279,7 @@ class Network:
     # ---- backpressure -----------------------------------------------------------------------------------------------
 
     def _throttle(self, link: Link) -> bool:
-        """Handle a message for a full inbox. Return whether it can still be queued."""
+        """Handle a message for a full inbox. Return whether the message can still be queued."""
         if self._is_stalled(link.target) or not link.target.has_room(_OVERFLOW_FACTOR):
             return False
         if link.source.is_node:
@@ -302,7 +306,7 @@ class Network:
         self._deliver_until(self._clock.lab_us)
 
     def end_delays(self) -> None:
-        """Deliver the messages that a fault or an operator has delayed, and those that are due before them."""
+        """Deliver all in-flight messages up to the last one that a fault or an operator has delayed."""
         delayed = (due_us for due_us, _, message in self._in_flight if message.fault or message.is_manual)
         self._deliver_until(max(delayed, default=0))
 
@@ -372,7 +376,7 @@ class Network:
         )
 
     def next_in_flight(self, is_eligible: Callable[[Message], bool]) -> Message | None:
-        """Return the eligible message that is due first, unless a held one blocks it."""
+        """Return the eligible in-flight message that is due first, skipping links that have a held message."""
         in_order = (entry[2] for entry in sorted(self._in_flight))
         return next((each for each in in_order if is_eligible(each) and not self._link_of(each).held), None)
 

@@ -1,4 +1,4 @@
-"""The engine's clock, and the buffer for everything that it reports to the supervisor."""
+"""The router's clock, and the buffer for everything that the router reports to the lab's supervisor process."""
 
 from __future__ import annotations
 
@@ -15,9 +15,10 @@ _LINE_OVERHEAD_BYTES = 400
 
 
 class Clock:
-    """The current time, which the caller of the engine sets.
+    """The current time, which the router's main loop sets.
 
-    Timeouts and delays use `lab_us`, which stops during a freeze. Timestamps use `machine_us`.
+    `lab_us` stops while the lab is frozen, and is used for timeouts and delays. `machine_us` never stops, and is used
+    for timestamps.
     """
 
     __slots__ = ("lab_us", "machine_us")
@@ -64,7 +65,10 @@ class Outbox:
             self._history.latencies_us.append(latency_us)
 
     def report_problem(self, node: str, code: str, text: str, severity: Severity = Severity.VIOLATION) -> None:
-        """Report a problem, or count it if the node had one with the same `code` in the last second."""
+        """Report a node's problem, at most once per second for each node and `code`.
+
+        A problem that comes sooner is suppressed: it is counted, and included in a later report.
+        """
         key = (node, code)
         waiting = self._suppressed.get(key)
         self._suppressed[key] = Problem(node, severity, text, 0 if waiting is None else waiting.suppressed + 1)

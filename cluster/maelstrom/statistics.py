@@ -20,7 +20,8 @@ class TrafficSampler:
     def sample(self, now_us: Micros) -> TrafficCounted:
         """Return the totals, and the rates since the previous call.
 
-        The per-node entries have only message counts and the throttling state, not process measurements.
+        Each node's entry has only its message counts and whether it is throttled. The caller adds measurements of the
+        node's process, such as CPU usage.
         """
         network = self._network
         elapsed_s = max(1, now_us - self._sampled_us) / SECOND

@@ -1,7 +1,7 @@
-"""The base class of the servers that a UI attaches to: those of a lab, an incident run and a drill.
+"""`AttachServer`, the base class of the socket servers that UI clients attach to.
 
-It accepts connections, tracks the attached clients and disconnects them. Each subclass defines its own messages and
-its policy for a client that reads slowly.
+Labs, incident runs and drills each have such a server. The base class accepts connections, tracks the attached clients
+and disconnects them. Each subclass defines its own messages and its policy for a client that reads slowly.
 """
 
 from __future__ import annotations

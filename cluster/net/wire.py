@@ -2,11 +2,12 @@
 
 Frames are defined in `cluster.net.framing`. A datagram is a 16-byte keyed BLAKE2b tag followed by a msgpack body.
 
-On a TCP connection, the server sends `Challenge`, the client responds with `Proof`, and the server sends `Accepted`
-or closes the connection. Unix sockets are in a directory with mode 0700 and skip the handshake.
+On a TCP connection, the accepting side sends `Challenge`, and the connecting side responds with `Proof`. The accepting
+side then sends `Accepted` or closes the connection. Unix sockets are in a directory with mode 0700 and skip the
+handshake.
 
-The *secret* is a key that all processes of one lab share. A node's *epoch* increases each time its process starts;
-clients send 0.
+The *secret* is a key that all processes of one lab share. A node's *epoch* increases each time its process starts.
+Key-value clients have no epoch, and send 0 in that field.
 
 Invariants:
 - Input is untrusted. Malformed, oversized or unsigned data raises `ProtocolError` and no other exception.
@@ -39,7 +40,7 @@ _encoder = msgspec.msgpack.Encoder()
 
 
 class Challenge(msgspec.Struct, frozen=True, array_like=True, tag="hi"):
-    """The server's first message. The client must sign `nonce` with the lab's secret."""
+    """The first message of the handshake. The connecting side must sign `nonce` with the lab's secret."""
 
     version: int
     nonce: bytes
@@ -56,7 +57,7 @@ class Proof(msgspec.Struct, frozen=True, array_like=True, tag="me"):
 
 
 class Accepted(msgspec.Struct, frozen=True, array_like=True, tag="in"):
-    """The server's confirmation that a `Proof` was valid."""
+    """The confirmation that a `Proof` was valid."""
 
     name: str
 
@@ -99,7 +100,7 @@ _DATAGRAM: msgspec.msgpack.Decoder[GossipDatagram] = msgspec.msgpack.Decoder(Gos
 
 
 def encode_event_frames(events: tuple[Event, ...]) -> list[bytes]:
-    """Encode events in order as one `EventBatch` frame, or as several if one would be too large (big fault plans)."""
+    """Encode events in order as one `EventBatch` frame, or as several if one would be too large."""
     return _encode_in_frames(EventBatch, events)
 
 

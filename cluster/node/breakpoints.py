@@ -1,15 +1,16 @@
 """Stops a live node at the debugger's breakpoints.
 
-A breakpoint is a pattern that matches in one of two ways:
+A *turn* is the handling of one input, and a *step* is a batch of consecutive turns. A breakpoint is a pattern that
+matches in one of two ways:
 - It matches an incoming message. The node stops before it handles that message.
-- It matches a *turn* (the handling of one input), such as one that changes the node's role. The node stops after it.
+- It matches a turn, such as one that changes the node's role. The node stops after that turn.
 
-The node's driver takes its inputs from an `Inbox`, one batch per *step*. To check breakpoints, the driver wraps the
-inbox in a `BreakpointInbox`, so a node without breakpoints has no overhead.
+The node's driver takes the inputs for each step from an `Inbox`. It wraps the inbox in a `BreakpointInbox` only when
+breakpoints are needed, so other nodes have no overhead.
 
 Invariants:
 - A stopped node has handled neither the matching message nor any later input, and runs no step until it resumes.
-- On resume, that message is handled or dropped. It never triggers a breakpoint twice.
+- On resume, the matching message is handled or dropped. It never triggers a breakpoint twice.
 """
 
 from __future__ import annotations
@@ -102,7 +103,7 @@ class BreakpointInbox:
         return any(should_stop_before(pattern, node, input, leader) for pattern in self.patterns)
 
     def _matches_recent_turn(self) -> bool:
-        """Return whether a breakpoint matches a turn since the previous call."""
+        """Return whether a breakpoint matches any turn that has run since the previous call."""
         turns = self._recorder.recent_turns or []
         self._recorder.recent_turns = []
         leader = self._recorder.replica.leader_hint

@@ -6,7 +6,7 @@ right client connection (session).
 Invariants:
 - A rejected request gets the reply "fail", and has definitely had no effect.
 - In-flight requests are limited per client. The node stops reading from a client that does not read its replies.
-- A watch is a request with many replies. It is in flight until its last reply, and ends when its client disconnects.
+- A *watch* is a request with many replies. It is in flight until its last reply or until its client disconnects.
 - The replies that one step (one batch of the node's inputs) produces for a client are sent in one write, and in one
   frame if they fit.
 """
@@ -82,7 +82,7 @@ class ClientPort:
         session.replies.append(wire.ClientReply(request.id, Reply("fail", error=error)))
 
     def _forward_watch_command(self, session: ClientSession, command: Acknowledge | Unwatch) -> None:
-        """Queue a watch command under the watch's token. Ignore it if the watch has ended."""
+        """Queue a client's `Acknowledge` or `Unwatch` with the token of its watch. Ignore it if the watch has ended."""
         token = session.watches.get(command.watch)
         if token is not None:
             if isinstance(command, Unwatch):

@@ -2,10 +2,11 @@
 
 Invariants:
 - EOF ends the process immediately, so no node outlives its supervisor.
-- The node reports its state periodically. A new report replaces one that is still queued, and replacements are counted.
+- The node reports its state periodically. A new state report replaces an unsent one, which counts as lost telemetry.
 - Events are queued in order, up to a limit. Further events are dropped, and `TelemetryLost` reports their number.
-- *Checker events* report commit and apply progress, which only checkers read. They are batched, because one write per
-  commit would cost as much as the client's reply. They go out with the next other event, or after a short delay.
+- *Checker events* report commit and apply progress, which only checkers read. They are buffered for up to
+  `CHECKER_EVENT_DELAY_US`, or until any other event is sent. A socket write per commit would cost as much as replying
+  to the client.
 - A killed node loses at most the checker events of the last `CHECKER_EVENT_DELAY_US`. This does not affect the checks
   of client operations, which use the clients' own histories.
 """
@@ -99,7 +100,7 @@ class ControlLink(asyncio.Protocol):
         self._state = state
 
     def flush_if_due(self, now_us: Micros) -> None:
-        """Flush at the end of a step, unless the queue holds only checker events that can still wait."""
+        """Flush, unless the queue holds only checker events that can still wait. Call this after each input batch."""
         if (
             (self._events and (self._has_urgent_event or now_us - self._flushed_us >= CHECKER_EVENT_DELAY_US))
             or self._events_dropped
@@ -117,7 +118,8 @@ class ControlLink(asyncio.Protocol):
     def send_turn_reports(self, body: bytes) -> None:
         """Send one batch of the debugger's trace, which records how the node handled each input.
 
-        If the batch is too large or the socket buffer is full, drop it. The next batch reports the number dropped.
+        If the batch is too large or the socket buffer is full, drop it. The next batch that is sent includes the number
+        of dropped batches.
         """
         if self._is_buffer_full or len(body) > _TURN_REPORTS_BYTES_MAX:
             self._step_reports_missed += 1
@@ -205,7 +207,7 @@ class ControlLink(asyncio.Protocol):
 
 
 def _ignore_close(reason: str) -> None:
-    """Replace the `on_close` callback once it must no longer be called."""
+    """Do nothing. A link uses this as its `on_close` callback once the real one must no longer be called."""
 
 
 async def connect(link: ControlLink, path: str, epoch: int) -> None:

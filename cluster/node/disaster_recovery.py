@@ -7,7 +7,8 @@ Invariants:
   other nodes had is lost.
 - The survivor's directory must not be in use. Its log is opened as in a normal restart, which may discard a *torn
   write*: a last write that a crash left incomplete.
-- A damaged log is rejected unless the caller asks to salvage it. Salvaging does not modify the log.
+- A log with any other damage is rejected, unless the caller passes `damaged=True`. The readable part of the log is then
+  used, and its files are not modified.
 - A failed recovery removes what it created, so that it can be retried.
 """
 
@@ -37,11 +38,13 @@ class Recovery(msgspec.Struct, frozen=True, omit_defaults=True):
     """The result of a recovery.
 
     Attributes:
-        index: The last entry that was recovered. `term` is its term.
-        entries: The number of entries that came from the log rather than the snapshot.
+        index: The index of the last entry that was recovered.
+        term: The term of that entry.
+        entries: The number of entries that came from the survivor's log rather than its snapshot.
+        keys: The number of keys in the recovered store.
         torn_bytes: The size of the torn write that was discarded.
         damage: One line for each damaged place in the log.
-        last_seen: The highest entry index found in a damaged log, if it is above `index`. Otherwise 0.
+        last_seen: The highest entry index found in a damaged log, or 0 if no entry above `index` was found.
     """
 
     index: int

@@ -1,7 +1,8 @@
 """Runs a node's `Replica` (its pure protocol state machines) on the event loop, in steps.
 
 Each step reads the clock, passes queued inputs to the replica, performs the *effects* that it returns (messages, disk
-writes, client replies and telemetry), and arms the timer.
+writes, client replies and telemetry), and arms the timer. The timer also fires at short intervals for the *pause
+check*, which reads the clock to detect that the process was paused.
 
 Invariants:
 - The clock is read first, so the replica is notified of a process pause (`Froze`) before it handles any queued input.
@@ -65,7 +66,7 @@ class Driver:
     """Connects a replica to its clock, transport, storage and telemetry.
 
     Three clocks are involved, and the name of a variable identifies its clock:
-    - `at_us` is the machine clock (`true_us`).
+    - `at_us` is the machine's time, as returned by `true_us()`.
     - `now_us` is lab time, which stops while the lab is frozen.
     - `now` is the node's own time: lab time with injected skew and drift.
 
@@ -170,8 +171,9 @@ class Driver:
     def record(self, sink: ReportSink | None, first_turn_kind: str = RECORD) -> None:
         """Start sending the debugger's trace to `sink`, or stop if it is None. Call this between steps.
 
-        The trace has one record, called a *turn*, for each input that the replica handles. Its first record holds the
-        initial state and has the kind `first_turn_kind`: `START` if the process has not run a step yet, else `RECORD`.
+        The trace has one record, called a *turn*, for each input that the replica handles. It begins with an extra turn
+        that holds the replica's current state. `first_turn_kind` labels that turn: pass `START` if the process has not
+        run a step yet, and `RECORD` otherwise.
         """
         if self._recorder is not None:
             self.resume(drop_message=False)
@@ -189,7 +191,10 @@ class Driver:
             self._shim.on_duplicate = recorder.record_duplicate
 
     def set_breakpoints(self, patterns: tuple[Pattern, ...], version: int) -> None:
-        """Set the breakpoints, which apply only while `record` is active. Breakpoint reports repeat `version`."""
+        """Set the breakpoints, which apply only while the trace is being recorded (see `record`).
+
+        `version` identifies this set of breakpoints, and is included in the report of each hit.
+        """
         if self._breakpoints is None and patterns and self._recorder is not None:
             self._recorder.keep_recent_turns()
             self._breakpoints = BreakpointInbox(self.inbox, self._recorder)
@@ -391,7 +396,7 @@ class Driver:
             self._loop.call_soon(self.wake)
 
     def _is_nothing_due(self, now_us: Micros) -> bool:
-        """Return whether the timer fired only for the pause check, which is too frequent to justify a full step."""
+        """Return whether the step can be skipped: no pause was detected, and no deadline or delayed message is due."""
         shim_due_us = self._shim.due_us()
         return (
             not self._pause_detector.gap_us(now_us)

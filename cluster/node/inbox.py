@@ -1,6 +1,7 @@
 """Bounded queues of the inputs for a node's next *step*: the batch of inputs that the driver handles together.
 
-An *order* is an operator command for this node, such as a leadership transfer.
+An *order* is an operator's command for this node, such as a leadership transfer. A *watch* is a client's subscription
+to changes in the key-value store. A *disk completion* reports that writes have become durable.
 
 Invariants:
 - I/O callbacks only enqueue. No input is handled until the driver has read the clock.
@@ -35,7 +36,7 @@ T = TypeVar("T")
 
 
 class NumberedOrder(msgspec.Struct, frozen=True):
-    """An operator command whose result is to be reported under the id `request`."""
+    """An order whose result is to be reported under the id `request`."""
 
     order: Order
     request: int
@@ -79,7 +80,7 @@ class Inbox:
         self.overflowed += 1
 
     def add_watch_command(self, token: int, command: Acknowledge | Unwatch) -> None:
-        """Queue a client's `Acknowledge` or `Unwatch` for the watch with this request token.
+        """Queue a client's `Acknowledge` or `Unwatch` for the watch whose request is identified by `token`.
 
         If the queue is full, an acknowledgement is dropped, and the watch is later cancelled as too slow.
         """
@@ -90,7 +91,7 @@ class Inbox:
             self.overflowed += 1
 
     def add_command(self, verb: str, argument: str, request: int = 0) -> None:
-        """Queue an operator command. A non-zero `request` is the id under which to report its result."""
+        """Queue an order. A non-zero `request` is the id under which to report its result."""
         if len(self._orders) >= ORDERS_MAX:
             self.overflowed += 1
             return
@@ -110,12 +111,12 @@ class Inbox:
         self._wake()
 
     def mark_durable(self, token: int) -> None:
-        """Record that all disk writes up to `token` (a write's sequence number, from 1) are durable."""
+        """Queue a disk completion for all writes up to the sequence number `token`. Writes are numbered from 1."""
         self._durable_token = token
         self._wake()
 
     def take(self) -> list[ReplicaInput | NumberedOrder]:
-        """Remove and return the next step's inputs: disk completion, commands, peer messages, then client requests."""
+        """Remove and return the next step's inputs: disk completion, orders, peer messages, then client requests."""
         inputs: list[ReplicaInput | NumberedOrder] = []
         if self._durable_token:
             inputs.append(Persisted(self._durable_token))
@@ -131,7 +132,7 @@ class Inbox:
         return inputs
 
     def put_back(self, inputs: Sequence[ReplicaInput | NumberedOrder]) -> None:
-        """Return unhandled inputs from `take` to the front of their queues."""
+        """Put inputs that were taken but not handled back at the front of their queues."""
         self._messages[:0] = [input for input in inputs if isinstance(input, FromPeer | FromGossip)]
         self._orders[:0] = [input for input in inputs if isinstance(input, Order | Met | Retune | NumberedOrder)]
         for input in inputs:

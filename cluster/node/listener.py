@@ -7,7 +7,7 @@ Invariants:
 - A new connection must send its proof as one small frame, within two seconds. Larger frames are accepted only after
   authentication.
 - Malformed, oversized, unauthenticated or excess input closes the connection, is counted, and has no other effect.
-- Any other data that arrives before the node has sent `Accepted` is a protocol error.
+- The other side must send nothing but its proof until the node has sent `Accepted`.
 """
 
 from __future__ import annotations

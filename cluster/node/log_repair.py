@@ -1,10 +1,10 @@
-"""Replaces a damaged write-ahead log with its readable part (`--damaged`), so that the node can start with less data.
+"""Implements `--damaged`: replaces a damaged write-ahead log with its readable part, so that the node can start.
 
 Invariants:
 - The damaged files are kept under another name.
-- The new log is complete before the damaged one is moved away. If the process crashes before the new log has been moved
-  into place, `SegmentedLog` completes the move at the next start. Otherwise the node would start with no state at all.
-- The new log starts one term after the last readable term, because the node's last vote may have been lost.
+- The new log is complete before the damaged one is moved away. If the process crashes before the new log is moved into
+  place, `SegmentedLog` moves it at the next start. A crash therefore never leaves the node without a log.
+- The new log's term is one higher than the last readable term, because the node's last vote may have been lost.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from cluster.node.segments import SegmentedLog, repaired_log_path
 def repair_log(directory: Path) -> tuple[SalvagedLog, Path | None]:
     """Repair a damaged log. Return the readable part and the new path of the damaged files (None if undamaged).
 
-    Raises `CorruptLog` if nothing is readable, `NewerFormat` or `StorageFailed`.
+    Raises `CorruptLog` if nothing is readable. May also raise `NewerFormat` or `StorageFailed`.
     """
     try:
         salvaged = salvage(directory)

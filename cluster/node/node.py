@@ -1,5 +1,8 @@
 """Assembles a node from a replica, a clock, storage, sockets and the control connection.
 
+The *replica* holds the node's protocol state machines, and the *driver* runs it on the event loop. The *control
+connection* leads to the supervisor, the process that controls the lab.
+
 Invariants:
 - The control connection is opened before the disk is read, so that every failure reaches the supervisor.
 - Nothing is served until the log has been recovered and the port is bound.
@@ -141,7 +144,7 @@ class Node:
             self.ended.set_result(code)
 
     def warn(self, kind: str, text: str) -> None:
-        """Count a warning, and report it unless another was reported within the last second."""
+        """Count a warning, and report it. At most one warning per second is reported."""
         self._warnings.add(kind, text)
 
     def fail(self, text: str) -> None:
@@ -212,7 +215,7 @@ class Node:
             self._driver.inbox.add_command(message.verb, message.argument, message.request)
 
     def _set_plan(self, plan: FaultPlan) -> None:
-        """Keep the newest plan. One that arrives during startup is applied when the driver starts."""
+        """Store the newest fault plan. A plan that arrives during startup is applied when the driver starts."""
         if plan.version >= self._plan.version:
             self._plan = plan
         if self._driver is not None and self._driver.started:

@@ -1,7 +1,7 @@
 """Records the debugger's trace on a live node: the inputs that the node handles, and the messages that it drops.
 
-The recorder wraps the node's `Replica` (its protocol state machines), so recording costs nothing while it is off.
-A *turn* is the handling of one input: one call of `Replica.handle`.
+The recorder wraps the node's `Replica` (its protocol state machines) only while recording is on, so there is no
+overhead at other times. A *turn* is the handling of one input: one call of `Replica.handle`.
 
 The recorder buffers one *report* per turn or dropped message, and sends the reports to the supervisor in batches.
 `cluster.telemetry.turn_reports` defines their format. While breakpoints are set, the recorder also keeps the latest
@@ -88,7 +88,7 @@ class NodeTurnRecorder:
         self.recent_turns = []
 
     def _build_turn(self, input: ReplicaInput, events: tuple[TraceReport, ...]) -> Turn:
-        """Build the parts of a turn that breakpoints match on. Its sequence numbers are all 0."""
+        """Build a `Turn` with only the fields that breakpoints examine. The other fields are 0 or empty."""
         kind = "" if isinstance(input, FromPeer | FromGossip) else input_kind(input)
         return Turn(
             0, 0, self.replica.node, kind, 0, input, self._field_tracker.update(self._fields, 0), (), (), events

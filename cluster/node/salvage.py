@@ -2,8 +2,8 @@
 
 Invariants:
 - The directory is not modified, and must not be in use.
-- The log is used up to the first damage. Later entries are used only if a snapshot covers everything before them, so
-  no entry is applied without its predecessors.
+- No entry is used without its predecessors. Normally only the entries before the first damage are used. An undamaged
+  stretch after the damage is used instead if a snapshot covers all entries before that stretch.
 - The result reports each damaged place and the highest index that was seen.
 """
 
@@ -40,7 +40,7 @@ class SalvagedLog(msgspec.Struct, frozen=True):
 def salvage(directory: Path) -> SalvagedLog:
     """Lock a log's directory and read as much of the log as is usable.
 
-    Raises `CorruptLog` if nothing is usable, `NewerFormat`, `StorageFailed` or `OSError`.
+    Raises `CorruptLog` if nothing is usable. May also raise `NewerFormat`, `StorageFailed` or `OSError`.
     """
     directory_fd = lock_directory(directory)
     try:
@@ -77,7 +77,10 @@ def _read_damaged_log(directory: Path) -> SalvagedLog:
 
 
 def _readable_snapshot(directory: Path, damage: list[CorruptLog]) -> Snapshot | None:
-    """Return the newest intact snapshot. An older one may remain if its successor had only just been written."""
+    """Return the newest intact snapshot, or None. Append the errors of damaged snapshots to `damage`.
+
+    There can be several snapshots, because the old one is deleted only after the new one has been written.
+    """
     for path in reversed(snapshot_files.list_snapshots(directory)):
         try:
             return snapshot_files.decode(read_file(path, NODE_FILE_BYTES_MAX), str(path))

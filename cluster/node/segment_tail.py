@@ -5,8 +5,8 @@ half the CPU time. Elsewhere each append is a write and a sync.
 
 Invariants:
 - `append` returns only when the data is on the device.
-- An append rewrites the last partial block with its existing bytes unchanged, so a torn write can damage only new
-  data. The page cache behaves the same way.
+- A direct append rewrites the last partial block, as a write through the page cache does. The block's existing bytes
+  stay the same, so an interrupted write can damage only new data.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _DIRECT_IO_ERRORS: Final = (errno.EINVAL, errno.ENOTSUP, errno.EOPNOTSUPP)
 
 
 class SegmentTail:
-    """The segment being appended to. It has `size` bytes, which are durable before `offset` and zero from there on."""
+    """The newest segment, a file of `size` bytes. It holds durable data before `offset`, and zeros from there on."""
 
     __slots__ = ("_buffer", "_direct", "fd", "number", "offset", "size")
 

@@ -146,7 +146,10 @@ class SegmentedLog:
         return free_bytes >= 0
 
     def record_commit(self, commit: int) -> None:
-        """Write the commit index at shutdown, if it has advanced since startup and fits. Raises `OSError`."""
+        """Write the commit index at shutdown. Raises `OSError`.
+
+        Do nothing if the index has not advanced since startup, or if the current segment has no room for the record.
+        """
         origin = self._writer.origin
         commit_only = [Persist(0, origin.hard, None, origin.last_index + 1, (), commit=commit)]
         if self.recovered.committed[0] < commit <= origin.last_index and self.fits_current_segment(commit_only):

@@ -1,9 +1,11 @@
 """A node's send queue for one peer. Frames are buffered during a step (one batch of inputs) and sent in one write.
 
 Invariants:
-- Without a connection, messages are dropped: Raft retransmits, and stale messages only do harm. The exception is the
-  first few messages before the first connection, because nodes that start together request votes before they connect.
-- If the peer reads too slowly and the queue fills up, new messages are dropped. Queued messages are kept, in order.
+- Without a connection, messages are dropped: Raft retransmits, and stale messages only do harm. The exception is
+  startup: up to `PRECONNECT_MESSAGES_MAX` messages wait for the first connection, because nodes that start together
+  request votes before they connect.
+- If the peer reads too slowly and the queue reaches `QUEUE_BYTES_MAX`, new messages are dropped. Queued messages are
+  kept, in order.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ PRECONNECT_MESSAGES_MAX: Final = 4
 
 
 class SendQueue:
-    """Buffers frames until `flush`. `is_full` is set while the connection applies backpressure."""
+    """Buffers frames until `flush`. `is_full` is set while the connection's own write buffer is full."""
 
     def __init__(self) -> None:
         self.overflowed = 0  # messages dropped because the peer reads too slowly
@@ -47,7 +49,7 @@ class SendQueue:
         return True
 
     def flush(self) -> None:
-        """Send all queued frames in one write, unless the connection is missing or full."""
+        """Send all queued frames in one write. Do nothing if there is no connection or `is_full` is set."""
         if self._queue and self._connection is not None and not self.is_full:
             queue = self._queue
             self._connection.write(queue[0] if len(queue) == 1 else b"".join(queue))

@@ -1,7 +1,7 @@
 """A node's write queue, with group commit and injected disk faults.
 
-The driver submits numbered write requests (`Persist`). It gets a request's number (its *token*) back once that request
-and all earlier ones are durable.
+The node handles its inputs in batches, called *steps*, during which it submits numbered write requests (`Persist`). A
+request's number is its *token*. `Storage` reports a token once that request and all earlier ones are durable.
 
 Normally the event loop writes at the end of each step, because a thread handoff costs more than a fast write. The
 storage thread writes instead:
@@ -15,8 +15,8 @@ Invariants:
 - A real disk error ends the node. After a failed fsync the disk's content is unknown, and a retry would only appear
   to succeed.
 - Injected faults act before the first byte is written, so a blocked write is lost if the process is killed. "slow"
-  delays each write, "hang" blocks until healed, and "fail" logs an error and then blocks. Unlike a real error, an
-  injected one is safe to retry, so the node recovers when it is healed.
+  delays each write. "hang" blocks writes until the fault is healed. "fail" logs an I/O error and then acts like "hang":
+  it does not end the node, because the disk's content is still known.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ THREAD_AFTER_SLOW_WRITE_US: Final = 1_000_000
 
 
 class _DiskFault:
-    """An active disk fault. `ended` wakes the storage thread when the fault changes."""
+    """An active disk fault. The event `ended` wakes the storage thread when the fault is healed or replaced."""
 
     def __init__(self, mode: str, delay_us: Micros) -> None:
         self.mode = mode
@@ -99,7 +99,8 @@ class Storage:
     def write(self, *, use_thread: bool = False) -> int:
         """Write the requests of this step, or hand them to the storage thread. `use_thread` forces the latter.
 
-        Return the highest durable token, or 0 if nothing was written here. The thread reports through `on_durable`.
+        If this call made the requests durable, return the last one's token. Otherwise return 0. The storage thread
+        reports its writes later, through `on_durable`.
         """
         if not self._submitted_this_step or self._has_disk_failed:
             return 0
@@ -130,7 +131,7 @@ class Storage:
         return group[-1].token
 
     def record_commit(self, commit: int) -> None:
-        """Persist the commit index at a clean shutdown, since no later write will carry it."""
+        """Persist the commit index at a clean shutdown. At other times it is saved as part of the next write."""
         if not (self._pending or self._has_disk_failed) and self._fault.mode == "ok":
             with suppress(OSError):  # best effort
                 self._segments.record_commit(commit)
@@ -144,7 +145,7 @@ class Storage:
         return int(statistics.median_low(self._fsyncs_us)) if self._fsyncs_us else 0
 
     def set_fault(self, mode: str, delay_us: Micros) -> None:
-        """Set the disk mode to "ok", "slow", "hang" or "fail". It also applies to a write that is blocked now."""
+        """Set the disk mode to "ok", "slow", "hang" or "fail". The mode also applies to a blocked write."""
         old = self._fault
         if (old.mode, old.delay_us) != (mode, delay_us):
             self._fault = _DiskFault(mode, delay_us)

@@ -3,7 +3,7 @@
 Invariants:
 - A message's sender is the authenticated connection or the datagram's signer, never a field of the message.
 - Every incoming and outgoing message is subject to the injected network faults (see `fault_shim`).
-- A broadcast message is encoded once, and each peer gets one write per step.
+- A broadcast message is encoded once, and each `flush` makes at most one socket write per peer.
 """
 
 from __future__ import annotations
@@ -165,7 +165,7 @@ class Transport:
             self._shim.on_drop(self._identity.node, to, frame, "full" if queue.connected else "down", 0)
 
     def _open_peer(self, proof: wire.Proof, transport: asyncio.Transport) -> PeerSession:
-        """Open a peer's session and close its previous one. Reject a connection from before the peer's restart."""
+        """Open a peer's session and close its previous one. Reject a connection from an older peer process."""
         sender = proof.name
         if sender not in self._identity.members or sender == self._identity.node:
             raise ProtocolError(f"{sender!r} is not a peer of {self._identity.node}")

@@ -1,4 +1,4 @@
-"""Isolates the servers that a run starts, and their loopback clients, from the user's environment variables."""
+"""Keeps the user's environment variables from affecting the servers that a run starts, or connections to them."""
 
 from __future__ import annotations
 

@@ -101,8 +101,8 @@ class ProcessOwner:
         Args:
             grace_s: Time for the children to exit by themselves.
             zygote_grace_s: Time for the zygote to exit by itself.
-            kill_remaining: Kills the remaining children, for a caller that tracks its own signals. The default sends
-                SIGKILL.
+            kill_remaining: A function that kills the children that are left after `grace_s`. By default, this class
+                sends them SIGKILL.
         """
         if not await self._wait_for_children(grace_s):
             (kill_remaining or self._kill_children)()
@@ -140,8 +140,8 @@ class ProcessOwner:
     def _kill_orphans(self) -> None:
         """Kill the children of a dead zygote by pid.
 
-        On Linux, the kernel kills a child when the zygote dies. Other platforms have no such mechanism, and it does not
-        cover the processes that a child has started.
+        This is needed because only Linux kills the children automatically when the zygote dies. Even Linux does not
+        kill the processes that those children have started.
         """
         for name in self._pids.keys() - self._external_names:
             with suppress(ProcessLookupError):

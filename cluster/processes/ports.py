@@ -1,10 +1,13 @@
-"""Allocates one port per node on 127.0.0.1, free for both TCP and UDP, from a block reserved for the lab's lifetime.
+"""Allocates one port per node on 127.0.0.1, free for both TCP and UDP.
+
+A lab's ports come from one *block* of consecutive ports, which the lab reserves for as long as it runs.
 
 Invariants:
-- Blocks outside the ephemeral range are preferred, because any outgoing connection could take an ephemeral port
-  between the probe and the bind.
-- If a block must be inside that range (on some servers it is 1024 to 65535), all its ports are kept bound without
-  listening. Linux gives such a port to no outgoing connection, but lets a server listen on it if both sockets set
+- Blocks outside the ephemeral range are preferred, because any outgoing connection could take an ephemeral port after
+  it was found to be free and before the node binds it.
+- A block inside the ephemeral range may be unavoidable: on some machines that range is 1024 to 65535. The lab then
+  reserves each port of its block with a socket that is bound but does not listen. Linux never gives such a port to an
+  outgoing connection. A node can still listen on the port, provided that both its socket and the reserving socket set
   SO_REUSEADDR.
 - Two labs never share a block, whichever users run them. Each keeps the first port of its block bound as a lock,
   which the kernel releases however the lab exits.

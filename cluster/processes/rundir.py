@@ -25,8 +25,9 @@ from cluster.runtime.platform import SOCKET_PATH_BYTES_MAX
 
 SOCKET_NAME = "control.sock"
 PID_NAME = "pid"
-# The bytes of a socket path that are reserved for incident runs. Their paths are longer than a lab's, because the base
-# has the suffix `-incidents` and each group of servers has a subdirectory.
+# A default base must leave this many spare bytes in a socket path, so that it also works for incident runs. Their
+# socket paths are longer than a lab's: they add the suffix `-incidents` to the base, and a subdirectory for each group
+# of servers.
 _INCIDENT_PATH_BYTES = 20
 # A directory without a `pid` file is still being created if it is younger than this, and abandoned otherwise.
 _CREATION_TIMEOUT_S = 10.0
@@ -61,8 +62,10 @@ class RunDir:
 def base_dir(explicit: str = "", *, purpose: str = "") -> Path:
     """Return the parent of this user's run directories, creating it if needed.
 
-    Without `explicit`, use the first safe default location: a login session may inherit another user's runtime
-    directory, or have none. `purpose` selects a sibling base for something other than labs, such as "incidents".
+    Use the path `explicit` if it is given. Otherwise use the first default location that is safe. There are several,
+    because a login session may have no runtime directory, or may inherit another user's. `purpose`, such as
+    "incidents", is appended to the default location's name to get a separate base for something other than labs.
+
     Raise `EnvironmentFailed` if no location is safe to use.
     """
     if explicit:
@@ -99,7 +102,7 @@ def _default_bases() -> list[Path]:
 
 
 def is_utf8(path: Path) -> bool:
-    """Return whether the path is valid UTF-8. Other paths can be opened, but not sent to another process."""
+    """Return whether the path is valid UTF-8. Only such paths can be sent to another process."""
     try:
         str(path).encode()
     except UnicodeEncodeError:
@@ -123,9 +126,10 @@ def require_utf8(path: Path) -> Path:
 
 
 def _prepare_base(base: Path, *, private: bool) -> Path:
-    """Create a base. Raise `EnvironmentFailed` unless its path is short enough and this user owns it and can write.
+    """Create a base if it is missing, and check that it is usable.
 
-    With `private`, other users must also have no access.
+    Raise `EnvironmentFailed` if its path is too long, or if this user does not own it or cannot write to it. With
+    `private`, also raise if other users have access.
     """
     if len(os.fsencode(base / "000000-abcd" / SOCKET_NAME)) + private * _INCIDENT_PATH_BYTES > SOCKET_PATH_BYTES_MAX:
         raise EnvironmentFailed(f"{base} is too long for a Unix socket path: choose a shorter directory")
@@ -183,15 +187,19 @@ def list_running_in(base: Path) -> list[Path]:
 
 
 def list_running(base: Path, others: Iterable[Path] = ()) -> list[Path]:
-    """Return the running labs in `base` and `others`, oldest first. `attach` numbers them in this order, from 1."""
+    """Return the directories of the running labs in `base` and `others`, oldest first.
+
+    The `faultline attach` command numbers the labs in this order, from 1.
+    """
     return sorted((path for candidate in (base, *others) for path in list_running_in(candidate)), key=_modified_at)
 
 
 def find_running_lab(base: Path, run: str = "", other_bases: Iterable[Path] = (), *, numbered: bool = False) -> Path:
-    """Return the running lab named `run`, or the only one. Raise `UsageError`, listing the labs, if that fails.
+    """Return the directory of the running lab named `run`. If `run` is empty, exactly one lab must be running.
 
-    With `numbered`, `run` may also be a position in the list. Positions shift when an older lab ends, so they are
-    not safe for stopping a lab.
+    Raise `UsageError`, listing the running labs, if no single lab matches. With `numbered`, `run` may also be a
+    position in the result of `list_running`. Positions shift when an older lab ends, so they are not safe for stopping
+    a lab.
     """
     labs = list_running(base, other_bases)
     matches = [

@@ -13,7 +13,7 @@ from cluster.processes.rundir import base_dir, is_utf8
 def runs_home() -> Path:
     """Create and return the directory for incident runs, which is `runs` in the user's state directory.
 
-    If that is not writable, use a sibling of the labs' base directory, named with the suffix `-runs` (see
+    If that directory is not writable, use a temporary location such as `/tmp/faultline-1000-runs` (see
     `cluster.processes.rundir.base_dir`).
     """
     home = _state_path()
@@ -33,7 +33,10 @@ def _state_path() -> Path | None:
 
 
 def user_dir(platform_dir: Callable[[str], Path]) -> Path | None:
-    """Return faultline's directory from the `platformdirs` function `platform_dir`, or None if it is unusable."""
+    """Return one of faultline's per-user directories, or None if its path cannot be determined or is unusable.
+
+    `platform_dir` is the `platformdirs` function that locates the directory, such as `user_state_path`.
+    """
     try:
         path = platform_dir("faultline")
     except RuntimeError:  # no HOME and no passwd entry, as in some containers

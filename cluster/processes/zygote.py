@@ -1,15 +1,15 @@
 """The zygote: a fork server that preloads modules once, then forks, signals and reaps all other processes.
 
 Its owner (see `cluster.processes.owner`) sends a `Request` over a socket, the *channel*, and receives a `Report` for
-each state change of a child.
+each state change of a child. An *external* child is one that executes another program, such as a user's server.
 
 Invariants:
-- It has one thread and no event loop. Forking is therefore safe, and its children die with it (PR_SET_PDEATHSIG is
-  tied to the parent thread).
-- It signals only pids that it has not reaped, and the process trees of external children (see `process_tree`), so a
-  signal never reaches an unrelated process with a reused pid.
-- When the channel to its owner closes, it kills all children, including stopped ones, and exits.
-- It loads entry points by name (`module:function`), so it imports neither nodes nor incidents.
+- The zygote has one thread and no event loop. This makes forking safe. It also lets the children rely on Linux's
+  parent-death signal (PR_SET_PDEATHSIG), which kills a child when the thread that forked it exits.
+- A signal never reaches an unrelated process with a reused pid. The zygote signals only children that it has not
+  reaped, and the descendants of external children (see `process_tree`).
+- When the channel closes, the zygote kills all children, including stopped ones, and exits.
+- Entry points are loaded by name (`module:function`), so this module does not import the code that children run.
 """
 
 from __future__ import annotations
@@ -50,8 +50,11 @@ EXIT_NOT_FOUND = 71  # there is no such module or function
 class Spawn(msgspec.Struct, frozen=True, array_like=True, tag="spawn"):
     """A request to call `entry` ("module:function") with `payload` in a new child, which is addressed as `name`.
 
-    With `is_external`, the child will execute another program, such as a user's server. Signals for the child then also
-    go to all its descendants, and the descendants are killed when the child exits. Its log is never truncated.
+    Set `is_external` for an external child. Signals for the child then also go to all its descendants, and the
+    descendants are killed when the child exits.
+
+    The child's output is appended to `log_path`. An existing log above `_LOG_BYTES_MAX` is emptied first, unless the
+    child is external.
     """
 
     name: str
@@ -121,8 +124,9 @@ def fork_zygote(
 ) -> tuple[int, socket.socket]:
     """Fork a zygote and return its pid and the owner's end of the channel.
 
-    Call this while the process has one thread and no event loop. With `has_external_children`, the zygote briefly
-    outlives a killed owner: the parent-death signal does not reach its grandchildren, so it must kill them.
+    Call this while the process has one thread and no event loop. Normally the zygote gets a parent-death signal when
+    its owner exits. With `has_external_children`, it instead outlives the owner briefly, in order to kill the
+    descendants of its external children, which no parent-death signal reaches.
     """
     owner_end, zygote_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
     parent = os.getpid()
@@ -265,7 +269,7 @@ class _Zygote:
             self._reap()  # now: the next request may stop the child again, which erases its "continued" status
 
     def _wait_for_setup(self, name: str) -> None:
-        """Wait until a child has set its parent-death signal. If stopped earlier, it could outlive the zygote."""
+        """Wait until a child has set its parent-death signal. A child stopped before then could outlive the zygote."""
         pipe = self._setup_pipes.pop(name, None)
         if pipe is not None:
             poller = select.poll()

@@ -2,7 +2,7 @@
 
 Invariants:
 - Order is FIFO regardless of delays, as in a byte stream: a chunk with a shorter delay waits for earlier chunks.
-- During a partition nothing is released and nothing is lost, as when a network heals before a connection times out.
+- During a partition, chunks are kept but not released. This mimics TCP, which retransmits once the network heals.
 - The proxy bounds the queue by not reading from the sender while `full` is true.
 """
 
@@ -45,7 +45,7 @@ class DelayQueue:
             self._reservation = None
 
     def limit_delays(self, latest_us: Micros) -> None:
-        """Bring every later release time forward to `latest_us`.
+        """Make every queued chunk due no later than `latest_us`.
 
         Call this when a latency fault ends or shrinks. Chunks with the old delay would otherwise block the stream.
         """
@@ -105,7 +105,7 @@ class DelayQueue:
 
     @property
     def finished(self) -> bool:
-        """Whether the stream has ended, all chunks were released, and no partition hides the end."""
+        """Whether the stream has ended, all chunks were released, and the link is not partitioned."""
         return self._ended and not self._waiting and not self.cut
 
     @property

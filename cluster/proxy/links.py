@@ -15,22 +15,23 @@ from cluster.proxy.throttle import Throttle
 # Stands for all processes that are not servers. No fault applies to its links.
 CLIENT: Final[NodeId] = "client"
 
-# The links of each active partition, before they were combined into one plan. A link can occur several times.
+# One `LinkFault` for each link of each active partition. Unlike in a `FaultPlan`, which merges the faults on a link, a
+# link that several partitions cover occurs once per partition.
 Partitions = Iterable[LinkFault]
 
 
 class LinkCounters(msgspec.Struct):
     """The cumulative traffic from `source` to `target`. Either can be `CLIENT`.
 
-    Bytes count in the direction in which they flow, and connections in the direction in which they were dialed.
+    Bytes are counted on the link in which they flow. A connection is counted on the link whose `source` opened it.
 
     Attributes:
         reads: The chunks read from the source, which approximate its messages.
         sent_bytes: The bytes read from the source, including those that a fault holds or delays.
         held_bytes: The bytes that a partition held back, including those that were delivered after it healed.
-        stalled_connections: The connections that were dialed during a partition.
+        stalled_connections: The connections that were opened during a partition.
         rejected_connections: The connections that a `reject` fault reset or refused.
-        fault_id: The partition that last blocked something, or 0.
+        fault_id: The ID of the partition that last blocked something, or 0.
     """
 
     source: NodeId
@@ -51,7 +52,7 @@ class LinkCounters(msgspec.Struct):
 
 
 class Link:
-    """The state that all connections share for one direction between two processes."""
+    """The fault and counters of one directed link, which all connections on the link share."""
 
     def __init__(self, source: NodeId, target: NodeId, blocked_by_fault: Counter[int]) -> None:
         self._blocked_by_fault = blocked_by_fault

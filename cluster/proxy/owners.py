@@ -22,7 +22,8 @@ class Outsider(Enum):
 
     CLIENT = auto()  # another process of this user
     OTHER_USER = auto()
-    # The caller has already closed its socket. Without the kernel's socket lookup, this also covers other users.
+    # The connecting process has already closed its socket. On a system that cannot look up sockets by address, such as
+    # macOS, another user's process is also `UNKNOWN`.
     UNKNOWN = auto()
 
 

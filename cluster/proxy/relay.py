@@ -43,11 +43,11 @@ class Relay(ABC):
 
     @abstractmethod
     def connected(self, end: RelayEnd) -> None:
-        """Handle the connection of one socket."""
+        """Start using `end`, whose socket has just connected."""
 
     @abstractmethod
     def closed(self) -> None:
-        """Forget the connection, which has no open socket left. May be called more than once."""
+        """Clean up after both sockets have closed. May be called more than once."""
 
     def received(self, end: RelayEnd, data: bytes) -> None:
         """Forward data that arrived on `end`."""
@@ -71,7 +71,10 @@ class Relay(ABC):
         end.close()
 
     def lost(self, end: RelayEnd) -> None:
-        """Handle the loss of one socket. Call `finish` for the other one once its queued data has been sent."""
+        """Handle the loss of the socket of `end`.
+
+        The data that `end` had received is still forwarded. The relay then calls `finish` for the opposite end.
+        """
         end.outgoing.end()
         self.pump()
         if not (self.caller_end.is_open or self.target_end.is_open):

@@ -1,13 +1,14 @@
-"""The fault-injecting proxy in front of the servers of a server file.
+"""The fault-injecting TCP proxy in front of a lab's servers, which are real programs such as etcd.
 
-Each proxied port has one listener, which all callers share. The proxy looks up the owner of each connection to find
-the link whose faults apply.
+A *caller* is a process that connects to the proxy. Each proxied port has one listener, which all callers share. The
+proxy therefore looks up which process owns each connection, in order to apply the faults between that caller and the
+server.
 
 Invariants:
 - Listeners and targets are on 127.0.0.1.
 - A connection is relayed only if the caller is known to be a server or another process of this user (a *client*).
-- A caller that has already closed its socket cannot be identified. Its data is delivered only if no partition could
-  apply to it, and it receives no response.
+- A caller that has already closed its socket cannot be identified. Its data is delivered only if no server is
+  partitioned from the destination. Such a caller receives no response.
 - No fault applies to a client.
 """
 
@@ -64,7 +65,8 @@ class _Route(NamedTuple):
 class ServerProxy:
     """The listeners and connections of all servers of a lab. Use it only on the thread of the event loop.
 
-    Its tasks run in `tasks`, so call `close` before leaving that group. `rng` samples the jitter.
+    The proxy runs its tasks in the task group `tasks`, so call `close` before leaving the task group. `rng` samples the
+    jitter.
 
     Attributes:
         refusals: The number of refused connections, by reason.
@@ -192,7 +194,10 @@ class ServerProxy:
             connection.reset()
 
     async def _deliver_unidentified(self, accepted: socket.socket, route: _Route) -> None:
-        """Forward what a caller wrote before it closed its socket, unless it may be on the far side of a partition."""
+        """Forward the data of a caller that closed its socket before it could be identified.
+
+        If any server is partitioned from the destination, drop the data, because that server could be the caller.
+        """
         data = await _read_until_eof(accepted)
         if data is None or (data and self._links.has_partition_to(route.server)):
             self._refuse(accepted, Refusal.UNKNOWN_OWNER)

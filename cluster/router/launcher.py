@@ -18,7 +18,7 @@ from cluster.processes.environment import server_environment
 from cluster.runtime.platform import mark_environment
 
 EXIT_CANNOT_EXECUTE: Final = 127
-HANDOVER_PIPES: Final = 4
+HANDOVER_PIPES: Final = 4  # the number of file descriptors that a `Handover` carries
 HANDOVER_BYTES_MAX: Final = 256
 
 
@@ -60,7 +60,7 @@ def run(payload: bytes) -> None:
 
 
 def _create_files(data_dir: Path, files: dict[str, str]) -> None:
-    """Write the files that do not exist. A restart keeps a server's own changes, such as those to sentinel.conf."""
+    """Create the missing `files`. Keep existing ones, since a server may have changed them (as with sentinel.conf)."""
     for name, text in files.items():
         path = data_dir / name
         try:

@@ -1,13 +1,14 @@
 """The router's main loop: moves data between the nodes' pipes, the engine and the supervisor.
 
-The nodes are user-supplied programs. The *engine* (`cluster.maelstrom.engine`) is the pure logic that routes their
-messages; this module does its I/O.
+The *router* is the process that carries all messages of the nodes, which are user-supplied programs. The *engine*
+(`cluster.maelstrom.engine`) is the pure logic that routes their messages; this module does its I/O.
 
 Invariants:
-- It has one thread, and never blocks on a node. Writes to the supervisor do block, so that unsent reports cannot
-  accumulate in memory.
-- It keeps running while the lab is frozen, so that messages can be inspected, edited and stepped.
-- It exits when the supervisor disconnects. On SIGTERM it closes every stdin, and saves the nodes' last stderr.
+- The router has one thread, and never blocks on a node. Writes to the supervisor do block, so that unsent reports
+  cannot accumulate in memory.
+- The router keeps running while the lab is frozen, so that an operator can inspect, edit and deliver messages.
+- The router exits when the supervisor disconnects. On SIGTERM it first closes each node's stdin and saves the nodes'
+  remaining stderr output.
 """
 
 from __future__ import annotations

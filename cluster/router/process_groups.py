@@ -1,4 +1,8 @@
-"""Measures the CPU time, memory and activity of each node's process tree, which is identified by its group ID."""
+"""Measures the CPU time, memory and activity of each node's processes.
+
+A *group* here is a node's process group, together with any descendants that have moved to another process group. It is
+identified by the process group ID.
+"""
 
 from __future__ import annotations
 
@@ -58,7 +62,7 @@ class UsageMeter:
 
 
 def find_members(groups: Collection[int]) -> dict[int, list[psutil.Process]]:
-    """Return the processes of each group, and the descendants that have left it, by group ID."""
+    """Return the processes of each group, by group ID."""
     members: dict[int, list[psutil.Process]] = {group: [] for group in groups}
     for group, tree in find_trees(groups).items():
         for process in tree:
@@ -92,7 +96,7 @@ def measure_activity(processes: list[psutil.Process]) -> Activity:
 
 
 def list_tasks(process: psutil.Process) -> list[psutil.Process]:
-    """Return the process's threads where the system reports on each, and otherwise the process."""
+    """Return the process's threads if the system reports per-thread states. Otherwise return just the process."""
     if not REPORTS_THREAD_STATES:
         return [process]
     tasks = []

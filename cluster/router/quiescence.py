@@ -2,8 +2,9 @@
 
 In a frozen lab, `step` delivers one message and resumes only its receiver.
 
-A node is quiescent if its stdin is consumed, its stdout is drained, none of its threads is runnable, and none has been
-scheduled between two samples. One sample is not enough: it can fall between one thread's signal and another's wakeup.
+A node is *quiescent* if two consecutive samples show that it is idle: its stdin and stdout pipes are empty, no thread
+is runnable, and no thread has run between the samples. One sample is not enough, because it can be taken after one
+thread has signalled another but before that other thread wakes up.
 """
 
 from __future__ import annotations
@@ -16,7 +17,8 @@ from cluster.router.process_groups import Activity, find_members, measure_activi
 from cluster.runtime.platform import REPORTS_THREAD_STATES
 
 TIMEOUT_US: Final[Micros] = 1 * SECOND
-# Without thread states, a runnable thread that waits for a CPU looks idle, so the samples must be further apart.
+# On a system that does not report thread states, a runnable thread that waits for a CPU looks idle, so the samples must
+# be further apart.
 SAMPLE_INTERVAL_US: Final[Micros] = 2 * MS if REPORTS_THREAD_STATES else 30 * MS
 
 
@@ -32,7 +34,7 @@ class QuiescenceWait:
         self._previous: Activity | None = None
 
     def poll(self, now_us: Micros) -> bool:
-        """Take a sample, and return whether the node is quiescent or gone."""
+        """Take a sample, and return whether the node is quiescent or has disconnected."""
         pipes = self._pipes
         if not pipes.is_connected:
             return True

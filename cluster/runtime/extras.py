@@ -1,7 +1,7 @@
 """Detects how faultline was installed, and builds the command that installs an extra (a group of optional packages).
 
-Invariant: no command requests `faultline` from a package index, because an unrelated project has that name on PyPI.
-Commands name either the missing packages or the URL that faultline was installed from.
+Invariant: an install command never fetches `faultline` by name from a package index, because an unrelated project has
+that name on PyPI. The command names either the missing packages or the URL that faultline was installed from.
 """
 
 from __future__ import annotations

@@ -109,7 +109,10 @@ def build_manifest(files: Mapping[str, str], sources: Path) -> str:
 
 
 def inspect_build(folder: Path, sources: Path) -> tuple[str, dict[str, Path]]:
-    """Validate the build in `folder`. Return its state and its files by module, which are empty unless it is `USED`."""
+    """Validate the build in `folder`. Return the build's state, and the compiled file of each module.
+
+    No files are returned unless the state is `USED`.
+    """
     try:
         lines = [line.split(" ") for line in (folder / MANIFEST).read_text(encoding="utf-8").splitlines()]
     except (OSError, ValueError):

@@ -47,8 +47,8 @@ def cpu_model() -> str:
 
 # ---- processes ------------------------------------------------------------------------------------------------------
 
-# Linux sends SIGCHLD when a stopped child continues, and only then does `waitpid` report it. macOS sends no signal, and
-# marks a child as continued on any SIGCONT, even if the child was running.
+# Linux sends SIGCHLD when a stopped child continues, and `waitpid` reports a child as continued only if it was stopped.
+# macOS sends no SIGCHLD, and reports a child as continued after any SIGCONT, even if the child was running.
 SIGCHLD_ON_CONTINUE: Final = IS_LINUX
 # Linux reports the state and context switches of each thread, under its thread ID. macOS reports only process totals,
 # and shows a sleeping process as running.
@@ -80,7 +80,7 @@ def die_with_parent(parent_pid: int, *, watchdog: bool = True) -> None:
 
 
 def _fork_watchdog(parent_pid: int) -> None:
-    """Fork a child that kills this process once it is no longer a child of `parent_pid`, and exits with it."""
+    """Fork a watchdog that kills this process when `parent_pid` exits. The watchdog exits when this process does."""
     import psutil
 
     watched = psutil.Process()
@@ -219,7 +219,8 @@ def mark_environment() -> dict[str, str]:
 def read_process_mark(process: ProcessEntry) -> int:
     """Return a process's mark. For an unmarked process, the result is 0 or another number that is not a mark.
 
-    On macOS, reading a mark is slow, so the result is 0 unless the process is an orphan (its parent is PID 1).
+    On macOS, reading a mark is slow, so only the marks of orphans (children of PID 1) are read. The result is 0 for
+    every other process, even a marked one.
     """
     if IS_LINUX:
         return _read_lock_limit(process.pid)
@@ -282,10 +283,10 @@ def sync_to_device(fd: int) -> None:
 
 
 def try_add_reader(loop: AbstractEventLoop, fd: int, callback: Callable[[], None]) -> bool:
-    """Register `callback` for input and EOF on `fd`. Return False if the selector cannot, so the caller must poll.
+    """Register `callback` for input and EOF on `fd`. Return False if the event loop cannot watch `fd`.
 
-    epoll rejects regular files and /dev/null with EPERM. kqueue rejects /dev/null and /dev/tty with EINVAL, and accepts
-    regular files and named pipes but does not report their EOF.
+    The caller must then poll `fd`. epoll rejects regular files and /dev/null with EPERM. kqueue rejects /dev/null and
+    /dev/tty with EINVAL, and accepts regular files and named pipes but does not report their EOF.
     """
     mode = os.fstat(fd).st_mode
     if not IS_LINUX and (stat.S_ISREG(mode) or stat.S_ISFIFO(mode)):
@@ -454,7 +455,7 @@ def _make_private_directory(directory: Path) -> None:
 
 @contextmanager
 def _reserve_name(name: str) -> Iterator[None]:
-    """Hold the lock file of a name, and remove its files afterwards. The abstract namespace needs neither."""
+    """Hold a name's lock file within the block, then remove the lock and socket files. Do nothing on Linux."""
     if IS_LINUX:
         yield
         return

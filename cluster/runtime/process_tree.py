@@ -1,8 +1,10 @@
-"""Finds and signals the *process tree* of a user's program: its first process, the *leader*, and all it has started.
+"""Finds and signals all processes of a user's program.
 
-The leader's process group is not enough, because a child can leave it with `setsid`, as PostgreSQL's backends do.
-Parent IDs are not enough either, because a daemon's parent exits. The leader therefore also gets a *mark*, a number
-that its descendants inherit. A tree consists of the leader's group, the marked processes, and their descendants.
+The program's first process is the *leader*. Its *process tree* is the leader and every process that descends from it.
+
+The leader's process group is not enough to find the tree, because a child can leave it with `setsid`, as PostgreSQL's
+backends do. Parent IDs are not enough either, because a daemon's parent exits. The leader therefore also gets a *mark*,
+a number that its descendants inherit. A search finds the leader's group, the marked processes, and their descendants.
 
 Invariants:
 - A mark is unique to one leader of one lab, so no unrelated process carries it.

@@ -1,7 +1,12 @@
 """Parses and validates a server file.
 
-Invariants of the result: every placeholder can be expanded, probes and built-in clients address only the loopback
-interface, and `file` paths stay inside the data directory.
+A *server file* is a TOML file that describes how to run real servers, such as etcd, in a lab. Its strings can be
+*templates*, which contain placeholders such as `{data}` for the server's data directory.
+
+Invariants of a parsed file:
+- Every placeholder can be expanded.
+- Health probes and built-in workload clients connect only to the loopback interface.
+- The files that are created for a server (its `file` table) are inside its data directory.
 """
 
 from __future__ import annotations
@@ -81,7 +86,7 @@ def check_workload(file: ServerFile, workload: str) -> None:
 
 
 def _read_server_tables(parent: Table) -> dict[str, Table]:
-    """Return each server's table, including the keys that it inherits."""
+    """Return each server's TOML table, including the keys that it inherits from another server."""
     if len(parent.values) > SERVERS_MAX:
         raise parent.error("", f"the file exceeds the limit of {SERVERS_MAX} servers")
     tables = {}

@@ -1,17 +1,24 @@
 """The shadow round, as in Cassandra: a restarting node learns the ring from a peer before it serves or gossips.
 
-*Seeds* are the nodes that it contacts for this purpose, and the *saved ring* is the ring on its own disk. The round
-ends at the first of these conditions:
+The *ring* is the store's cluster membership, and the *saved ring* is the copy on the node's own disk. *Seeds* are the
+nodes that the restarting node contacts. `ring_delay_us` (the round's timeout), `saved_peers` and `on_no_seed` are
+settings in `RingstorePolicy`.
 
-- A serving node responds: adopt its view of the ring and start.
-- This node is a seed, and all other seeds (if any) are in their shadow rounds or `ring_delay_us` has passed: start.
-- With `saved_peers`, a majority of the saved ring, including this node, is in the shadow round: start.
-- `ring_delay_us` has passed: exit or keep waiting, depending on `on_no_seed`.
+The node acts on the first of these conditions that holds:
+
+- A serving peer responds. The node adopts that peer's ring and starts serving.
+- The node is a seed, and every other seed is also in its shadow round. The node starts serving.
+- The node is a seed, and the round has timed out. The node starts serving.
+- `saved_peers` is enabled, and a majority of the saved ring's members (counting this node) are in their shadow rounds.
+  The node starts serving. This setting makes the node contact those members as well as the seeds.
+- The round has timed out. The node exits or keeps waiting, depending on `on_no_seed`.
 
 Invariants:
-- A non-seed never starts from its saved ring alone, because that ring may be stale.
-- `saved_peers` requires a majority, so at least one of those nodes knows of any removal that a majority has seen.
-- Seeds come from the node's configuration or from a registry. The most recent list replaces earlier ones.
+- A node that is not a seed never starts serving just because the round timed out. Its saved ring may be stale.
+- Any two majorities overlap. If a majority has seen a member's removal, at least one of the nodes that start together
+  under `saved_peers` therefore knows of the removal.
+- Seeds come from the node's configuration or from a service registry. The most recent list of seeds replaces earlier
+  ones.
 """
 
 from __future__ import annotations
@@ -54,7 +61,7 @@ class ShadowRound:
         self._is_finished = False
 
     def deadline(self) -> Micros:
-        """Return the time at which the next `tick` is due, or 0 before the first."""
+        """Return the time at which the next `tick` is due, or 0 if `tick` has never been called."""
         if self._is_finished:
             return NEVER_US
         if self._ends_us is None:

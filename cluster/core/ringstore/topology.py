@@ -1,8 +1,9 @@
 """Ring changes in the ring store: removing a node, and rejoining after a removal.
 
 A node's *ring entry* holds its status and its *epoch*, which increases with each rejoin (see `ring`). To *stream* a
-token range is to copy its rows from the current replicas. The *first live member* is the first active node, in the
-order of the ring's entries, that is not suspected; it alone decides and completes a removal.
+token range is to copy its rows from the current replicas. A *live member* is a node that serves reads and that the
+failure detector does not suspect. Only the *first live member*, in the order of the ring's entries, decides and
+completes a removal.
 
 A removal:
 1. The node's status becomes REMOVING.
@@ -14,15 +15,15 @@ A rejoin:
 2. Once its status is LEFT, the node wipes its data, because rows older than the tombstone lifetime could resurrect
    deleted data.
 3. The node enters a new epoch as JOINING and streams its ranges.
-4. It becomes FILLED: it serves reads, while the replicas that it displaces still receive writes.
-5. Once every coordinator has had time to learn that, it becomes NORMAL.
+4. The node's status becomes FILLED. It now serves reads, but the previous replicas of its ranges still receive writes.
+5. After `PROPAGATION_DELAY_US`, the status becomes NORMAL, and the previous replicas stop receiving those writes.
 
 Invariants:
 - Suspicion alone removes no node, unless the injected bug `removal_on_suspicion` is enabled.
 - A removal is decided by a node that sees a live majority, and is persisted before it is announced.
 - Ring changes run one at a time. Two concurrent changes could remove both replicas that acknowledged a quorum write.
-- Nodes that gain ranges from a removal receive writes immediately, but serve reads only after all of them have streamed
-  those ranges. If one of them is down, the removal waits for it.
+- A node that gains ranges from a removal receives writes for them immediately. It serves reads for them only after
+  every such node has finished streaming. The removal waits for a gaining node even if that node is down.
 
 Limitation: gossip is not consensus. If two nodes remove each other before either removal has spread, two views of the
 ring remain and neither removal completes. Ruling this out requires deciding ring changes through a consensus log.
@@ -41,8 +42,8 @@ from cluster.core.ringstore.ring import Member, MemberStatus
 from cluster.core.ringstore.streaming import RangeStreamer
 from cluster.core.types import MS, Micros, NodeId
 
-# Delay before deciding a removal. A partitioned node convicts its peers one by one, and would still see a majority if
-# it decided at the first conviction.
+# Delay before deciding a removal. A partitioned node comes to suspect its peers one by one, so it would still see a
+# live majority if it decided at the first suspicion.
 REMOVAL_DELAY_US: Micros = 150 * MS
 
 # Time allowed for a ring change to reach every live coordinator.
@@ -67,7 +68,7 @@ class Topology:
 
     @property
     def is_serving(self) -> bool:
-        """Whether this node coordinates requests. It does not after its removal, or while it is joining."""
+        """Whether this node coordinates requests. False after its removal and while it is joining."""
         return self._own_member.standing in (MemberStatus.FILLED, MemberStatus.NORMAL, MemberStatus.LEAVING)
 
     @property
@@ -139,7 +140,7 @@ class Topology:
         self.on_ring_changed()
 
     def on_ring_changed(self) -> None:
-        """React to a ring change: stream the ranges gained from a removal, or rejoin if this node has left."""
+        """React to a ring change: stream the ranges gained from a removal, or rejoin if this node's status is LEFT."""
         for node, member in self._state.placement.ring.items():
             if node == self._state.node and member.standing is MemberStatus.LEFT:
                 self._rejoin(member)
@@ -169,15 +170,15 @@ class Topology:
             fetched(-1)
 
     def record_ranges_streamed(self, author: NodeId, node: NodeId, epoch: int) -> None:
-        """Record that `author` has streamed its gained ranges, and complete the removal if it was the last."""
+        """Record that `author` has finished streaming for the removal of `node`, and end the removal if complete."""
         self._streamed_by.setdefault((node, epoch), set()).add(author)
         self._end_removal_if_complete(node, epoch)
 
     def _end_removal_if_complete(self, node: NodeId, epoch: int) -> None:
         """Mark `node` as LEFT if its removal is complete and this node is the first live member.
 
-        The removal is complete once every live member has announced that it has finished streaming. A member that gains
-        ranges must announce this even if it is currently down.
+        The removal is complete once every live member has announced that it has finished streaming. It also needs that
+        announcement from every member that gains ranges, even from one that is suspected.
         """
         state = self._state
         ring = state.placement.ring
@@ -204,7 +205,7 @@ class Topology:
         return Rejected(request_id, member)
 
     def on_rejected(self, member: Member) -> None:
-        """Adopt the removal of this node that a peer's rejection reports, unless it is from another epoch."""
+        """Adopt this node's ring entry from a peer's rejection, if the entry has the same epoch and a later status."""
         if member.epoch == self._own_member.epoch and member.standing > self._own_member.standing:
             self._state.update_ring(((self._state.node, member),))
             self._state.trace("removed", epoch=member.epoch)
@@ -226,7 +227,10 @@ class Topology:
         state.call_later(PROPAGATION_DELAY_US, self._stream_pending_ranges, joining)
 
     def _stream_pending_ranges(self, joining: Member) -> None:
-        """Stream this node's pending ranges. Repeat if the ring changed meanwhile, because it may have gained more."""
+        """Stream the ranges that this node gains by joining.
+
+        Repeat if the ring has changed meanwhile, because the node may have gained more ranges.
+        """
         state = self._state
         ring = state.placement.ring
         if self._own_member != joining:
@@ -255,7 +259,7 @@ class Topology:
         state.call_later(PROPAGATION_DELAY_US, self._become_normal, filled)
 
     def _become_normal(self, filled: Member) -> None:
-        """Complete the join. All coordinators read from this node, so displaced replicas no longer need writes."""
+        """Complete the join. All coordinators read from this node, so the previous replicas need no more writes."""
         state = self._state
         if self._own_member == filled:
             normal = msgspec.structs.replace(filled, standing=MemberStatus.NORMAL)

@@ -53,7 +53,7 @@ class LinKv(Workload):
 
 
 def parse_key_or_value(text: str) -> int | str:
-    """Convert a key or value from text to JSON. The workload's own keys and values are integers."""
+    """Return `text` as an integer if it is one, and otherwise unchanged. The workload itself uses only integers."""
     return int(text) if _INTEGER.match(text) else text
 
 

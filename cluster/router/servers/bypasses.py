@@ -52,7 +52,7 @@ def find_direct_connections(groups: Mapping[int, NodeId]) -> set[DirectConnectio
 
 
 class BypassDetector:
-    """Reports each pair of partitioned servers that is directly connected, once per pair.
+    """Reports a problem the first time that it finds two partitioned servers directly connected to each other.
 
     `pids` maps each running server to its process group ID. The caller keeps it up to date.
 

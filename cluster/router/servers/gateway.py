@@ -1,9 +1,9 @@
-"""Carries the workload's requests to the servers, through a built-in client or an adapter program.
+"""Carries the workload's requests to the servers, through an adapter or a built-in etcd or Redis client.
 
 Requests and responses are Maelstrom messages, so that `cluster.maelstrom.clients.Clients` can record the history. An
 *adapter* is a user's program that translates these messages to a server's own protocol.
 
-Invariant: requests do not pass through the proxy unless the server file says so, and no fault applies to them.
+Invariant: no network fault applies to these requests, even if they are sent to a server's proxy port.
 """
 
 from __future__ import annotations
@@ -30,9 +30,10 @@ _BUILT_IN: dict[str, type[KvClient]] = {"etcd": EtcdClient, "redis": RedisClient
 
 
 class Gateway:
-    """Sends the requests of its `clients` attribute to the servers, and calls `on_response` after each response.
+    """Sends the workload's requests to the servers, and calls `on_response` after each response.
 
-    `clients.ready` holds the servers that are ready and whose adapter, if they have one, has acknowledged `init`.
+    The requests come from the attribute `clients`, an instance of `Clients`. `clients.ready` holds the servers that are
+    ready and whose adapter, if they have one, has acknowledged `init`.
     """
 
     has_duplicated = False

@@ -1,8 +1,9 @@
-"""The base of the built-in workload clients, which run lin-kv requests against a real key-value server.
+"""The base of the built-in workload clients, which send reads, writes and compare-and-sets to a real server.
 
 Keys and values are stored as plain text, so that the server's own tools show them as they appear in the history.
 
-Invariant: an error is definite only if the request was never sent, or if the server guarantees that it had no effect.
+Invariant: an error is reported as *definite* (known to have had no effect) only if the request was never sent, or if
+the server's error guarantees that the request changed nothing.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ class RequestFailed(Exception):
 
 
 class KvClient:
-    """Runs requests against one server, each on its own connection, and reuses idle connections.
+    """Runs requests against one server. A connection carries one request at a time, and is reused afterwards.
 
     `warn` receives the errors that suggest a misconfiguration, such as a missing password.
     """

@@ -1,4 +1,7 @@
-"""Finds the TCP addresses on which a server's processes accept connections from other machines."""
+"""Lists a server's listening TCP sockets, in order to detect those that other machines can reach.
+
+In each function, `group` is the ID of the server's process group.
+"""
 
 from __future__ import annotations
 

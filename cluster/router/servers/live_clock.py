@@ -1,4 +1,4 @@
-"""The clock of the server router, which also knows whether the lab is frozen."""
+"""A clock that also tracks whether the lab is frozen, for labs that run real servers such as etcd."""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Monitors one server. After each start, waits until it is ready, checks its listening sockets, and probes its role."""
+"""Monitors one server, a real program such as etcd.
+
+After each start, the monitor waits until the server is ready and checks its listening sockets. It then periodically
+probes the server's *role*, that is, whether the server is the leader.
+"""
 
 from __future__ import annotations
 
@@ -47,9 +51,10 @@ class ServerMonitor:
             await asyncio.sleep(ROLE_INTERVAL_S)
 
     async def check_listeners(self, pid: int) -> bool:
-        """Return whether process group `pid` listens only on loopback. If it does not, report a usage error.
+        """Return whether the server listens only on loopback. If it does not, report a usage error.
 
-        With `--allow-external`, skip the check and return True.
+        `pid` is the server's first process, which leads its process group. With `--allow-external`, skip the check and
+        return True.
         """
         address = "" if self._options.allows_external else await asyncio.to_thread(find_external_listener, pid)
         self._clock.update()

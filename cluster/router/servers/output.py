@@ -15,7 +15,7 @@ from cluster.telemetry.traffic import StderrLogged
 
 
 class OutputReader:
-    """Saves each process's output as NAME.log in `directory`. `names` maps a process to that NAME."""
+    """Saves each process's output in `directory`, in the file `{names[process]}.log`."""
 
     def __init__(self, directory: Path, names: Mapping[str, str]) -> None:
         self._log = StderrLog(directory, names)

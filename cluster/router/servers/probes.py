@@ -1,4 +1,8 @@
-"""Runs the readiness and role probes of a server file. Each probe opens a new connection to the loopback interface."""
+"""Runs the probes that check whether a server is ready and whether it is the leader.
+
+A *probe* is an HTTP or TCP request that the user configures for a server, with patterns that the response is matched
+against. Each run of a probe opens a new connection to the loopback interface.
+"""
 
 from __future__ import annotations
 

@@ -1,10 +1,14 @@
-"""The router's main loop for a server file: connects the proxy, the probes and the workload to the supervisor.
+"""The main loop of the router process in a lab that runs real servers, such as etcd.
+
+The router runs the fault-injecting proxy, the servers' health probes and the workload. It receives commands from the
+*supervisor*, the process that controls the lab, and sends reports back.
 
 Invariants:
 - The router knows a server's process group before the server's program runs, so the proxy never mistakes a server's
   connection for a client's.
-- It never blocks on a server. Writes to the supervisor do block, so that unsent reports cannot accumulate in memory.
-- It exits when the supervisor disconnects. On SIGTERM it first saves the servers' last output.
+- The router never blocks on a server. Writes to the supervisor do block, so that unsent reports cannot accumulate in
+  memory.
+- The router exits when the supervisor disconnects. On SIGTERM it first saves the servers' last output.
 """
 
 from __future__ import annotations
@@ -234,7 +238,10 @@ class ServerRouter:
             self._workload.finish()
 
     async def _await_cluster(self, request: int) -> None:
-        """Respond once the clients are ready and a leader is known, or the time for electing one has passed."""
+        """Respond once the workload can start.
+
+        Wait for its clients to be ready, and at most `_FIRST_LEADER_TIMEOUT_US` for a leader.
+        """
         deadline_us = self._clock.lab_us + min(_FIRST_LEADER_TIMEOUT_US, self._spec.own.init_timeout_us)
         has_roles = any(server.role for server in self._spec.servers)
         while True:

@@ -1,7 +1,8 @@
 """Derives the leader from the results of the servers' role probes.
 
-Several servers can claim to be the leader at once. The *current* leader, which the command target `leader` selects, is
-the one with the highest term, or the most recent one if there are no terms. The others are *stale*.
+A *role probe* is a periodic request that asks a server whether it is the leader. Several servers can claim to be the
+leader at once. The *current* leader is the claimant with the highest term. If the servers report no terms, it is the
+newest claimant. The other claimants are *stale*. In an operator's command, `leader` means the current leader.
 
 Invariant: the term of the current leader never decreases while any server is running.
 """

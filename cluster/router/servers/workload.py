@@ -104,7 +104,11 @@ class ServerWorkload:
         self._finish_deadline_us = self._clock.lab_us + SINGLE_LEADER_TIMEOUT_US
 
     def run_operation(self, request: int, command: model.Put | model.Get) -> None:
-        """Send an operator's request to the leader or else to a random server, and respond when it completes."""
+        """Run an operator's `put` or `get`, and respond to the command numbered `request` when it completes.
+
+        The operation goes to the leader. If no leader is available, it goes to a random server that accepts requests
+        without being the leader.
+        """
         available = [node for node in self._servers if node in self._clients.ready - self.paused]
         if self._roles.leader in available:
             node = self._roles.leader
