@@ -26,8 +26,7 @@ from cluster.sim.blame import can_blame, find_culprit_step
 from cluster.sim.branch import Branch
 from cluster.sim.comparison import compare_branches
 from cluster.sim.node_contents import PART_DESCRIBERS, describe_node_part
-from cluster.sim.overrides import Override, StepAction
-from cluster.sim.overrides import format_override as override_written
+from cluster.sim.overrides import Override, StepAction, format_override
 from cluster.sim.repro import build_repro
 from cluster.sim.repro import encode_repro as repro_written
 from cluster.sim.setup import Setup, sample_environment
@@ -151,7 +150,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
         name = next((letter for letter in ascii_lowercase[:BRANCHES_MAX] if letter not in self.branches), "")
         if not name:
             raise UsageError(f"cannot create another branch: the limit is {BRANCHES_MAX}")
-        override = override_written(Override(self.step + 1, action))
+        override = format_override(Override(self.step + 1, action))
         kept = [line for line in self.run.setup.overrides if int(line.split()[1]) <= self.step + 1]
         setup = msgspec.structs.replace(self.run.setup, overrides=(*kept, override))
         branch = Branch(name, setup, self.run.name, self.step)

@@ -54,7 +54,7 @@ class Disk:
         self._on_durable = on_durable
         self._files = DiskFiles(node, rng.randrange(1 << 32))
         self._waiting: list[Persist] = []
-        self._plan_stages: deque[Stage] = deque()
+        self._pending_stages: deque[Stage] = deque()
         self._writing = b""
         self._token = 0
         self._valid_completion = 0  # incremented by every stage and crash, so that stale completions are ignored
@@ -66,12 +66,12 @@ class Disk:
     @property
     def idle(self) -> bool:
         """Whether all submitted requests are durable."""
-        return not self._plan_stages and not self._waiting
+        return not self._pending_stages and not self._waiting
 
     def submit(self, persist: Persist) -> None:
         """Queue a request. Requests become durable in the order of submission."""
         self._waiting.append(persist)
-        if not self._plan_stages and not self._is_held_by_fault:
+        if not self._pending_stages and not self._is_held_by_fault:
             self._start_group_commit()
 
     def set_fault(self, mode: str, delay_us: Micros) -> None:
@@ -90,11 +90,11 @@ class Disk:
         group = self._waiting
         self._waiting = []
         self._token = group[-1].token
-        self._plan_stages.extend(_plan_stages(group))
+        self._pending_stages.extend(_plan_stages(group))
         self._begin_stage(self._delay_us)
 
     def _begin_stage(self, delay_us: Micros) -> None:
-        stage = self._plan_stages[0]
+        stage = self._pending_stages[0]
         if isinstance(stage, list):
             self._writing = self._files.encode(stage)
         self._valid_completion += 1
@@ -105,8 +105,8 @@ class Disk:
     def _stage_completed(self, completion: int) -> None:
         if completion != self._valid_completion:
             return
-        self._apply_stage(self._plan_stages.popleft())
-        if self._plan_stages:
+        self._apply_stage(self._pending_stages.popleft())
+        if self._pending_stages:
             self._begin_stage(0)
             return
         token = self._token
@@ -121,20 +121,20 @@ class Disk:
         elif isinstance(stage, Snapshot):
             self._files.snapshot = stage
         elif self._files.remove_oldest_segment(stage.keep_from):
-            self._plan_stages.append(stage)
+            self._pending_stages.append(stage)
 
     # ---- crash and recovery -------------------------------------------------------------------------------------
 
     def crash(self) -> None:
         """Simulate a power loss: drop the queued requests, and keep a random part of the write in progress."""
-        if self._plan_stages:
+        if self._pending_stages:
             self.crashes_during_write += 1
-            stage = self._plan_stages[0]
+            stage = self._pending_stages[0]
             if isinstance(stage, list):
                 self._files.append_torn(self._tear_write(self._writing))
             elif isinstance(stage, Snapshot) and self._rng.chance(0.5):
                 self._files.snapshot = stage
-        self._plan_stages.clear()
+        self._pending_stages.clear()
         self._writing = b""
         self._waiting = []
         self._is_held_by_fault = False

@@ -66,7 +66,7 @@ def test_names_are_the_same_for_type_checkers_at_run_time_and_in_the_manual():
 def test_users_cluster_module_is_named_in_one_line(project, path, first):
     project.write(path, "")
     last_line = project.run("-c", f"{first}; import faultline; faultline.Lab", code=1).splitlines()[-1]
-    assert last_line.startswith(f"ImportError: {project.directory / path} hides")
+    assert last_line.startswith(f"ImportError: {project.directory / path} shadows")
 
 
 @pytest.mark.exhaustive

@@ -23,7 +23,7 @@ PYTHONS = [
 
 def linux_platforms(machine: str) -> list[str]:
     return [
-        f"manylinux2014_{machine}",
+        *(f"manylinux{version}_{machine}" for version in ("1", "2010", "2014")),  # glibc 2.5, 2.12 and 2.17
         *(f"manylinux_2_{minor}_{machine}" for minor in range(5, OLDEST_GLIBC_MINOR + 1)),
     ]
 

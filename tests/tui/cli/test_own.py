@@ -77,7 +77,7 @@ def test_program_path_may_contain_spaces(started, tmp_path, words):
         ("node --nemesis partitoin", "did you mean"),
         ("node --nemesis partition -n 1", "at least 2"),
         ("node --nemesis kill --nemesis-interval 1ms", "from 100ms"),
-        ("'sh node'", "separate words"),
+        ("'sh node'", "separately"),
         ("node --latency -1", "--latency"),
         ("node --leader a.b.c", "TYPE.FIELD"),
         ("node --test-count 2 --record out.flt", "cannot be combined"),

@@ -86,7 +86,7 @@ def test_the_furthest_behind_is_named() -> None:
 def test_pooled_cell_shows_worst_lag() -> None:
     view = with_beliefs(sample.fifty(), "n7", n33={"heartbeat": 1_500})
     rows = lag.rows(view, UiState(), 40, 14)
-    assert "worst of" in joined_text(rows)
+    assert "Each cell" in joined_text(rows)
     assert sum(line.count("+") - line.split()[0].count("+") for line in lines(rows)[2:-2]) == 1
 
 
