@@ -5,17 +5,30 @@
 
 import json
 from pathlib import Path
+from pkgutil import resolve_name
 from typing import get_args
 
+import msgspec
 import pytest
 
+from cluster.causes.claims import Tagged
+from cluster.telemetry import turn_reports
 from cluster.telemetry.events import Event
 from cluster.telemetry.exported_names import exported_name
+from scenarios.drill.history import SavedDrill
 from tests.released.samples import FIRST, SECOND, copied
 from tui.cli import run
+from tui.cli.drill_report import build_drill_json
 
 EXPECTED = json.loads(Path(__file__).with_name("exported_names.json").read_text())
 RECORDINGS = (FIRST / "recording-1.flt", SECOND / "recording-1.flt", SECOND / "recording-1-messages.flt")
+CLAIM_MODULES = (
+    "cluster.causes.claims",
+    "cluster.causes.detector.claims",
+    "cluster.causes.gossip.claims",
+    "cluster.causes.own.claims",
+    "cluster.causes.raft.claims",
+)
 COMMANDS = {
     "export": ([], RECORDINGS),
     "replay": (["--chapters", "--json"], RECORDINGS),
@@ -34,6 +47,11 @@ def key_paths(value, prefix=""):
     for key, item in value.items():
         paths |= key_paths(item, f"{prefix}{key}.")
     return paths
+
+
+def find_subclasses(base):
+    """Return the direct and indirect subclasses of a class."""
+    return [found for child in base.__subclasses__() for found in (child, *find_subclasses(child))]
 
 
 def test_every_event_keeps_its_exported_name_and_field_order():
@@ -56,3 +74,37 @@ def test_output_for_released_recordings_keeps_its_keys(command, tmp_path, capsys
         else:
             paths |= key_paths(json.loads(output))
     assert set(EXPECTED["keys"][command].split()) - paths == set()
+
+
+def test_drill_report_keeps_its_keys():
+    released = (SECOND / "drill-1-stdout.json").read_bytes()
+    report = build_drill_json(msgspec.json.decode(released, type=SavedDrill))
+    assert key_paths(json.loads(released)) - key_paths(json.loads(msgspec.json.encode(report))) == set()
+
+
+@pytest.mark.parametrize("path", EXPECTED["records"])
+def test_record_serialized_by_field_name_keeps_its_keys(path):
+    """To rename a field of a struct, keep its key with `msgspec.field(name=...)`. The class itself may be renamed."""
+    record_type = resolve_name(path)
+    keys = record_type._fields if issubclass(record_type, tuple) else record_type.__struct_encode_fields__
+    assert set(EXPECTED["records"][path].split()) - set(keys) == set()
+
+
+def test_debugger_claims_keep_their_tags_and_keys():
+    for module in CLAIM_MODULES:
+        resolve_name(module)
+    current = {kind.__struct_config__.tag: kind.__struct_encode_fields__ for kind in find_subclasses(Tagged)}
+    for tag, text in EXPECTED["claims"].items():
+        assert set(text.split()) - set(current[tag]) == set(), tag
+
+
+@pytest.mark.parametrize(
+    ("group", "decoders"),
+    [
+        ("inputs", turn_reports._INPUT_DECODERS),
+        ("raft_events", turn_reports._RAFT_EVENT_DECODERS),
+        ("gossip_events", turn_reports._GOSSIP_EVENT_DECODERS),
+    ],
+)
+def test_class_names_stored_in_recordings_are_decodable(group, decoders):
+    assert set(EXPECTED["turn_types"][group].split()) - set(decoders) == set()
