@@ -63,9 +63,9 @@ def _describe_terminal(pid: int) -> str:
 def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
     """Invite a trainee to a drill of the incident `slug`, wait for the drill to start, and join as the instructor.
 
-    The invitation does not name the incident. Instead it holds a seed that selects the incident. The search for such a
-    seed starts at `first_seed`. `batches` is the drill's length in workload runs, or 0 for the default of the
-    difficulty `level`.
+    A drill's seed determines its incident, so the invitation holds only a seed and keeps the name hidden. Seeds are
+    tried from `first_seed` upward until one gives `slug`. `batches` is the drill's length in workload runs, or 0 for
+    the default of the difficulty `level`.
     """
     if pack_directory(slug) is not None:  # no seed selects it
         raise UsageError(
@@ -144,7 +144,10 @@ async def _wait_for_resume(interrupted: RunningDrill) -> RunningDrill | None:
 
 
 async def _relay_drill(drill: RunningDrill, role: Role) -> bool:
-    """Print a drill's events and forward input to it. Return True if the drill closed, False if the user left."""
+    """Print a drill's events, and forward the user's input to the drill.
+
+    Return True if the drill closed the connection, and False if the user left.
+    """
     try:
         client = await attach_to_drill(drill, role)
     except OSError:

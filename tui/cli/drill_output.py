@@ -1,7 +1,9 @@
-"""Writes the result of `faultline drill` to the `--out` file, and keeps the console's output out of `--json` output.
+"""Writes the result of `faultline drill` to the `--out` file, and keeps standard output clean for `--json`.
+
+The *console* is the drill's interactive screen, and the *debrief* is the review that it shows when a drill ends.
 
 Invariants:
-- A `--out` file that cannot be written is rejected before the drill starts.
+- An unwritable `--out` file is rejected before the drill starts.
 - Writing a result never destroys data: an existing file is first copied to a numbered name, such as `ann.1.json`.
 """
 
@@ -37,8 +39,8 @@ class ResultSink:
     Attributes:
         latest: The drill that finished last.
         absolute_path: The `--out` file, or "".
-        notices: What was written, for display once the console has closed.
-        errors: The writes that failed.
+        notices: Messages that name the files written, to print once the console has closed.
+        errors: An error message for each write that failed.
     """
 
     def __init__(self, file: str | None) -> None:

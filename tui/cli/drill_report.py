@@ -1,8 +1,11 @@
-"""Formats the result of a finished on-call drill as text and as JSON, for `faultline drill` and `drills`.
+"""Formats the result of a finished on-call drill as text and as JSON, for `faultline drill` and `faultline drills`.
 
-A *change* is a mitigation that the trainee applied. An incident's *effects* are the results of separate runs that each
-tested one change (`faultline matrix --save`). If they are available, the report also rates each change, and shows the
-*minimal fix*: the fewest changes that fix the incident.
+A drill runs the service's workload repeatedly, and each run is a *batch*. A *change* is a mitigation: a new value for
+one of the service's settings.
+
+`faultline matrix --save` measures an incident's *effects*: how much each possible change helps on its own. If these
+measurements are available, the report rates each change that the trainee made. It also shows the *minimal fix*, which
+is the smallest set of changes that fixes the incident.
 """
 
 from __future__ import annotations
@@ -46,7 +49,7 @@ _POINTS_COLUMNS_MIN = 50
 
 
 def format_drill_report(drill: SavedDrill) -> str:
-    """Format the debrief: the score with the reason for every part and penalty, the response, and the lesson."""
+    """Format the text report: the score and its reasons, the trainee's actions, and the incident's lesson."""
     spec = spec_for_reports(drill)
     drill = with_effects(drill)
     facts = [
@@ -172,7 +175,7 @@ def build_drill_json(drill: SavedDrill) -> dict[str, Any]:
 
 
 def with_effects(drill: SavedDrill) -> SavedDrill:
-    """Return the drill with its incident's effects. If the drill has none saved, load them from this machine."""
+    """Return the drill with `effects` filled in from the measurements on this machine, unless it already has them."""
     slug = drill.log.plan.slug
     if drill.effects is not None or slug == LAB or find_spec(replace(drill, spec=None)) is None:
         return drill

@@ -4,7 +4,7 @@ The host's interface is plain text on standard error, so that the links can be c
 without a terminal.
 
 The *host* is the user who runs the command. *Responders* work on the incident, each in a browser through a personal
-link.
+link. One responder, the *commander*, leads the response.
 
 Invariant: nothing printed before the drill ends identifies the incident, because the host may be a responder.
 """
@@ -40,7 +40,8 @@ from tui.web.settings import ShareSettings
 
 DEFAULT_RESPONDERS: Final = ("Commander", "Responder")
 INSTRUCTOR_NAME: Final = "Instructor"
-# Without a host who can type `quit`, the server stops when the drill has ended and no tab was open for this long.
+# If the host's input is closed, no `quit` can arrive. The server then stops by itself, once the drill has ended and no
+# browser has been connected for this long.
 UNATTENDED_STOP_DELAY_S: Final = 300.0
 HOST_HELP: Final = """\
 Commands:
@@ -233,7 +234,7 @@ class HostPrompt:
 
 
 def host_team_drill(options: DrillOptions, team: Team, settings: ShareSettings) -> bool:
-    """Host a team drill until the host quits. Return whether a signal interrupted it before it ended.
+    """Host a team drill until the host quits. Return True if a signal cut the drill short.
 
     Raise `EnvironmentFailed` if the drill itself failed.
     """

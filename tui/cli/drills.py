@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from scenarios.drill.results import Result, ResultSet
 
 _NO_DRILLS = "No saved drills. Start one with `faultline drill`."
-UNNAMED_TRAINEE = "me"  # stands for the trainee in the user's own drills that have no name
+UNNAMED_TRAINEE = "me"  # the person shown for a drill in the user's own history that has no trainee name
 
 
 @click.command("drills")
@@ -145,7 +145,7 @@ def _rescore_and_print(result_set: ResultSet, *, as_json: bool) -> None:
 def _recompute_score(drill: SavedDrill) -> SavedDrill:
     """Recompute a drill's score under the version of the scoring rules that it was run with.
 
-    Keep the saved score if the incident is not installed, because its spec has the target times.
+    Scoring needs the incident's spec. If the incident is not installed, keep the saved score.
     """
     from msgspec.structs import replace
 

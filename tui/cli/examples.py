@@ -23,7 +23,11 @@ EXAMPLES_DIR = Path(cluster.__file__).parent / "examples"
 
 
 class Example(NamedTuple):
-    """An example file. `options` are the options of `faultline own` that run it, or None for a library."""
+    """An example file.
+
+    `options` holds the options with which `faultline own` runs the file. It is None if the file is a library that other
+    examples import.
+    """
 
     name: str
     description: str
@@ -108,7 +112,7 @@ def copy_examples(directory: Path) -> list[str]:
 
 
 def _copy_new_file(source: Path, target: Path) -> bool:
-    """Copy a file unless the target exists. A script becomes executable, even if the installer dropped its mode."""
+    """Copy a file unless the target exists. Make a copied script executable, even if the source is not."""
     content = source.read_bytes()
     mode = 0o777 if content.startswith(b"#!") else 0o666
     try:

@@ -32,10 +32,10 @@ from tui.cli.script_player import Steps, run_script
 from tui.cli.summary import describe_unexpected_exit, format_report, format_spoken_report
 
 LAB_STOP_TIMEOUT_S = 10.0
-# The wait for outstanding script results at the end of the run.
-# Commands that need a leader time out after 4 s, and a script's last line may run at the very end.
+# How long to wait, at the end of the run, for script commands that are still in progress. The last command may have
+# just started, and can wait up to 4 s for a leader.
 SCRIPT_RESULTS_TIMEOUT_S = 5.0
-UNEXPECTED_EXITS_SHOWN_MAX = 20  # on standard error
+UNEXPECTED_EXITS_SHOWN_MAX = 20  # the most unexpected process exits to list on standard error
 
 
 def run_headless(spec: LabSpec, steps: Steps, duration_us: Micros, *, as_json: bool, lines: bool = False) -> int:

@@ -12,7 +12,8 @@ from collections.abc import Callable
 from tui.shell.frame_clock import Timers
 
 INPUT_IDLE_S = 1.0
-# Young-generation collections before a full one: Python's default, and the limit for when input is never idle.
+# Both limits count the young-generation collections since the last full collection. At the first limit (Python's
+# default), a full collection runs as soon as input is idle. At the second, it runs even if input is not idle.
 YOUNG_COLLECTIONS_UNTIL_DUE = 10
 YOUNG_COLLECTIONS_UNTIL_FORCED = 100
 

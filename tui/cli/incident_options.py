@@ -133,8 +133,9 @@ def probe_backends(
 ) -> tuple[dict[str, tuple[str, ...]], float]:
     """Parse `--backend` values and probe the servers that runs with these settings will use.
 
-    Return the URLs by backend, and the time scale to use. If `scale` is None, it is chosen from this machine's load. It
-    is increased if the incident's leases would be shorter than the minimum TTL of an external etcd.
+    Return the URLs by backend, and the time scale to use. The time scale is `scale` or, if that is None, a value that
+    suits this machine's load. Either value is increased if the incident's leases would otherwise be shorter than the
+    minimum TTL of an external etcd.
     """
     from scenarios.run.external_servers import probe_external_servers
 
@@ -179,7 +180,7 @@ def comparison_exit_code(outcomes: Iterable[Any]) -> int:
 
 
 def pair_exit_code(pair: PairResult) -> int:
-    """Return the exit code of a pair: 0 if the broken run fails and the fixed run passes under the same faults."""
+    """Return the exit code of `faultline pair`: 0 if the broken variant fails and the fixed variant passes."""
     if pair.as_expected:
         return GOOD
     return comparison_exit_code((pair.broken, pair.fixed)) or (VIOLATION if pair.same_faults else UNKNOWN)

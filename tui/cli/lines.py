@@ -1,6 +1,7 @@
 """`faultline live --lines`: a line-based lab client for screen readers and braille displays.
 
-It prints one sentence per line and accepts the commands of the dashboard's command line.
+The client accepts the same commands as the dashboard's command line. It *announces* the lab's events and state changes
+by printing one sentence per line.
 
 Invariants:
 - Output is plain text, without color, cursor movement or overwriting.
@@ -73,7 +74,7 @@ OWN_QUERIES: Queries = {
 
 
 def run_line_client(spec: LabSpec, steps: Steps) -> int:
-    """Start a lab and run the line-based client. Return the exit code."""
+    """Start a lab, and run the line-based client and the script `steps`, which may be empty. Return the exit code."""
 
     async def open_and_run() -> int:
         return await _run_client(await LiveSession.open(spec), steps)
@@ -210,7 +211,10 @@ class LineClient:
         self.finished.set()
 
     async def announce_periodically(self) -> None:
-        """Poll the announcer, so that a settled state is announced even when no events arrive."""
+        """Print due announcements on a timer.
+
+        A new cluster state is announced only after it has lasted for a short time, and no event marks that moment.
+        """
         while True:
             await asyncio.sleep(POLL_INTERVAL_S)
             self._print_announcements()

@@ -32,7 +32,10 @@ _NO_BREAK = "\0"  # placeholder for a non-breaking space
 
 
 def _format_command_list() -> str:
-    """List the script commands by group, each with its first syntax. `every` and `expect` list all of theirs."""
+    """List the script commands by group, for the help text.
+
+    Only the first usage form of each command is shown, except for `every` and `expect`, which show all forms.
+    """
     groups: dict[str, list[str]] = {}
     for verb in VERBS:
         forms = verb.usage.split(" · ")

@@ -1,7 +1,7 @@
 """`faultline matrix SLUG`: measure the effect of each of an incident's mitigations in isolation.
 
 A *mitigation* changes one setting of the incident's broken variant. The *minimal fix* is the smallest set of such
-changes that fixes the incident.
+changes that fixes the incident. A mitigation's *effect* is the result of a run with only that change.
 """
 
 from __future__ import annotations
@@ -156,7 +156,11 @@ def _measure_mitigations(
 
 
 def _save_effects(effects: Effects, pack: Path | None) -> Path | None:
-    """Save the measurements in a writable pack, or else in the user's state directory. Return the file, if any."""
+    """Save the effects, and return the path of the file, or None if there is nowhere to save them.
+
+    `pack` is the directory of an incident that is not built in. The file goes there if that directory is writable, and
+    otherwise in the user's state directory.
+    """
     from scenarios.drill.effects import SHIPPED_FILE, save
     from scenarios.record_writer import write_atomically
 

@@ -1,4 +1,7 @@
-"""`faultline meta SLUG`: run an incident's metamorphic tests, variations of its settings with known verdicts."""
+"""`faultline meta SLUG`: run an incident's metamorphic tests.
+
+A metamorphic test changes some of the incident's settings, and checks that the run has the expected verdict.
+"""
 
 from __future__ import annotations
 

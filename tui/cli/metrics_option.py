@@ -1,7 +1,7 @@
 """The `--metrics PORT` option, and the hooks through which a command exports its lab or drill.
 
-The option starts the server and keeps it in the command's click context, which stops it when the command ends. Without
-the option, the hooks do nothing and nothing else is imported.
+The option starts a Prometheus metrics server, which is stored in the click context and stops when the command ends. The
+hooks are the `export_*` functions. Without the option, they do nothing, and the metrics code is not imported.
 """
 
 from __future__ import annotations
@@ -58,7 +58,10 @@ def find_metrics_server() -> MetricsServer | None:
 
 
 def export_lab_metrics(current_view: Callable[[], ClusterView]) -> None:
-    """Export a lab's metrics from now on. `current_view` is called from other threads, and must only read a field."""
+    """Export a lab's metrics from now on.
+
+    `current_view` returns the lab's latest state. The server's threads call it, so it must be thread-safe.
+    """
     if (server := find_metrics_server()) is not None:
         from tui.metrics.lab import sample_lab
 

@@ -26,7 +26,7 @@ from tui.shell.store import Store
 
 
 def needs_final_checks(store: Store) -> bool:
-    """Return whether quitting stops a run that has no verdict yet."""
+    """Return whether the final checks must run: the run has no verdict yet, and quitting will stop the lab."""
     return _is_unfinished(store.view) and stops_on_quit(store.view, store.ui, store.client_name)
 
 

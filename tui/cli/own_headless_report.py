@@ -1,6 +1,6 @@
 """Formats the report of `faultline own --headless` as text.
 
-The input is the JSON report. Each part of it becomes one or more rows, which are pairs of a label and a text.
+The input is the JSON report. Each of its sections becomes one or more rows. A row is a label and a text.
 """
 
 from __future__ import annotations

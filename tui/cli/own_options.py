@@ -17,7 +17,7 @@ from cluster.core.types import MS, SECOND, Micros
 from cluster.maelstrom.nemesis import NEMESIS_KINDS
 from tui.cli.user_paths import state_home
 
-LOG_DIRS_KEPT = 50  # one per run
+LOG_DIRS_KEPT = 50  # each run has its own log directory, and only this many of the newest are kept
 
 _LATENCY_MAX_US: Micros = 60 * SECOND
 _LOG_DIR_NAME = re.compile(r"[0-9]{8}-[0-9]{6}-[0-9a-f]{4}\Z")
@@ -65,7 +65,10 @@ def check_nemesis(kinds: tuple[str, ...], node_count: int) -> None:
 
 
 def create_log_dir() -> str:
-    """Create a directory for the nodes' logs, and remove the oldest ones. Return "" if that is impossible."""
+    """Create a directory for this run's node logs, and remove the oldest log directories.
+
+    Return the new directory's path, or "" if it cannot be created.
+    """
     home = state_home()
     if home is None:
         return ""

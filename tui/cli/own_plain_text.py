@@ -31,12 +31,12 @@ def identify_state(view: ClusterView) -> Hashable:
 
 
 def describe_state(view: ClusterView) -> str:
-    """Return the narration, the dashboard's one-sentence description of the lab's state, as plain text."""
+    """Return the dashboard's one-sentence summary of the lab's state, as plain text."""
     return spell_out_symbols(with_full_stop((narrate_servers(view) if view.servers else narrate(view)).text))
 
 
 def describe_status(view: ClusterView) -> list[str]:
-    """Return the narration, followed by the counts of running nodes and successful operations."""
+    """Return the one-sentence summary, followed by the counts of running nodes and successful operations."""
     running = sum(node.process == "up" for node in view.nodes.values())
     lines = [describe_state(view), f"{running} of {count(len(view.nodes), 'node')} running."]
     if view.ops is not None:

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from scenarios.spec.model import IncidentSpec
     from scenarios.watch.differences import Differences
 
-VARIANTS = ("broken", "canonical")
+VARIANTS = ("broken", "canonical")  # "canonical" is the stored name of the fixed variant
 
 
 @click.command("pair", epilog=SLUG_HELP)

@@ -130,7 +130,7 @@ def _format_verdict(outcome: Outcome | None) -> str:
 
 
 def format_rehearsal(result: RehearsalResult, runs_dir: Path) -> str:
-    """Format a result for the presenter: whether the incident can be shown live, and the fallback if not."""
+    """Format a result for the presenter: the verdicts, any long waits, and whether the incident can be shown live."""
     verdicts = ", ".join(f"{variant_name(side)} {verdict}" for side, verdict in result.verdicts.items())
     headline = (
         f"{result.slug:<26} {verdicts}  {result.duration_s:.0f} s  {'ready' if result.succeeded else 'NOT READY'}"
@@ -149,7 +149,7 @@ def format_rehearsal(result: RehearsalResult, runs_dir: Path) -> str:
 
 
 def describe_fallback(runs_dir: Path, slug: str) -> str:
-    """Describe what the demo will show if the incident fails again."""
+    """Say which recorded runs the demo will replay if the live runs go wrong, or that there are none."""
     recorded_pair = last_good_pair(runs_dir, slug)
     if recorded_pair is None:
         return "there is no recording to fall back on: rehearse again, or skip this incident"

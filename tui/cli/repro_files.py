@@ -1,7 +1,7 @@
 """Loads repro files for `sim`, `debug` and `replay`, and explains why one no longer replays identically.
 
-A repro holds the setup of a simulated run and a recording of its end (see `cluster.sim.repro`). If running the setup
-again gives a different run (a *divergence*), the stored recording can be shown instead.
+A repro holds the setup of a simulated run and a recording of how the run ended (see `cluster.sim.repro`). If running
+the setup again gives a different run (a *divergence*), the stored recording can be shown instead.
 """
 
 from __future__ import annotations
@@ -20,7 +20,8 @@ from cluster.telemetry.events import Event
 from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_input
 
-_RECORDING_HEADER = MARK + b"1\n"  # repro version 4 stores the frames of recording version 1
+# A version 4 repro stores its recording in version 1 of the recording format, but without this file header.
+_RECORDING_HEADER = MARK + b"1\n"
 
 
 def load_repro(path: str) -> Repro:

@@ -27,8 +27,7 @@ if TYPE_CHECKING:
 def run_one(incident: Incident, options: RunOptions, runs_dir: Path, *, is_first: bool) -> Outcome:
     """Run an incident once, and store its records under the directory `runs_dir`.
 
-    `is_first` marks the first run of the series, which propagates `EnvironmentFailed`. Later runs return an ERROR
-    outcome.
+    A run that cannot start gets an ERROR outcome. With `is_first`, `EnvironmentFailed` is raised instead.
     """
     from scenarios.records.outcome import outcome_without_run
     from scenarios.run.runner import run

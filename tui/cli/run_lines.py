@@ -27,7 +27,7 @@ class RunAnnouncer:
         self._announced_state: tuple[object, ...] = ()
 
     def on_view_change(self, view: IncidentView) -> None:
-        """Print a sentence if the run's state has changed since the previous one."""
+        """Print a sentence if the run's state has changed since the last sentence."""
         run = view.runs.get(self._side)
         if run is None or self._side not in view.running_sides or run.description is None:
             return

@@ -1,6 +1,7 @@
 """`faultline screenshots`: regenerate the screenshots from runs of a real cluster.
 
-A *shot* defines one screenshot: the run, the state to wait for and the keys to press (`tui.tools.screenshots.catalog`).
+A *shot* defines one screenshot: what to run, the state to wait for and the keys to press (see
+`tui.tools.screenshots.catalog`). A *view* is a snapshot of the state that the dashboard displays.
 """
 
 from __future__ import annotations
@@ -35,9 +36,10 @@ from tui.tools.screenshots.catalog import (
     LabShot,
 )
 
-# Recording attempts per run. Elections are random, so not every run has a stale leader beside a new one.
+# How many times to try recording a lab run. Elections are random, so a recording may lack the state that a shot needs,
+# such as a stale leader and a new leader at the same time.
 RECORDING_ATTEMPTS = 4
-DRILL_BATCHES = 24  # the most workload runs in the drill that is captured
+DRILL_BATCHES = 24  # the captured drill repeats its workload at most this many times
 SCREENSHOT_NAMES = (
     *(shot.name for shot in (*SHOTS, *INCIDENT_SHOTS)),
     DRILL_SHOT.name,

@@ -43,7 +43,7 @@ def is_cluster_ready(view: ClusterView) -> bool:
 
 
 async def run_script_when_ready(store: Store, session: Session, script: ScriptTracker) -> None:
-    """Wait for time zero, then run the script. Its responses are taken from the events that `store` receives."""
+    """Wait for time zero, then run the script. `script` gets each command's result from the events in `store`."""
     if not script.lines:
         return
     ready = asyncio.Event()

@@ -14,7 +14,7 @@ Row = tuple[str, str]
 
 
 def format_rows(rows: Iterable[Row]) -> list[str]:
-    """Align the labels in a column. Keys and values are user text, so control characters are replaced."""
+    """Format each row as a line, with the labels in a column. Mask control characters, which user data may contain."""
     return [mask_controls(f"{label:<10} {text}") for label, text in rows]
 
 

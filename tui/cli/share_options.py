@@ -1,4 +1,4 @@
-"""The `--share` options of all commands that can be shared in a browser, and the start of a dashboard's mirror."""
+"""Defines the `--share` options, and starts the server that mirrors a dashboard to browsers."""
 
 from __future__ import annotations
 
@@ -65,16 +65,20 @@ def share_options(help_text: str = MIRROR_HELP) -> Callable[[Callable[..., _Resu
 
 
 def reject_share(share: ShareSettings | None, alternatives: str) -> None:
-    """Raise `UsageError` if `--share` was given for a run without a dashboard. `alternatives` names such options."""
+    """Raise `UsageError` if `--share` was given. Call this when a command runs without a dashboard.
+
+    `alternatives` names the options that disable the dashboard, such as "--headless or --lines", for the error message.
+    """
     if share is not None:
         raise UsageError(f"--share mirrors the dashboard: it needs a terminal, and cannot be used with {alternatives}")
 
 
 @asynccontextmanager
 async def mirror_modes(share: ShareSettings | None) -> AsyncIterator[list[Mode[Any]]]:
-    """Run the sharing server during the block, and print its link. Yield the modes to add to the dashboard.
+    """Run the sharing server for the duration of the block, and print its link to standard output.
 
-    If `share` is None, yield no modes and import nothing. Standard output must be the presenter's terminal.
+    Yield a list with the dashboard mode (a plug-in) that mirrors the screen to the server. If `share` is None, start no
+    server and yield an empty list. Standard output must be the presenter's terminal.
     """
     if share is None:
         yield []
@@ -95,7 +99,7 @@ def _build_settings(
     share_key: Path | None = None,
     public_url: str | None = None,
 ) -> ShareSettings:
-    """Build the settings, and check that a server can start with them, so that a mistake does not start a lab."""
+    """Build the settings and check that a server can start with them, so that errors appear before a lab starts."""
     from tui.web.listener import load_tls_context, open_socket
     from tui.web.settings import LOOPBACK, ShareSettings, parse_public_url
 

@@ -84,7 +84,8 @@ _COUNTER_LABELS = {
 
 _SEEDS_MAX = 100_000_000
 _PROGRESS_INTERVAL_S = 2.0
-# Suggest `faultline compile` if the sweep needs this much longer. Compiling halves that time, which repays its cost.
+# Suggest `faultline compile` if the sweep's estimated remaining time exceeds this. The compiled simulator is about
+# twice as fast, so it then saves more time than compiling takes.
 SUGGEST_COMPILE_REMAINING_S = 240.0
 
 
@@ -237,7 +238,7 @@ def _create_engine(address: str, jobs: int) -> Engine:
 
 
 def _exit_status(totals: SweepTotals, seed_count: int) -> tuple[int, str]:
-    """Return the exit code, and the line for standard error if it needs one."""
+    """Return the exit code and a message for standard error, which may be empty."""
     if not totals.interrupted:
         verdict = totals.derive_verdict()
         return int(verdict.code), verdict.reason

@@ -56,7 +56,10 @@ class _SearchResult(msgspec.Struct, frozen=True):
 
 
 def replay_repro(path: str, seeds: range, out: Path, *, as_json: bool) -> int:
-    """Replay a repro, print the report and return the exit code. A search tries `seeds` and saves to `out`."""
+    """Replay a repro, print the report and return the exit code.
+
+    If other seeds must be searched, try those in `seeds`, and save the new repro in the directory `out`.
+    """
     repro = load_repro(path)
     outcome = try_replay(repro)
     same = is_same_run(repro, outcome)

@@ -48,7 +48,10 @@ def format_exit_summary(view: ClusterView) -> str:
 
 
 def format_lab_status(view: ClusterView) -> str:
-    """Summarize a running lab for a list: `5 nodes, 4:12, leader n2, 2 faults, kept`."""
+    """Summarize a running lab in one line, such as `5 nodes, 4:12, leader n2, 2 faults, kept`.
+
+    `4:12` is the uptime, and `kept` means that the lab keeps running after its user quits.
+    """
     if view.lab is None:
         return "starting"
     minutes, seconds = divmod(max(0, view.latest_event_us - view.lab.at_us) // SECOND, 60)

@@ -23,7 +23,11 @@ if TYPE_CHECKING:
 
 
 def watch_run(slug: str, options: RunOptions, runs_dir: Path, *, theme: str, ascii_only: bool) -> int:
-    """Show a run until the user quits. Return the exit code of the runs started here, or 0 if there were none."""
+    """Start a run, and show it until the user quits.
+
+    The user can start more runs from the dashboard. The exit code summarizes the latest run of each variant, and is 0
+    if no run was started.
+    """
     from tui.cli.dashboard import require_terminal
 
     require_terminal()

@@ -4,6 +4,8 @@ A batch is one run of the service's workload. The metrics are built from the tra
 drill's plan, the incident's description or a batch's ground truth. The one exception is the customer impact of
 completed batches, which the console also shows.
 
+A *lab drill* is a drill whose service is the built-in Raft cluster.
+
 Invariants:
 - No metric reveals the incident's name, its root cause, an injected fault, or the seed, which selects the incident.
 - No metric says whether the incident has started, or names an alert that has not fired.
@@ -61,7 +63,11 @@ _NODE_MEASUREMENTS = {DISK_LATENCY: (NODE_DISK, 1_000), PEER_RTT: (NODE_RTT, 1_0
 
 
 def sample_drill(session: DrillSession, drill: DrillSpec, epoch: Hashable = None) -> Iterator[Sample]:
-    """Yield the samples of a drill. `drill` supplies the unit of impact, and `epoch` identifies the session."""
+    """Yield the current samples of a drill.
+
+    `drill` supplies the unit of customer impact. `epoch` must differ for each session, because the counters of a new
+    session restart from zero.
+    """
     batches = observed_batches(session)
     states = Counter(batch.state for batch in batches)
     yield RUNNING.sample(states[BatchState.RUNNING])
@@ -131,9 +137,10 @@ def _sample_latest_batch(batches: Sequence[ObservedBatch]) -> Iterator[Sample]:
 async def export_drill(
     follow: Callable[[Callable[[], Sequence[Sample]]], None], drill: DrillSpec, session: DrillSession
 ) -> AsyncIterator[None]:
-    """Sample a session periodically for the duration of the block, and give `follow` a source of the latest samples.
+    """Sample a session periodically for the duration of the block.
 
-    A session is mutable, so it is sampled on its own event loop. Other threads see only the finished samples.
+    `follow` is called once, with a function that returns the latest samples. That function is safe to call from any
+    thread: the mutable session itself is read only on its own event loop.
     """
     epoch = object()
     samples: tuple[Sample, ...] = ()

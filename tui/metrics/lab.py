@@ -113,7 +113,7 @@ def _sample_built_in_node(view: ClusterView, state: NodeState, run: str) -> Iter
 
 
 def _sample_own_node(view: ClusterView, traffic: NodeTraffic, run: str) -> Iterator[Sample]:
-    """Yield the samples of a user-supplied node. The router counts its messages, so a restart resets nothing."""
+    """Yield the samples of a user-supplied node. The lab counts its messages, so the counts survive a restart."""
     if (node := view.nodes.get(traffic.node)) is None:
         return
     name = view.name_of(traffic.node)

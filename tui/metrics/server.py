@@ -5,7 +5,7 @@ connections nor their duration.
 
 Invariants:
 - The caller's event loop never waits for a scrape: it shares no lock with the server's threads.
-- At most `CONNECTIONS_MAX` connections are open, each for about `CONNECTION_S_MAX` at most.
+- At most `CONNECTIONS_MAX` connections are open. A connection is closed after about `CONNECTION_S_MAX` seconds.
 - The listener belongs to this process alone, so it closes however the process ends.
 """
 
@@ -37,9 +37,9 @@ CONNECTIONS_MAX: Final = 8
 CONNECTION_S_MAX: Final = 5.0
 # Sampling continues between scrapes, so that a counter includes what a process counted just before it restarted.
 SAMPLE_INTERVAL_S: Final = 0.25
-_SOURCES_MAX: Final = 16
+_SOURCES_MAX: Final = 16  # limits the queue of replaced sources that await their final sample
 _CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
-# Rejecting other names keeps a web page from reading the metrics through DNS rebinding.
+# The accepted values of the Host header. Rejecting all others protects the metrics against DNS rebinding.
 _LOOPBACK_HOSTS: Final = (ADDRESS, "localhost", "[::1]")
 
 # Returns the present samples. It is called from the server's threads, so it may read only immutable data.

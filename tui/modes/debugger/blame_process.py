@@ -1,7 +1,8 @@
 """Runs the debugger's `blame` command in a worker process, because it is slow and must be cancelable.
 
-`blame` reruns a simulation many times to find the step at which an injected bug caused the violation. The worker
-rebuilds the run from its `Setup`, so the result matches the debugger's. It exits when its parent does.
+`blame` reruns a simulation many times to find the step at which an injected bug caused the violation. The simulation is
+deterministic, so the worker can rebuild the debugger's run from the run's `Setup` alone. The worker exits when its
+parent process does.
 """
 
 from __future__ import annotations
@@ -36,7 +37,10 @@ class BlameWorker:
         self._is_searching = self._is_cancelled = False
 
     async def run(self, setup: Setup) -> Answer | None:
-        """Run `blame` and return its answer, or None if canceled. Raise `UsageError` if there is nothing to blame."""
+        """Run `blame` and return its answer, or None if it was canceled.
+
+        Raise `UsageError` if `blame` does not apply to the run, for example because the run has no violation.
+        """
         self._is_searching = True
         self._is_cancelled = False
         try:

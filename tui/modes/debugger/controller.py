@@ -3,12 +3,12 @@
 The screen shows a run (a simulation, a recording or a live cluster) in three panes:
 - The sequence diagram. A *step* is one numbered event, and a *fold* is a row of collapsed routine messages.
 - MESSAGE, with the details of the selected row.
-- WHY, with the causes of the selected row. A command's output replaces the causes until it is cleared. In the code,
-  this pane is "reasons", and one of its entries is a `Reason`.
+- WHY, with the causes of the selected row. A command's output replaces the causes until it is cleared. The pane's
+  internal name is "reasons", and each entry is a `Reason`.
 
-A *branch* is an alternative continuation of a simulated run; action names call it a "future". A *notice* is a message
-below the diagram. The screen's name is "time". The *timeline tab* is the same screen inside the dashboard of a lab or a
-replay, where it shows the messages that the nodes report.
+A *branch* is an alternative continuation of a simulated run; action names call it a "future". A *notice* is a line of
+feedback below the diagram. The screen's internal name is "time". The *timeline tab* is the same screen inside the
+dashboard of a lab or a replay, where it shows the messages that the nodes report.
 
 Invariants:
 - Every change to a run is submitted as a `faultline debug --do` command. Navigation needs no command.
@@ -178,7 +178,10 @@ class DebuggerController(Controller):
         return self._timeline
 
     def _explain_charted_pair(self) -> None:
-        """Open the timeline and run `why PEER suspected by OBSERVER` for the two nodes on the φ chart."""
+        """Open the timeline and run `why PEER suspected by OBSERVER`.
+
+        PEER and OBSERVER are the two nodes that are selected in the dashboard's failure detector chart.
+        """
         from tui.modes.lab.panes.detector.pair import selected_pair
 
         pair = selected_pair(self._store.view, self._store.ui)
@@ -268,7 +271,7 @@ class DebuggerController(Controller):
         return self._state.reason if self._view.command else 0
 
     def go_to(self, step: int, message: int = 0, match_number: int = 0, match_count: int = 0) -> None:
-        """Select a step that has already run, and in it the message with the ID `message`, unless that is 0.
+        """Select a step that has already run. If `message` is not 0, also select the message with that ID.
 
         For a search result, `match_number` is its position among `match_count` matches.
         """
@@ -304,7 +307,10 @@ class DebuggerController(Controller):
         self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=pane))
 
     def back(self) -> bool:
-        """Handle escape: cancel the running command or close the innermost view. Return whether the key was used."""
+        """Handle escape, and return whether the key was used.
+
+        Each press does one thing, such as canceling the running command, leaving zoom or clearing the command output.
+        """
         if self._run.cancel_command():
             self.show_notice("canceled before a result was found")
         elif self._store.ui.zoom:

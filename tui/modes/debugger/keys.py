@@ -23,7 +23,8 @@ _FOOTER_GROUPS = (
     {"undo": 5, "heal-all": 4, "freeze": 0},
     GENERAL_KEYS,
 )
-# Keys without effect, by `DebuggerState.source`: only a live cluster can resume, and only a simulated run has branches.
+# The actions that do not apply to each kind of run (`DebuggerState.source`): "" is a simulation, "living" is a live
+# cluster, and "recorded" is a recording. Only a live cluster can resume, and only a simulation has branches.
 _UNAVAILABLE_ACTIONS = {
     "": ("go-on",),
     "living": ("compare-futures",),
@@ -236,7 +237,10 @@ ACTIONS: tuple[Action, ...] = (
 
 
 def scopes(ui: UiState) -> frozenset[str]:
-    """Return the key scopes that are active: the lab's in the timeline tab, the branch keys in `faultline debug`."""
+    """Return the active key scopes.
+
+    The lab's keys are active only in the dashboard's timeline tab, and the branch keys only in `faultline debug`.
+    """
     if ui.of(DebuggerState).is_timeline_tab:
         return SHELL_SCOPES | {"debugger", "cluster"}
     return (SHELL_SCOPES - {"tabs"}) | {"debugger", "branches"}

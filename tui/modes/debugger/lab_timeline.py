@@ -36,7 +36,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.run import DebugRun, Destination, build_branch
 
 REDRAW_INTERVAL_S = 0.5  # the minimum interval between periodic redraws
-FIRST_DRAW_INTERVAL_S = 0.05  # the interval instead, while a visible timeline has no rows yet
+FIRST_DRAW_INTERVAL_S = 0.05  # replaces `REDRAW_INTERVAL_S` while a visible timeline has no rows yet
 # A hidden timeline is redrawn once it lags by this many steps, so that opening it never has a long backlog to draw.
 HIDDEN_LAG_STEPS = 3_000
 # Redrawing a visible timeline takes at most 1/8 of the dashboard's time.
@@ -197,9 +197,10 @@ class LabTimeline(LiveTimeline):
         return {"branches": (replace(branch, rows=_without_initial_starts(branch.rows)),)}
 
     async def run_command(self, line: str, step: int) -> Destination | None:
-        """Execute the command `line`: answer a query about the trace at `step`, or submit a lab command or `undo`.
+        """Execute the command `line`, and return the position to select, if any.
 
-        Return the position to select, if any. Raise `UsageError` for an invalid or unsupported command.
+        Lab commands and `undo` are submitted to the lab. Any other command is a query about the trace at `step`. Raise
+        `UsageError` for an invalid or unsupported command.
         """
         if isinstance(debug_commands.parse_command(line, PROTOCOLS), debug_commands.LabCommand | debug_commands.Undo):
             self._send(line)

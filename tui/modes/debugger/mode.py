@@ -15,7 +15,11 @@ if TYPE_CHECKING:
 
 
 class DebuggerMode(Mode["DebuggerController"]):
-    """The message timeline of `run`. Without a run, it is a tab that shows the session's own messages."""
+    """The mode that shows a run's messages as a sequence diagram.
+
+    `faultline debug` passes the `run` to show. If `run` is None, the mode is a dashboard tab that shows the messages of
+    the dashboard's lab or replay.
+    """
 
     name = "debugger"
     screens = {"time": "tui.modes.debugger.screen:DebuggerScreen"}

@@ -27,10 +27,11 @@ from cluster.sim.debugger import Debugger
 from tui.modes.debugger.blame_process import BlameWorker
 from tui.modes.debugger.view import Branch, DebugView
 
-STEPS_PER_SLICE = 400  # about 20 ms
+STEPS_PER_SLICE = 400  # simulating this many steps takes about 20 ms
 # The `DebugView` field values that clear the command output.
 CLEARED_OUTPUT_FIELDS: Final[dict[str, object]] = {"command": "", "output_lines": (), "reasons": ()}
-# Enough to include an election. After that, the diagram is rebuilt whenever the number of steps has doubled.
+# The diagram is first drawn after this many steps, which is enough for an election. It is then redrawn each time the
+# number of steps doubles.
 STEPS_BEFORE_FIRST_DRAWING = 1_600
 
 
@@ -118,13 +119,16 @@ class DebugRun:
         return destination
 
     def cancel_command(self) -> bool:
-        """Cancel a running `blame`. Return whether there was one."""
+        """Cancel the `blame` command, the only one that can be canceled. Return whether it was running."""
         return self._blame.cancel()
 
     def _execute(
         self, line: str, command: debug_commands.DebuggerCommand, step: int, blame_answer: Answer | None
     ) -> tuple[Destination | None, dict[str, object]]:
-        """Execute a command and return its destination and view fields. `blame_answer` is a precomputed result."""
+        """Execute a command. Return the position to select and the `DebugView` fields to update.
+
+        For the `blame` command, `blame_answer` is the result that a worker process has already computed.
+        """
         debugger = self._debugger
         debugger.step = min(step, debugger.run.steps_available)
         if isinstance(command, debug_commands.GoTo) and command.position.pattern is not None:

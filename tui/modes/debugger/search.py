@@ -1,7 +1,9 @@
-"""Handles the debugger's search keys (`/`, `n`, `N`). Without a pattern, they jump between elections and faults.
+"""Handles the debugger's search keys: `/` enters a pattern, and `n` and `N` jump to the next and previous match.
 
-A jump to a match that the simulation has not reached yet is queued and made when the match appears. Any other key
-cancels the queued jumps.
+If no pattern is set, `n` and `N` jump between elections and faults.
+
+A jump to a match that the simulation has not reached yet is queued, and made when the match appears. Pressing a key
+other than `n` cancels the queued jumps.
 """
 
 from __future__ import annotations

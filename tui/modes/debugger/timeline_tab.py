@@ -42,7 +42,8 @@ LOADING_NOTICE = "loading messages …"
 TRACING_STARTED_NOTICE = (
     "Message tracing started. The lab is still running. Press p to partition, f to freeze, or 1 to go back."
 )
-# The notices for an answer that needs events from before the trace. A trace this short has "just started".
+# One of the three notices below is shown if an answer needs events from before the trace. `NEW_TRACE_NOTICE` is used
+# while the trace is younger than this.
 NEW_TRACE_AGE_MAX_US: Micros = 5 * SECOND
 NEW_TRACE_NOTICE = (
     "Tracing has just started, so earlier suspicions and other events cannot be explained. "
@@ -262,9 +263,12 @@ class TimelineTab:
     def _selection_after(self, new_view: DebugView) -> DebuggerState:
         """Return the selection for the redrawn view `new_view`.
 
-        If the last row was selected, the selection moves to the last row of `new_view`. It stays on its step instead
-        while a pane is zoomed, a command is running or its output is shown, or a search match is selected. Any other
-        selection also stays on its step.
+        If the last row was selected, the selection follows to the last row of `new_view`, unless one of these is true:
+        - A pane is zoomed.
+        - A command is running, or its output is shown.
+        - A search match is selected.
+
+        In all other cases, the selection stays on its step.
         """
         old = self._store.get(DebugView)
         ui = self._store.ui

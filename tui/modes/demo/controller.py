@@ -1,13 +1,15 @@
 """The demo controller: steps through the presentation and manages its runs.
 
-A slug is an incident's name.
-
 A demo presents the incidents on its agenda in turn. Each incident has five steps: question, broken run, fixes, fixed
-run and lesson. A side is one of the two runs: "broken", or "canonical" for the fixed variant. The steps that show the
-runs have the same two names. A recording is a stored pair of runs that can be replayed instead of live runs.
+run and lesson.
 
-Each switch to an incident or a recording gets a `switch_id`. Background work is skipped if a later switch
-has happened since it was scheduled.
+Terms:
+- A *slug* is an incident's name.
+- A *side* identifies one of the two runs, and the step that shows it: "broken", or "canonical" for the fixed run.
+- A *recording* is a stored pair of runs that can be replayed instead of live runs. It is *good* if the broken run
+  failed and the fixed run passed.
+- A *switch* is a change to another incident or to a recording. Each one gets a new `switch_id`, so that background work
+  for an earlier switch can be skipped.
 
 Invariants:
 - Both runs are set up while the question is shown. A run's workload starts when the presenter reaches its step.

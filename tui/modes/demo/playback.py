@@ -1,4 +1,4 @@
-"""Replays a recorded broken run and fixed run in the demo, with their original timing.
+"""Replays a recorded broken run and fixed run in the demo, as if they were live.
 
 Playback publishes the same `IncidentView`s as live runs, so the screens need no special case. Each side ("broken", or
 "canonical" for the fixed run) starts when the presenter reaches its step.
@@ -67,7 +67,8 @@ class PairPlayback:
 
         Args:
             completed_sides: The sides whose step has passed. They appear complete immediately.
-            time_scale: The factor for all durations, so 2 plays at half speed. It replaces the recording's own scale.
+            time_scale: The factor for the incident's nominal durations, so 2 takes twice as long as 1. The time scale
+                at which the runs were recorded has no effect.
         """
         try:
             with suppress(TimeoutError):

@@ -38,7 +38,7 @@ from tui.shell.controller import APP_NAME, Context, Controller, QuitNotice
 from tui.shell.prompts import CommandLine
 from tui.state import UiState, hints
 
-# The pane that a typed query focuses, or the key action that it stands for.
+# A query is a typed command that only displays something. It either focuses a pane or triggers a key's action.
 _QUERY_PANES = {"alerts": ALERTS_PANE, "metrics": METRICS_PANE, "changes": CHANGES_PANE, "ps": PROCESSES_PANE}
 _QUERY_ACTIONS = {"settings": "mitigate", "causes": "diagnose", "service": "service", "pins": "list-pins"}
 # The key action that asks for the argument of a command that was typed without one.

@@ -132,7 +132,7 @@ def _explain_served(measured: Effects, effect: Measurement) -> str:
 
 
 def _list_mitigations(drill: SavedDrill, spec: IncidentSpec, meter: ImpactMeter) -> tuple[Mitigation, ...]:
-    """List the trainee's changes with their observed effect. Changes that applied to the same batch form one entry."""
+    """List the trainee's changes with their observed effect. Changes that first ran in one batch share an entry."""
     descriptions = {setting.name: " ".join(setting.help.split()) for setting in spec.settings}
     mitigations = []
     for group in group_changes(drill.log):

@@ -1,7 +1,8 @@
-"""`DrillHandle`: one console's access to a drill that several consoles may share.
+"""`DrillHandle`: one on-call console's access to a drill that several consoles may share.
 
-The `DrillRun` builds each view once. A handle adds what belongs to its console alone: the result of the console's
-search, and the older batch (one run of the service's workload) whose log the console has loaded.
+The `DrillRun` builds one view (a snapshot of the drill's state) for all consoles. A handle adds what belongs to its
+console alone: the result of the console's search, and the older batch (one run of the service's workload) whose log the
+console has loaded.
 """
 
 from __future__ import annotations
@@ -17,7 +18,10 @@ from tui.modes.drill.view import Batch, DrillView
 
 
 class DrillHandle:
-    """Implements the `Drill` protocol for one console. The owner calls `refresh` to pass on the drill's changes."""
+    """Implements the `Drill` protocol for one console.
+
+    The code that creates a handle must call `refresh` whenever the drill's view changes.
+    """
 
     SEARCH_DELAY_S = 0.0  # how long a search waits for further typing
 
@@ -36,7 +40,7 @@ class DrillHandle:
         return self._drill.view
 
     def refresh(self) -> None:
-        """Combine the drill's current view with this console's state, and report the result."""
+        """Combine the drill's current view with this console's state, and pass the new view to `on_change`."""
         self.view = replace(self._shared_view(), search=self._search_result, older_batch=self._older_batch)
         self.on_change(self.view)
 
@@ -46,7 +50,7 @@ class DrillHandle:
         await self._drill.run()
 
     async def load_batch(self, batch: int) -> None:
-        """Load the log of an older batch. A request that a newer one supersedes while it waits is skipped."""
+        """Load the log of an older batch. Skip the load if a newer request arrives before it starts."""
         self._requested_batch = batch
         async with self._drill.archive_lock:
             if batch == self._requested_batch and (loaded := await self._drill.read_batch(batch)) is not None:
@@ -54,7 +58,7 @@ class DrillHandle:
                 self.refresh()
 
     async def search(self, phrase: str) -> None:
-        """Search the completed batches. A search that a newer one supersedes while it waits is skipped."""
+        """Search the completed batches. Skip the search if a newer request arrives before it starts."""
         self._search_phrase = phrase
         await asyncio.sleep(self.SEARCH_DELAY_S)
         async with self._drill.archive_lock:

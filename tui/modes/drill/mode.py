@@ -19,7 +19,10 @@ if TYPE_CHECKING:
 
 
 class DrillMode(Mode["DrillController"]):
-    """The on-call console and the debrief of `drill`. Its screens can be shown only if a drill is given."""
+    """The mode with a drill's two screens: the on-call console and the debrief.
+
+    The screens can be shown only if the mode was created with a `drill`.
+    """
 
     name = "drill"
     screens = {

@@ -66,7 +66,7 @@ class DrillOptions(msgspec.Struct, frozen=True):
         result_file: The file that `--out` names.
         on_finished: Called with each drill as soon as it is scored. It must not raise.
         theme: The console's color theme; "" for the configured one.
-        around_session: Returns a context that is active while the given session runs.
+        around_session: Returns a context manager in which the given session runs, for example to export its metrics.
         team: The participants of a team drill; None for a solo drill.
     """
 
@@ -96,7 +96,7 @@ class DrillRun:
     It holds no state of any console. Each console uses it through its own `tui.modes.drill.handle.DrillHandle`.
 
     Attributes:
-        archive_lock: Held during `search` and `read_batch`, so that all consoles together use one thread.
+        archive_lock: The lock that a console holds during `search` or `read_batch`, so that one call runs at a time.
     """
 
     def __init__(self, options: DrillOptions) -> None:
@@ -266,7 +266,7 @@ class DrillRun:
         return replace(_build_batch_view(result), observation=await asyncio.to_thread(self._archive.read, result))
 
     async def search(self, result: SearchResult, batches: Sequence[BatchResult]) -> SearchResult:
-        """Extend a search result by completed batches, in a thread."""
+        """Search the completed `batches` in a thread, and return `result` with their matches added."""
         return await asyncio.to_thread(self._archive.extend_search, result, batches)
 
     def write_post_mortem(self) -> str:

@@ -54,7 +54,8 @@ class ConsoleScreen(ModeScreen):
     NARRATOR = "console_narrator"
     _dialog = ""
     _older_batch_number = 0  # number of the batch shown, if it is not the newest
-    _escape_hint = ""  # the batch to which escape returns, such as "batch 7"; "" if escape has another effect
+    # The label of the newest batch, such as "batch 7", if the escape key would return to that batch; otherwise "".
+    _escape_hint = ""
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):
@@ -123,7 +124,8 @@ class ConsoleScreen(ModeScreen):
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
         """Set the heights of the ALERTS pane and of the row that contains it.
 
-        `item_count` is the number of extra lines. `stacked` is true if a small terminal shows two panes at once.
+        `item_count` is the result of `count_extra_alert_lines`. `stacked` is true if a small terminal shows two panes
+        at once.
         """
         small = ALERTS_HEIGHT_SMALL + item_count
         above = self.query_one("#above").styles

@@ -4,6 +4,7 @@ Before the debrief, a view must not reveal the incident's name, title or faults.
 
 Terms:
 - A *pin* is a log line, or a whole log file, that the trainee has attached as evidence.
+- A log line's *reference* identifies it by batch, file and line number, such as `4:ledger/payd:12`.
 - The *detail question* asks for a fact that only the logs show, such as the affected order.
 - A *page* is an alert that is sent to the trainee.
 - A setting's *measured effect* is the result of a separate run in which only that setting was changed.
@@ -71,7 +72,7 @@ class Hint(msgspec.Struct, frozen=True):
 
 
 class ServiceSetting(msgspec.Struct, frozen=True):
-    """A service setting with its current value. A change to a live setting also applies to the running batch."""
+    """A service setting with its current value. If `is_live`, a change also applies to the running batch."""
 
     name: str
     help: str
@@ -235,10 +236,11 @@ class DrillView(ModeView, frozen=True):
         root_causes: The candidate root causes.
         summary: The trainee's summary.
         detail_question: The question that completes the diagnosis; "" if the drill asks none.
-        detail: The trainee's answer to it.
-        pins: The text of each pin by its reference, such as `4:ledger/payd:12`. The text is "" for a whole file.
+        detail: The trainee's answer to the detail question.
+        pins: The text of each pin, keyed by its reference. The text is "" for a whole file.
         last_update: The text of the latest status update.
-        update_age_s: The time since that update, or since the first page, on the scoring clock.
+        update_age_s: The time on the scoring clock since `last_update`, or since the first page if there is no update
+            yet.
         paused_since_page_s: For how long the scoring clock has been stopped since the first page.
         update_interval_s: The longest time without a status update that earns full points.
         search: The latest search of the completed batches.
@@ -324,7 +326,7 @@ class DrillView(ModeView, frozen=True):
 
     @property
     def is_update_due(self) -> bool:
-        """Whether the next status update is close to being late. None is expected after recovery."""
+        """Whether the next status update will soon be late. Always false once the service has recovered."""
         return bool(self.pages) and not self.recovered and self.update_age_s > UPDATE_DUE_SHARE * self.update_interval_s
 
     def shown_batch(self, number: int) -> Batch | None:
@@ -343,7 +345,7 @@ class DrillView(ModeView, frozen=True):
         return len(runs) > 1 and entry.at_s < runs[-1].began_s
 
     def urgent_parts(self) -> tuple[object, ...]:
-        """Return the parts whose changes are painted immediately, even with reduced motion."""
+        """Return the values whose changes are drawn immediately, even if the reduced motion option delays redraws."""
         responses = self.acknowledged_s, self.severity, self.last_update, self.pins, self.detail, self.changes
         return len(self.batches), self.pages, responses, self.search, self.debrief
 

@@ -1,7 +1,8 @@
 """Tab completion and previews for the `:` prompt of an incident run, which takes commands such as `pause w1 2s`.
 
 The functions take the `text` typed so far, and the `side` whose run will receive the command: "broken", or "canonical"
-for the fixed variant. The preview is the help that appears below the prompt while the user types.
+for the fixed variant. The preview is the help that appears below the prompt while the user types. A *live setting* is
+one that can be changed during a run.
 """
 
 from __future__ import annotations
@@ -16,7 +17,8 @@ from tui.modes.incidents.view import IncidentView
 from tui.state import PreviewLine, hints
 
 VERBS = ("pause", "crash", "restart", "resume", "heal", "set", "partition", "isolate", "latency", "loss", *RUN_BY_NAME)
-SET_HELP = "Change a live setting now, or any setting for the next run."  # the verb's own help describes the lab
+# Replaces the standard help for `set`, which describes the lab's command of the same name.
+SET_HELP = "Change a live setting now, or any setting for the next run."
 # The space below the prompt in an 80-column terminal.
 PREVIEW_ROWS = 2
 PREVIEW_WIDTH = 79

@@ -238,7 +238,7 @@ class IncidentController(Controller):
             self._move_selection("process", view.process_names(self._state.side), by)
 
     def scroll(self, lines: int) -> None:
-        """Scroll the details pane or a zoomed table by `lines`. The scroll offset of both counts from the top."""
+        """Scroll the catalog's details pane, or the run screen's zoomed table. Positive `lines` scrolls up."""
         if self._store.ui.screen == "run":
             self._scroll_table(-lines)
         else:
@@ -267,7 +267,7 @@ class IncidentController(Controller):
         return last > 0
 
     def move_focus(self, by: int) -> None:
-        """Move the focus by `by` panes, skipping the run panel of the side that is not selected."""
+        """Move the focus by `by` panes. The run screen has one pane per side; skip the unselected side's pane."""
         count = self._dashboard.pane_count()
         index = self._store.ui.pane
         for _ in range(count):
@@ -333,7 +333,11 @@ class IncidentController(Controller):
         self._load_selected_incident()
 
     def _drill_down(self) -> None:
-        """Drill down from the comparison to all rows, or from a violation to its raw records."""
+        """Show more detail for the focused pane.
+
+        From the pane that compares the two runs, focus the selected side's pane. From any other pane, open the raw
+        records of the selected violation.
+        """
         if self._dashboard.focused_pane() == "differences":
             self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=SIDES.index(self._state.side) + 1))
         elif records := self._selected_violation_records():
@@ -382,7 +386,7 @@ class IncidentController(Controller):
             self._set_first_valid_value(setting.name, values)
 
     def _set_first_valid_value(self, setting_name: str, values: tuple[str, ...]) -> None:
-        """Set the first value that is compatible with the other settings, so that cycling never gets stuck."""
+        """Set a setting for the next run to the first of `values` that is compatible with the other settings."""
         first_error = ""
         for value in values:
             try:

@@ -1,9 +1,10 @@
 """Finds the causes and effects of the selected row in the debugger's diagram, from the causal links in the trace.
 
-The WHY pane lists the causes, the diagram marks the rows of both, and the cause and effect keys jump to those rows.
+The WHY pane lists the causes. The diagram marks the rows that contain causes or effects, and keys jump to those rows.
 
 A *causal chain* is an event followed by the earlier events that led to it. A `Reason` is one entry in a chain. A *fold*
-is a row of collapsed routine messages. A `Turn` is one node's handling of one input.
+is a row of collapsed routine messages. A *step* is one numbered event of the run. A `Turn` is one node's handling of
+one input, and happens within a step.
 """
 
 from __future__ import annotations
@@ -34,16 +35,17 @@ def causal_chain(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
 
 
 def why_entries(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
-    """Return the entries of the WHY pane: the steps that a command's output lists, or the selected row's causes.
+    """Return the entries of the WHY pane.
 
-    The causes are returned only while no command output is shown.
+    While a command's output is shown, these are the steps that the output lists. Otherwise, they are the selected row's
+    causes.
     """
     return view.reasons or (causal_chain(view, ui) if not view.command else ())
 
 
 @lru_cache(maxsize=8)
 def _chain_of_message(trace: RunTrace, message: int, step: int, node: str) -> tuple[Reason, ...]:
-    """Return the chain of the turn of `node` at `step` or, if there is no such turn, the chain of `message`."""
+    """Return the causal chain of `node`'s turn at `step`. If there is no such turn, return the chain of `message`."""
     turn = next((turn for turn in trace.turns_at(step) if turn.node == node and message in (0, turn.trigger)), None)
     return render_reasons(explain_turn(trace, turn) if turn is not None else explain_message(trace, message))
 

@@ -5,8 +5,8 @@ selected row (`▸`), its causes (`↑`) and its effects (`↓`) are marked with
 without colour.
 
 The pane draws one `Branch`: the run, or an alternative continuation of it. A comparison shows two side by side.
-A `Turn` is one node's handling of one input, such as a message or a timer. `row.events` are external events such as
-faults. The main kinds of row are:
+A *step* is one numbered event of the run. A `Turn` is one node's handling of one input, such as a message or a timer,
+and happens within a step. The main kinds of row are:
 - FAULT: faults, process changes and invariant violations.
 - FOLD: routine messages, collapsed into one row.
 - NOTE: a state change that no message triggered.
@@ -127,7 +127,7 @@ def render_comparison_side(
 
 
 def _draw_lifelines_only(branch: Branch, layout: ColumnLayout, step: int, width: int) -> Row:
-    """Draw only the lifelines, opposite an event that occurs only in the other branch."""
+    """Draw a line with only the lifelines. It fills the gap where only the other compared branch has a row."""
     line = LineBuffer(width)
     for node, x in layout.x_by_node.items():
         line.put(x, *lifelines.node_at_step(branch.trace, node, step).lifeline)
@@ -245,7 +245,7 @@ def state_change_glyph(turn: Turn) -> Span:
 def _draw_held_queue(
     line: LineBuffer, trace: RunTrace, row: DiagramRow, layout: ColumnLayout, selected_message: int, width: int
 ) -> None:
-    """Draw the selected or first of the messages that wait on one link, and count the others."""
+    """Draw one of the messages that are held on a link, and count the rest. Prefer the selected message."""
     _draw_messages(
         line, trace, replace(row, messages=(selected_message or row.messages[0],)), layout, selected_message, width
     )
@@ -332,7 +332,10 @@ def find_late_votes(row: DiagramRow) -> frozenset[int]:
 def _draw_outcomes(
     line: LineBuffer, row: DiagramRow, layout: ColumnLayout, drawn_messages: Sequence[SentMessage], width: int
 ) -> None:
-    """Label the state changes of the leftmost and rightmost nodes, where no arrow is in the way."""
+    """Label the state changes of the nodes at the far left and far right of the row's arrows.
+
+    Each label goes on the outer side of its lifeline. The nodes in between get no label, because arrows are in the way.
+    """
     positions = [layout.x_by_node[node] for sent in drawn_messages for node in (sent.sender, sent.receiver)]
     last = max(layout.x_by_node.values())
     for turn in row.turns:

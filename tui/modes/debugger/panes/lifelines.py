@@ -91,7 +91,7 @@ def lay_out_columns(
 ) -> ColumnLayout:
     """Lay out the columns between `left_x` and `width`.
 
-    If not all nodes fit, those in `priority_nodes` have priority. `hidden_count` counts nodes that the caller has
+    If not all nodes fit, those in `priority_nodes` get columns first. `hidden_count` counts nodes that the caller has
     already hidden.
     """
     left = left_x + _LEFT_MARGIN

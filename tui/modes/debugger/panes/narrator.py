@@ -45,7 +45,10 @@ _INTRODUCTION: Final = " Each row is one event; press ↓ for the next. Symbols:
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render the notice, the running command or the explanation, wrapped and truncated to fit."""
+    """Render the explanation of the selected row, wrapped and truncated to fit.
+
+    A notice (feedback on the last key) or the text of a running command replaces the explanation.
+    """
     row = selection.selected_row(view, ui)
     notice = selection.debugger_state(ui).notice
     if view.running_command:

@@ -1,4 +1,4 @@
-"""The debugger's WHY pane: the causal chain of the selected row, or the output of the last command."""
+"""The debugger's WHY pane: the events that led to the selected diagram row, or the output of the last command."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ _STEP_COLUMN_WIDTH = 8  # in cells
 _CAUSE_LINES_MAX = 2  # for a cause
 _OUTPUT_LINES_MAX = 4  # for a line of command output
 _SELECTED_LINES_MAX = 12  # for the selected entry
-_OVERFLOW_COUNT_HEIGHT_MIN = 4  # in a shorter pane, "… 3 more lines" could hide the selected line
+# The minimum pane height for showing "… 3 more lines". In a shorter pane, that text could cover the selected line.
+_OVERFLOW_COUNT_HEIGHT_MIN = 4
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -66,7 +67,7 @@ def _output_entries(view: DebugView) -> list[tuple[str, str]]:
 
 
 def _visible_lines(lines: list[Row], first_line: int, height: int, ui: UiState) -> list[Row]:
-    """Return the lines that fit, starting at `first_line`. On overflow, the last line counts the rest."""
+    """Return the lines that fit, starting at `first_line`. If more follow, their count replaces the last line."""
     shown = lines[first_line : first_line + height]
     more = len(lines) - first_line - height
     if more > 0 and height >= _OVERFLOW_COUNT_HEIGHT_MIN:

@@ -29,7 +29,13 @@ ExpandedFolds = tuple[int, ...]  # the first step of each expanded fold
 
 
 class RowIndex(msgspec.Struct, frozen=True, eq=False):
-    """Lookup tables for the visible rows, which are identified by their index."""
+    """Lookup tables for the visible rows.
+
+    Attributes:
+        row_by_message: The index of the row that shows each message, by message ID.
+        row_by_step: The index of the row that shows each step.
+        fold_by_row: The collapsed folds, by row index.
+    """
 
     row_by_message: dict[int, int]
     row_by_step: dict[int, int]

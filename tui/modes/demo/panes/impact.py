@@ -3,8 +3,9 @@
 The number is the first of these that is available:
 1. The number that the incident spec defines in [demo.counter] (see `scenarios.spec.demo`).
 2. The violation count, once the run has a verdict.
-3. The first counter in the spec's [view] section that has a limit, such as `bad = "> 10"` (see `scenarios.spec.view`).
-4. The number of rows in the [view] table, such as orders, that have a bad value.
+3. The first counter in the spec's [view] section that has a `bad` condition, such as `bad = "> 10"`.
+4. The number of rows in the [view] table, such as orders, with a value that its column's `bad` or `same_as`
+   condition marks as wrong. See `scenarios.spec.view` for these conditions.
 
 The number is never red before the verdict, because a run can count effects of the fault and still pass.
 The module also provides the label that marks a replayed run as recorded.
@@ -83,7 +84,7 @@ def describe_allowed_values(bad_condition: str) -> str:
 
 
 def _impact_from_rows(run: RunView) -> Impact | None:
-    """Count the table rows that have a bad value, or return None if no column has a condition."""
+    """Count the table rows with a wrong value. Return None if no column has a `bad` or `same_as` condition."""
     tested = [i for i, column in enumerate(run.view.column) if (column.bad or column.same_as) and not column.strip]
     if not (tested and run.rows):
         return None

@@ -150,7 +150,7 @@ def _render_question_texts(incident: IncidentDetails, width: int) -> list[Lines]
 
 
 def _render_changed_settings(view: IncidentView, width: int, label: str) -> Lines:
-    """List every setting that differs between the runs. The fixed run may change more than the quiz answer names."""
+    """List every setting that differs between the two runs, including any that the correct fix does not mention."""
     changes = [
         f"{name} {before} → {after}".replace(" ", NO_BREAK_SPACE)
         for name, (before, after) in view.changed_settings().items()

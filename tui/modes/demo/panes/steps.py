@@ -49,7 +49,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def without_discarded_runs(view: IncidentView, ui: UiState) -> IncidentView:
-    """Return the view without its runs while they are being stopped, so that their aborted results stay hidden."""
+    """Return the view with no runs if the demo is discarding them, so that aborted runs show no results."""
     return replace(view, runs={}) if ui.of(DemoState).is_discarding_runs else view
 
 

@@ -1,11 +1,12 @@
 """Draws a drill's signals as time series, each with its current value and its baseline.
 
 All charts share one time axis, which gives every batch the same number of columns and skips the idle time between
-batches. A column shows the highest one-second sample in its period. If there are too few columns per batch, each shows
-the value of the whole batch instead.
+batches. A column shows the highest one-second sample in its period. If there are too few columns per batch, each column
+shows the value of the whole batch instead.
 
 A *batch* is one run of the service's workload. A *signal* is a service-level metric of one batch, such as its traffic,
-and a *trend* is that signal over all batches. The *baseline* is its mean in the healthy batches before the incident.
+and a *trend* is that signal over all batches. The *baseline* is the signal's mean in the healthy batches before the
+incident.
 """
 
 from __future__ import annotations
@@ -26,7 +27,8 @@ from tui.widgets.drawing.spans import pad
 VALUE_WIDTH = 10
 CHART_WIDTH_MIN = 16
 BATCH_SLOTS_MIN = 4  # the axis has room for at least this many batches, even if fewer have run
-SAMPLED_BATCH_WIDTH_MIN = 3  # a narrower batch shows a single value and has no gap after it
+# With fewer columns than this per batch, the chart shows one value for each batch and no gaps between batches.
+SAMPLED_BATCH_WIDTH_MIN = 3
 _NAME_INDENT = 3
 _BAR_HEIGHTS_PER_ROW = len(BARS) - 1
 

@@ -28,14 +28,17 @@ ID_FREQUENCY_MAX = 0.3  # a value in a larger share of a batch's lines is not an
 ALIGNED_WIDTH_MIN = 100  # a narrower pane has no room to align the messages in a column
 ALIGNED_LINES = 200  # this many of the newest lines set the width of the origin column, so scrolling does not change it
 NARROW_INDENT = 10
-CACHED_RESULTS_MAX = 64  # two for each console of a full team drill
+CACHED_RESULTS_MAX = 64  # enough for the largest team drill, where each console caches two results
 LEVEL_STYLES = {"DEBUG": "faint", "INFO": "dim", "WARN": "warn", "ERROR": "bad"}
 _FIELD_VALUE_WITH_DIGIT = re.compile(r"=([^\s=]*\d[^\s=]*)")
 _FIRST_FIELD = re.compile(r"\S+=|\Z")
 
 
 class _ResultCache:
-    """Remembers the last result for each key, for as long as the result's sources are the same objects."""
+    """Caches one search result per key.
+
+    `sources` are the objects from which a result is computed. The result is recomputed if any of them was replaced.
+    """
 
     def __init__(self) -> None:
         self._results: dict[Hashable, tuple[tuple[object, ...], SearchResult]] = {}
@@ -55,7 +58,7 @@ _CACHE = _ResultCache()
 
 
 def find_matches(view: DrillView, ui: UiState) -> SearchResult:
-    """Return the lines that pass the current filters."""
+    """Return the lines that match the current filters."""
     if is_searching_all_batches(ui):
         return _search_all(view, ui.filter)
     state = ui.of(DrillState)
@@ -67,9 +70,10 @@ def find_matches(view: DrillView, ui: UiState) -> SearchResult:
 
 
 def matching_entries(view: DrillView, ui: UiState) -> tuple[LogEntry, ...]:
-    """Return the log lines that match the filters.
+    """Return the log lines to list: those from `find_matches`, plus the selected line.
 
-    The selected line is always included, even if newer matches or a rerun of its batch have displaced it.
+    The selected line can drop out of the matches when a search keeps only its newest ones, or when the line's batch is
+    run again.
     """
     found = find_matches(view, ui).entries
     selected = ui.of(DrillState).selected_entry
@@ -83,7 +87,7 @@ def matching_entries(view: DrillView, ui: UiState) -> tuple[LogEntry, ...]:
 
 
 def find_line(shown: Sequence[LogEntry], reference: str) -> int | None:
-    """Return the index of the line with a reference, or None. The search starts at the end, near most selections."""
+    """Return the index of the line in `shown` that has `reference`, or None."""
     number = int(reference.rpartition(":")[2])  # compared first, because formatting a reference is slow
     same_number = (index for index in reversed(range(len(shown))) if shown[index].line.number == number)
     return next((index for index in same_number if shown[index].reference == reference), None)
@@ -95,7 +99,7 @@ def _filter_batch(batch: Batch, ui: UiState) -> SearchResult:
 
 
 def _search_all(view: DrillView, phrase: str) -> SearchResult:
-    """Combine the background search with the matches in the newest batches, which it does not cover yet."""
+    """Return the matches in all batches: the background search's result, plus the batches that it has not covered."""
     result = view.search if view.search.phrase == phrase else SearchResult(phrase)
     numbers = [batch.number for batch in view.batches]
     for batch in view.batches[-2:]:
@@ -186,7 +190,10 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _render_line_prefix(view: DrillView, ui: UiState, entry: LogEntry, origin_width: int, *, is_selected: bool) -> Row:
-    """Render what precedes a line's message: the cursor, pin mark, time, level and origin. A search adds the batch."""
+    """Render what precedes a line's message: the cursor, pin mark, time, level and origin.
+
+    During a search of all batches, the prefix also includes the batch number.
+    """
     line = entry.line
     return (
         ("▸", "cursor") if is_selected else (" ", ""),

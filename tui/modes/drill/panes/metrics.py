@@ -1,7 +1,8 @@
 """The METRICS pane of the on-call console: charts of the service's signals, then event counts per batch.
 
-A batch is one run of the service's workload. The most unusual event counts come first. Pressing enter on an event
-shows its log lines.
+A *batch* is one run of the service's workload. A *signal* is a service-level metric, such as traffic or latency. An
+*event* is a kind of log line. The events whose counts deviate most from the *baseline* (the healthy batches) come
+first. Pressing enter on an event shows its log lines.
 """
 
 from __future__ import annotations
@@ -16,8 +17,9 @@ from tui.widgets.drawing.spans import clip, fit, pad, window_around
 NAME_WIDTH_MIN = 32
 NAME_MARGIN = 5  # the cursor and arrow before a name, and the gap after it
 COLUMN_WIDTH = 6
-EVENT_ROWS_MIN = 3  # with the heading; a pane that has no room for these and the charts shows only the events
-EVENT_ROWS_PREFERRED = 6  # the charts grow only if this many rows remain
+# The minimum height of the event table, including its heading. The charts are omitted if they would leave less.
+EVENT_ROWS_MIN = 3
+EVENT_ROWS_PREFERRED = 6  # the charts get taller only if this many rows remain for the event table
 CHART_ROWS_MAX = 3
 NO_BASELINE = " No baseline: no healthy batch has been scored."
 
