@@ -13,8 +13,9 @@ import msgspec
 from cluster.commands import BY_NAME, verb_at
 from tui.state import UiState
 
-# A *danger level* (`Verb.danger`) says how much harm a command can do: "none", "reversible", "residue" (in-memory state
-# is lost) or "data". Actions of this level remain available while the keyboard is disarmed.
+# A *danger level* (`Verb.danger`) says how much damage a command can do: "none", "reversible", "residue" (in-memory
+# state is lost) or "data" (stored data is lost). Actions with the level "none" work even while the keyboard is
+# disarmed.
 NO_DANGER = "none"
 # The group of the actions that open a screen. Such an action has the name of its screen.
 TAB_GROUP = "screens"
@@ -33,8 +34,8 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
         group: The help topic. The actions of `TAB_GROUP` also appear as tabs in the title bar.
         order: The sort key within the topic. Ties keep their declaration order, the shell's actions first.
         label: The name in the footer, the help and the palette.
-        command: The template of the lab command that the action sends, or "". `{T}` is the target. The command's
-            verb (its first word) supplies the default help text and the danger level.
+        command: The template of the lab command that the action sends, or "". `{T}` stands for the target nodes.
+            The command's verb (its first word) supplies the default help text and the danger level.
         description: The help text, or "" to use that of the command.
         danger_override: The danger level (see `Verb.danger`) of an action that can lead to one of several commands.
         role: Who may use it: "all", "operator" (a client that may send commands), "observer" (a read-only client),

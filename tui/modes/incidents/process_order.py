@@ -37,7 +37,8 @@ def _natural_sort_key(name: str) -> tuple[str, int]:
 def _processes_in_target(target: str) -> list[str]:
     """Return the names of the processes in a fault's target.
 
-    For a partition, return those on the smaller side. If the sides have the same size, return an empty list.
+    A partition's target lists groups of processes, such as "n1 | n2 n3". Return the smallest group, or an empty list if
+    there is a tie.
     """
     sides = sorted((re.findall(r"[a-z0-9]+", side) for side in target.split("|")), key=len)
     return [] if len(sides) > 1 and len(sides[0]) == len(sides[1]) else sides[0]

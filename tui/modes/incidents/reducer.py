@@ -3,7 +3,8 @@
 The view (`IncidentView`) holds the incident and its runs. The UI state (`IncidentState`) holds what the user has
 selected in it. If the selected item no longer exists, the selection moves to an existing item.
 
-The minimal fix is the smallest set of setting changes that fixes the incident.
+The minimal fix is the smallest set of setting changes that fixes the incident. A live setting can be changed during a
+run. A manual run freezes before each planned fault and asks the user what to inject.
 
 A side is a variant of the incident: "broken", or "canonical" for the fixed one. Panes 1 and 2 of the run screen show
 the two sides, so focusing one of these panes also selects its side.
@@ -87,14 +88,17 @@ def reconcile_selection(ui: UiState, view: IncidentView) -> UiState:
 def _selected_setting(state: IncidentState, view: IncidentView, side: str, *, is_running: bool) -> SettingInfo | None:
     """Return the setting to select, or None if the incident has no settings.
 
-    The current selection is kept, except in these cases:
-    - The setting no longer exists.
-    - A run starts, the setting is not live (changeable during a run), and another setting is.
-    - A run ends, and the setting had its default value in that run.
-    - A run that used only part of the minimal fix ends, and the setting belongs to that fix.
+    The selected setting stays selected, except in these cases:
+    - It no longer exists.
+    - A run has just started, and the setting is not live although the incident has a live setting.
+    - A run has just ended, and used the setting's default value.
+    - A run has just ended without the complete minimal fix, and the setting belongs to that fix.
 
-    The new selection prefers, in this order: a live setting during a run, a setting of the minimal fix that the run
-    lacked, any other setting of that fix, and a setting that differs between the variants.
+    A new setting is chosen by these criteria, most important first:
+    1. It is live, if a run is in progress.
+    2. It belongs to the minimal fix, and the displayed run lacked it.
+    3. It belongs to the minimal fix.
+    4. It differs between the variants.
     """
     run_starts = view.is_busy and not state.is_busy
     run_ends = state.is_busy and not view.is_busy

@@ -7,7 +7,7 @@ Invariants:
 - Each run has its own runner process, controlled through a `RunSession`. Closing that session stops the run.
 - The two sides run in parallel, unless the spec marks the incident as timing-sensitive.
 - Both sides use the same seed, even if one is rerun or started later.
-- Every request names its incident, and the results are stored with that incident even if another one is selected.
+- A run's results are stored with the incident that it was started for, even if the user has since selected another.
 """
 
 from __future__ import annotations
@@ -119,7 +119,7 @@ class IncidentRuns:
     def publish_preliminary_catalog(self) -> None:
         """Publish a catalog without specs or verdicts, to display until `load_catalog` finishes.
 
-        It includes the incidents from user-supplied packs. Otherwise, one that is already selected would be deselected.
+        The catalog includes user-supplied incidents, because the UI deselects an incident that the catalog lacks.
         """
         if not self.view.catalog:
             rows = (*load_report_rows(), *(entry.row for entry in scan_packs()[0]))
@@ -326,7 +326,7 @@ class IncidentRuns:
             self._idle.set()
 
     def _clear_used_overrides(self, slug: str) -> None:
-        """Discard the user's setting changes once they have been run, so that the next run uses the defaults."""
+        """Discard the user's setting changes after a run has used them, so that the next run uses the defaults."""
         view = self._view_of(slug)
         self._update_view(
             slug,

@@ -87,9 +87,9 @@ class SettingInfo(msgspec.Struct, frozen=True):
     def values_after(self, current: str, previous: str = "") -> tuple[str, ...]:
         """Return all values in the order in which the `t` key cycles through them, starting after `current`.
 
-        The cycle is arranged so that one key press selects the fix: the fixed value comes directly after `previous`,
-        the value that the previous run used. If `previous` is empty or is the fixed value, the fixed value comes after
-        the broken value.
+        `previous` is the value that the previous run used. In the cycle, the fixed value directly follows `previous`,
+        so that one key press selects the fix. If `previous` is empty or is already the fixed value, the fixed value
+        follows the broken value instead.
         """
         first = (previous,) if previous in self.values and previous != self.fixed_value else (self.broken_value,)
         values = tuple(dict.fromkeys((*first, self.fixed_value, *self.values)))
@@ -353,10 +353,11 @@ class IncidentView(ModeView, frozen=True):
         return next(seeds, 0)
 
     def settings_to_carry_over(self, side: str, setting_name: str) -> dict[str, str]:
-        """Return the settings that carry over to a side's next run when the user changes `setting_name`.
+        """Return the settings that a side's next run keeps when the user changes `setting_name`.
 
-        The result has the settings of the minimal fix that the side's finished manual run used, so that the user can
-        complete that fix. It is empty if `setting_name` is not part of the fix, or if the side already has overrides.
+        The user may have applied part of the minimal fix in the side's finished manual run. Those settings are kept, so
+        that the user can complete the fix one setting at a time. The result is empty if `setting_name` is not part of
+        the minimal fix, or if the side already has overrides.
         """
         run = self.runs.get(side)
         minimal_fix = (
@@ -375,7 +376,7 @@ class IncidentView(ModeView, frozen=True):
         return {name: value for name, value in minimal_fix.items() if run.settings.get(name) == value}
 
     def find_mid_run_fix(self, run: RunView) -> MidRunFix:
-        """Return the first fix that was applied in the middle of `run` and so could not repair everything."""
+        """Return the first setting that has a `mid_run_limitation` and was set to its fixed value during `run`."""
         set_mid_run = {fault.target for fault in run.faults if fault.fault_type == "set"}
         for setting in self.settings:
             assignment = f"{setting.name}={setting.fixed_value}"

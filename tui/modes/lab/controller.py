@@ -137,7 +137,7 @@ class LabController(Controller):
             self._display_actions[action.name]()
 
     def show_screen(self, screen: str) -> None:
-        """Switch to a screen that needs a lab, or to its next pane if it is already shown."""
+        """Switch to `screen`, or focus its next pane if it is already shown. Show an error if no lab is running."""
         if self._store.ui.has_lab:
             self._store.dispatch(r.ScreenChosen(screen, self._dashboard.pane_count()))
         else:
@@ -230,7 +230,7 @@ class LabController(Controller):
         self._store.dispatch(r.StateChanged(replace(self._state, chart_span=index)))
 
     def scroll(self, lines: int) -> None:
-        """Scroll back by `lines` (forward if negative). Screens with no other scrollable pane scroll the log."""
+        """Scroll back by `lines`, or forward if it is negative. See `LOG_SCREENS` for when the event log scrolls."""
         if self._dashboard.focused_pane() in LOG_PANES or self._store.ui.screen in LOG_SCREENS:
             self._move_log_selection(-lines)
         else:
@@ -257,7 +257,10 @@ class LabController(Controller):
         self._store.dispatch(CursorMoved(by, self._nodes_in_order()))
 
     def back(self) -> bool:
-        """Handle escape: unmark all nodes, unless a zoom or filter is active. Return whether the key was used."""
+        """Handle the escape key by unmarking all nodes. Return whether the key was handled.
+
+        The key is left to the shell if no node is marked, a pane is zoomed or a filter is active.
+        """
         if self._store.ui.zoom or self._store.ui.filter or not self._state.marked:
             return False
         self._store.dispatch(r.StateChanged(replace(self._state, marked=())))
@@ -325,7 +328,7 @@ class LabController(Controller):
         return self.playback.position if self.playback is not None else None
 
     def _follow_playback(self) -> None:
-        """Repaint between events, because the playback position and the search advance without them."""
+        """Repaint during a replay, because the playback position and a search can advance while no event arrives."""
         if self.playback is not None and self.playback.poll():
             self._dashboard.request_frame()
 
@@ -436,10 +439,7 @@ class ValidatedCommand(NamedTuple):
 
 
 def validate_command(text: str, roster: Roster, dialect: Dialect = LAB) -> ValidatedCommand:
-    """Parse a command and determine the confirmation it needs. Raise `UsageError` if it is invalid.
-
-    `roster` is a snapshot of the nodes, roles and faults. `dialect` defines the valid targets and settings.
-    """
+    """Parse a command and determine the confirmation it needs. Raise `UsageError` if it is invalid."""
     command = parse(text, dialect)
     # The commands for single messages are not in the table. Like link faults, they need an armed keyboard.
     danger = BY_NAME[command.verb].danger if command.verb in BY_NAME else "reversible"

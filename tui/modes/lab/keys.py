@@ -11,7 +11,8 @@ from tui.shell.keys import SHELL_SCOPES
 
 # The help heading of each action group.
 TOPICS = {"recording": "Replay", "break": "Inject faults", "repair": "Recover", "steer": "Control the lab"}
-# The "cluster" scope has the keys that need no selected node, which the timeline tab also offers.
+# The "cluster" scope has the keys that need no selected node. It is separate from the "lab" scope so that the timeline
+# tab can offer these keys too.
 SCOPES = SHELL_SCOPES | {"lab", "cluster"}
 # The "detector" scope has the keys that exist only on the Phi screen.
 DETECTOR_SCOPES = SCOPES | {"detector"}

@@ -29,6 +29,7 @@ class LabMode(Mode["LabController"]):
     overlays = {"inspect": "tui.modes.lab.screens.inspector:InspectorScreen"}
     # The IDs of the panes that change on every frame.
     animated_panes = frozenset({"metrics", "ribbon", "phichart"})
+    # The IDs of the panes with a cell for each pair of nodes. They are repainted less often in a large cluster.
     matrix_panes = frozenset({"phi", "lag", "beliefs", "bands"})
     panes = {
         "phichart": "tui.modes.lab.panes.detector.chart",

@@ -2,7 +2,7 @@
 
 `PlaybackController` translates keys into calls to a `Playback`, which owns the position in the recording. The
 dashboard's store only receives updates from the `Playback`. A *chapter* is a section of the recording that covers one
-cause, such as a fault, and its consequences.
+cause, such as a fault, and its consequences. A *search* finds the log lines that match the filter that the user typed.
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ class PlaybackController:
         return replace(self._playback.position, hits=self._search.hits if self._search is not None else None)
 
     def do(self, action_name: str) -> None:
-        """Run the replay action `action_name`, from `replay_keys.REPLAY_ACTIONS`. "-on" in a name means forward."""
+        """Run a replay action from `replay_keys.REPLAY_ACTIONS`, such as "step-on" (forward) or "step-back"."""
         playback = self._playback
         event_text = ""
         match action_name:
@@ -126,7 +126,10 @@ class PlaybackController:
         playback.resume()
 
     def poll(self) -> bool:
-        """Advance the search and pause at the end. Call this periodically; it returns whether to repaint."""
+        """Continue the search, and pause playback if the recording has ended. Return whether to repaint.
+
+        Call this method periodically.
+        """
         was_playing = self._playback.playing
         self.pause_at_end()
         return self._continue_search() or was_playing

@@ -126,7 +126,7 @@ class OwnController(LabController):
         return f"{APP_NAME}: {view.lab.workload or 'servers'}, {status}"
 
     def quit_notice(self) -> QuitNotice:
-        """Ask for confirmation only while the run has no verdict."""
+        """Return the warning to confirm before quitting. There is none unless the run is still in progress."""
         if self._store.view.traffic.phase not in (RUNNING, FINISHING):
             return QuitNotice()
         notice = super().quit_notice()

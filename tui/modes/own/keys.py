@@ -1,6 +1,7 @@
 """The keys and footer of the Live and Faults screens for user-supplied nodes.
 
-They are the lab's keys that apply to any program, and a key that ends the run with the final checks.
+These screens reuse those keys of the built-in lab that work with any node program. They add one key, which ends the run
+and performs the final checks.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Registers the screens, panes and keys for user-supplied nodes.
 
-Each mode here inherits its `name` from the built-in mode that it extends. `Context.controller` therefore finds its
-controller when given either the built-in class or the subclass.
+Each mode here extends a built-in mode and inherits its `name`. `Context.controller` looks up modes by name, so code
+that requests the built-in mode's controller gets the controller of the subclass.
 """
 
 from __future__ import annotations
@@ -61,8 +61,8 @@ class OwnMode(LabMode):
 class OwnTimelineMode(DebuggerMode):
     """The message timeline of user-supplied nodes.
 
-    It shows `run` if that is given, and otherwise the messages of the dashboard's session. `write` saves exported
-    files.
+    It shows the messages of `run`. If `run` is None, it shows those of the lab or recording that the dashboard is
+    attached to. `write` saves exported files.
     """
 
     panes = {

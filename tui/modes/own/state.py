@@ -24,8 +24,8 @@ class OwnState(ModeState, frozen=True):
 class InterceptionState(ModeState, frozen=True):
     """The timeline's state.
 
-    `is_waiting_selected` is true if the selected message is held or in flight. The keys that deliver, drop or edit a
-    message apply only then.
+    `is_waiting_selected` is true if the selected message is held, or is in flight while the lab is frozen. The keys
+    that deliver, drop or edit a message apply only then.
     """
 
     is_waiting_selected: bool = False

@@ -13,7 +13,10 @@ _PROCESS_STATES = {"down": "dead", "paused": "paused", "starting": "starting"}
 
 
 def find_leader(view: ClusterView) -> NodeId | None:
-    """Return the inferred leader. A freeze pauses all processes, but does not end the leader's term."""
+    """Return the leader as inferred from the nodes' messages, or None.
+
+    The leader must be running, unless the whole lab is frozen. A freeze pauses all processes without ending a term.
+    """
     if not view.frozen:
         return find_running_leader(view)
     return next((term.node for term in reversed(view.leader_terms) if not term.ended_us), None)

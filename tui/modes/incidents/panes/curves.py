@@ -3,7 +3,8 @@
 The charts appear at the bottom of the run panel. A `Curve` (see `scenarios.spec.view`) defines one chart. Its vertical
 axis runs from `-curve.depth` to `curve.full`, so a `depth` of 0 means that no negative values are drawn.
 
-A sample is a value with its time. Its type is `Cell`, which the run's table also uses.
+A sample (the type `Cell`) is a value with its timestamp. A value is bad if it meets the curve's `bad` condition, such
+as `bad = "> 1"`.
 
 Invariants:
 - The broken and fixed runs share the time and value scales.
@@ -24,7 +25,7 @@ from tui.widgets.drawing.spans import duration
 
 CHART_HEIGHT_MAX = 8
 CHART_HEIGHT_MIN = 2  # a title, and one row of the curve
-# Glyphs for negative values: the zero line only, half a cell, a full cell.
+# Glyphs for negative values: the zero line only, a half-height bar, a full-height bar.
 NEGATIVE_BARS = "▔▀█"
 NEGATIVE_BARS_ASCII = "-*#"
 
@@ -142,7 +143,7 @@ def _render_bars(curve: Curve, values: Sequence[float], chart_height: int, *, as
 
 
 def _with_error_glyphs(glyphs: Sequence[Span]) -> list[Span]:
-    """Put a glyph at the start of each sequence of bad values, so that color is not the only signal."""
+    """Replace the first glyph of each sequence of bad values with ✖, so that color is not the only signal."""
     before = ["", *(style for _, style in glyphs)]
     return [
         ("✖" if style == "bad" != last and glyph != " " else glyph, style)
@@ -151,7 +152,7 @@ def _with_error_glyphs(glyphs: Sequence[Span]) -> list[Span]:
 
 
 def _build_row(glyphs: Sequence[Span]) -> list[Span]:
-    """Build a row, merging adjacent cells that have the same style."""
+    """Build a row, merging adjacent glyphs that have the same style."""
     return [
         (" ", ""),
         *(("".join(glyph for glyph, _ in group), style) for style, group in groupby(glyphs, key=lambda cell: cell[1])),

@@ -5,9 +5,9 @@ for a whole run), the settings of the fix, and the lesson that the incident teac
 computes the differences; this module lays them out.
 
 Invariants:
-- A column that does not fit is omitted and counted, never truncated.
+- A table column is never truncated. Columns that do not fit are omitted, and their number is shown.
 - When space is short, the table is shortened rather than the lesson.
-- The fix's settings are explained only if all explanations fit.
+- The settings of the fix are shown with their descriptions only if all descriptions fit.
 - Prose wraps at a readable width if the height allows it.
 """
 
@@ -25,10 +25,12 @@ from tui.widgets.drawing.spans import fit, group_digits, join_names, pad, width_
 
 # The mark and style of a value by its rank: -1 is bad, 0 neutral and 1 good.
 _MARK_BY_RANK = {-1: (" ✖", "bad"), 0: ("", ""), 1: (" ✓", "good")}
-_ROW_NAMES_WIDTH_MAX = 30  # at the start of a table line
+# The maximum width of the row names at the start of a table line.
+_ROW_NAMES_WIDTH_MAX = 30
 _NAMES_LISTED_MAX = 3  # with more row names than this, show the first and count the others
 _COLUMN_GAP = 2
-_ZOOMED_TABLE_LINES_MIN = 3  # the heading, one row to scroll, and the count of the other rows
+# The table's minimum height while the pane fills the screen: the heading, one row, and the count of hidden rows.
+_ZOOMED_TABLE_LINES_MIN = 3
 _LABEL_WIDTH = 14  # width of the label column
 _PROSE_WIDTH_MAX = 118  # preferred maximum width of prose, including its label
 
@@ -81,8 +83,8 @@ def _render_sections(
 ) -> tuple[list[list[Span]], ...]:
     """Return the lines above the table (root cause), the table, and the lines below it (totals, fix and lesson).
 
-    `describe_settings` adds the description of each setting of the fix. Prose wraps at `prose_width`, or else at
-    `width`.
+    `describe_settings` adds the description of each setting of the fix. Prose wraps at `prose_width`, or at
+    `width` if `prose_width` is 0.
     """
     prose_width = prose_width or width
     incident = view.incident if view.incident is not None else IncidentDetails("", 0, "", implemented=True, sections=())

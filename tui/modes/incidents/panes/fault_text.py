@@ -3,10 +3,11 @@
 The incident panes use them for labels and narration. Similar faults are described once, with all their targets.
 
 Terms:
-- The fault type "cut" is a partition.
+- The fault kind "cut" is a partition.
 - A link fault affects the network between processes rather than a process.
 - The vulnerable window ("the window") is the interval in which a fault triggers the incident's bug.
 - A side is a group of nodes: one part of a partition, or one end of the affected links.
+- A role names a target by its function or location, such as `kv.leader` (a leader) or `db.r3` (a rack).
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from scenarios.watch.run_view import ObservedFault, RunView, describe_window_pos
 from tui.modes.incidents.panes.run_status import effective_target
 from tui.widgets.drawing.spans import join_names
 
+# Maps a fault kind to the verb that describes it in the past tense.
 PAST_TENSE = {
     "pause": "paused",
     "kill": "killed",
@@ -50,10 +52,11 @@ PRESENT_TENSE = {
 }
 TERMINATING_FAULTS = ("kill", "term")  # faults that end the process
 SHORT_FAULT_NAMES = {"drop_response": "drop", "hold_response": "hold"}
+# The maximum number of target names that a description lists.
 TARGET_NAMES_MAX = 3
-LEADER_SUFFIX = ".leader"
+LEADER_SUFFIX = ".leader"  # ends a role such as "kv.leader"
 SIMULTANEOUS_NS = 100_000_000  # faults that start within this interval count as simultaneous
-RACK_NAME = re.compile(r"\w+\.r(\d+)")
+RACK_NAME = re.compile(r"\w+\.r(\d+)")  # a role such as "db.r3"
 _NUMBERED_NAME = re.compile(r"(\D+)(\d+)")
 
 

@@ -60,8 +60,9 @@ def _excerpt_offsets(
 ) -> dict[str, int]:
     """Map each text to the offset at which its excerpt starts.
 
-    A broken run's excerpt starts about `context_width` characters before the divergence. A fixed run's excerpt starts
-    at the same words. If its text lacks those words, it starts at the same offset.
+    The broken run's excerpts start about `context_width` characters before the point of divergence. Each text of the
+    fixed run is searched for the words with which those excerpts start. If the words are not found, the broken run's
+    offset is used.
     """
     diverging_texts = broken_texts if len(broken_texts) > 1 else {**broken_texts, **fixed_texts}
     first = min(diverging_texts, default="")

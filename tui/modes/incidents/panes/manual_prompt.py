@@ -1,11 +1,13 @@
 """The two-row prompt that asks the user which fault to inject during a manual run.
 
-In a manual run, the user decides which faults occur: the run freezes before each fault that the incident spec plans.
-The first row of the prompt says where the run has stopped. The second row lists the keys that inject the planned fault,
-choose another one or skip it. Each row uses the longest wording that fits the width.
+A manual run freezes before each fault that the incident spec plans. The first row of the prompt says where the run has
+stopped. The second row lists the keys that inject the planned fault, choose another fault or skip it. Each row uses the
+longest wording that fits the width. The module also provides the sentence that summarizes the user's faults after the
+run.
 
-An offer is a planned fault that awaits the user's answer (an item of `RunView.pending_faults`). The module also
-provides the sentence that summarizes the user's faults afterwards.
+Terms:
+- An offer is a planned fault that awaits the user's answer (an item of `RunView.pending_faults`).
+- The vulnerable window ("the window") is the interval in which a fault triggers the incident's bug.
 """
 
 from __future__ import annotations
@@ -27,7 +29,7 @@ from tui.modes.incidents.view import IncidentView
 from tui.state import Row
 from tui.widgets.drawing.spans import count, width_of, wrap_to_rows
 
-# The verb that offers each fault: "enter: pause w1 for 2.5 s".
+# These two tables map a fault kind to its verb in the prompt, such as "pause" in "enter: pause w1 for 2.5 s".
 PROCESS_FAULT_WORDS = {
     "pause": "pause",
     "kill": "kill",
@@ -115,8 +117,8 @@ def _describe_offer(run: RunView, offer: PendingFault) -> str:
 def summarize_manual_faults(run: RunView) -> str:
     """Summarize the user's faults, as in "You paused w1 for 2.5 s, inside the window".
 
-    "The window" is the interval in which a fault triggers the incident's bug. Return "" if the run never prompted the
-    user or had no faults, or if the user did anything other than inject faults and change settings.
+    Return "" if the run never prompted the user, had no faults, or had user actions other than faults and setting
+    changes.
     """
     faults = tuple(fault for fault in run.faults if fault.fault_type != "set")
     if not (run.answers and faults) or any(fault.fault_type not in PAST_TENSE for fault in faults):
@@ -132,10 +134,7 @@ def summarize_manual_faults(run: RunView) -> str:
 
 
 def _window_description(view: IncidentView, run: RunView, target: str) -> str:
-    """Return the spec's description of the vulnerable window if the window concerns `target`, else "".
-
-    The vulnerable window is the interval in which a fault triggers the incident's bug.
-    """
+    """Return the spec's description of the vulnerable window if the window concerns `target`, else ""."""
     window = run.description.window if run.description is not None else None
     if window is not None and window.process == target and view.incident is not None:
         description = view.incident.vulnerable_window

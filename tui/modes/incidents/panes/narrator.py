@@ -5,8 +5,7 @@ The narrator picks the most important current fact from the run's events, and su
 Terms:
 - A side is a variant of the incident: "broken", or "canonical" for the fixed one.
 - A rule is a property that the incident's oracle checks. Each violation names the rule that it breaks.
-- In a manual run, the user chooses the faults. A fault's `step` is its index in the spec's fault plan, or -1 for a
-  manual fault.
+- A manual run freezes before each fault that the incident spec plans, and asks the user what to inject.
 - The minimal fix is the smallest set of setting changes that fixes the incident.
 - Coverage conditions are the events that must occur for a run to pass. A run that misses one is inconclusive.
 """
@@ -34,7 +33,8 @@ from tui.widgets.narration import wrap_narration
 
 Sentence = tuple[str, str]  # text and style
 UNMET_CONDITIONS_MAX = 2  # coverage conditions to name; the rest are counted
-# The characters that fit in two rows of 80 columns. A longer narration omits the names of the violated rules.
+# The number of characters that fit in two rows of 80 columns. The names of the violated rules are omitted from a
+# narration that would be longer.
 TWO_ROWS_LENGTH = 150
 NARRATED_FAULT_MIN_MS = 300.0  # shorter faults are not narrated, because the text would only flicker
 
@@ -127,7 +127,10 @@ def _describe_catalog_entry(view: IncidentView, ui: UiState) -> Sentence:
 
 
 def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: bool = False) -> Sentence:
-    """Describe what is happening in a run. `at_onset` omits the elapsed time of a fault that has only just begun."""
+    """Describe what is happening in a run.
+
+    If `at_onset` is set, the elapsed time of a fault that began less than a second ago is omitted.
+    """
     name = variant_name(side)
     if not run.workload_start_ns:
         return f"The {name} run is {PHASE_LABELS.get(run.phase, 'in progress')}.", "dim"

@@ -81,7 +81,7 @@ def render_grid(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: i
 
 
 def _render_correct_count(correct_count: int, node_count: int) -> Span:
-    """Render the number of nodes with a correct value. If all nodes have one, use green and add a check mark."""
+    """Render the number of nodes with a good value. If all nodes have one, use green and add a check mark."""
     return (
         (f"{node_count} of {node_count} ✓", "good")
         if correct_count == node_count
@@ -106,9 +106,10 @@ def _render_cell(run: RunView, name: str, ui: UiState, width: int) -> Span:
 
 
 def _format_cell_label(name: str, value: str, width: int, glyph: str = "") -> str:
-    """Return a cell's label: the name followed by the value if it fits, or else by the glyph.
+    """Return a cell's label in the first form that fits: "n1 VALUE", "n1 GLYPH", or "n1GLYPH" without a space.
 
-    If there is no room for a space, the glyph is used, because a digit would look like part of the name.
+    The last form uses the glyph because a numeric value would look like part of the name. If `glyph` is empty, `value`
+    takes its place.
     """
     short = glyph or value
     label = next((text for text in (f"{name} {value}", f"{name} {short}") if len(text) <= width), f"{name}{short}")

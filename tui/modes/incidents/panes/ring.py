@@ -27,7 +27,8 @@ MIN_WIDTH = 44
 MIN_HEIGHT = 6
 LABEL_WIDTH = 10  # "●db3 +1200"
 SEPARATOR = " · "
-ANGLE_STEPS = 720  # points sampled around the circle; more than any ring has terminal cells
+# The number of points sampled around the circle. It is large enough to hit every terminal cell on the ring.
+ANGLE_STEPS = 720
 
 
 def render_ring(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]:
@@ -105,7 +106,10 @@ def _draw_server(run: RunView, ui: UiState, canvas: Canvas, name: str, position:
 
 
 def _draw_statuses(run: RunView, ui: UiState, canvas: Canvas, width: int) -> None:
-    """Draw the servers' status texts in ring order. If they do not fit, shorten the first ones."""
+    """Draw the servers' status texts inside the ring.
+
+    If they do not fit, multi-line texts are shortened, starting with the first server's.
+    """
     statuses = [status for name in run.view.ring if (status := _render_server_status(run, ui, name, width))]
     max_lines = canvas.height - 4 if canvas.height > 7 else canvas.height - 2
     while sum(map(len, statuses)) > max_lines and (

@@ -4,7 +4,8 @@ A side is a variant of the incident: "broken", or "canonical" for the fixed one.
 the `run` to draw, and `all_runs`, the runs whose panels must line up with each other.
 
 The [view] section of the incident spec defines the content (see `scenarios.spec.view`). A typical table has one row
-per order and a column such as "charges". A column can have a condition, such as `bad = "> 1"`, that colors its values.
+per order and a column such as "charges". A column can have a condition, such as `bad = "> 1"`, that colors its values:
+red if they meet the `bad` condition, and green if they meet the `good` condition.
 
 Invariants:
 - Red marks a value that meets its `bad` condition, and does not mean that the run failed. The verdict appears only on
@@ -147,7 +148,7 @@ def _counters_fit_on_state_line(view: IncidentView, width: int) -> bool:
 
 
 def _render_state_line(view: IncidentView, side: str) -> list[Span]:
-    """Render the run's progress or verdict, with a note if the user chooses or has injected its faults."""
+    """Render the run's progress or verdict, with a note if the user controls its faults or has intervened."""
     status, style = describe_run_state(view, side)
     run = view.runs.get(side)
     spans: list[Span] = [(f" {status}", style)]
@@ -278,7 +279,7 @@ def _select_rows(all_names: list[str], all_runs: list[RunView], height: int) -> 
     2. Rows that a violation names.
     3. Rows that differ between the runs.
     4. Rows with a pending value, such as a lock that is still held.
-    5. Rows with a green value, unless one run is in progress and the other is over.
+    5. Rows with a green value. This criterion is skipped while only one of the two runs has finished.
     6. The most recently changed rows.
     """
     if len(all_names) <= height:

@@ -1,7 +1,7 @@
 """Text and glyphs for the state of runs and processes, shared by the incident panes.
 
 A side is a variant of the incident: "broken", or "canonical" for the fixed one. A run in progress shows only its
-elapsed time, never a provisional verdict.
+elapsed time, never a provisional verdict. The runner is the process that executes a run and reports its events.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from tui.widgets.drawing.node_glyphs import NODE_GLYPHS
 from tui.widgets.drawing.spans import count, format_number
 
 VERDICT_STYLES = {"FAIL": "bad", "PASS": "good", "VACUOUS": "warn", "ERROR": "bad"}
-# The state text for each `RunView.phase` before and after the workload.
+# Maps `RunView.phase` to the text that is shown while a run is starting or finishing.
 PHASE_LABELS = {
     "": "starting",
     "servers": "starting servers",
@@ -27,7 +27,7 @@ PHASE_LABELS = {
 CHANGED_MARK = "*"  # marks a setting that differs from the spec
 SIDE_LABELS = {"broken": "BROKEN", "canonical": "FIXED"}
 _NUMBERED_NAME = re.compile(r"[a-z]+\d+")  # a process name such as "kv4"
-# Processes are drawn like lab nodes. Maps each result of `display_state` to the node state with the same appearance.
+# Maps each result of `display_state` to the state of a lab node whose glyph and style the process is drawn with.
 _NODE_STATE_BY_PROCESS_STATE = {
     "waiting": "starting",
     "up": "follower",
@@ -139,7 +139,7 @@ def process_state_letter(process: ObservedProcess, run: RunView) -> str:
 
 
 def describe_proxy_ends(process: ObservedProcess) -> str:
-    """Name the two ends of a proxy ("checkout and payd"), or return "" for any other process."""
+    """Name the two processes that a proxy connects ("checkout and payd"). Return "" if `process` is not a proxy."""
     return " and ".join(process.link_ends)
 
 

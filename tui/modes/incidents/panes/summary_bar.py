@@ -4,12 +4,13 @@ In the catalog, it lists the main keys. On the run screen, it shows the first of
 1. The faults that the broken and fixed runs share, if both have finished and are comparable. Comparable runs have
    the same seed, time scale and user actions, and each uses the default settings of its variant.
 2. The settings that the user changed for a finished run, and the result.
-3. A fix that the user applied in the middle of a run, too late to prevent the failure.
+3. A note that the user applied a fix in the middle of a run, too late to prevent the failure.
 4. The unmet coverage conditions of an inconclusive run that has both user actions and violations. Coverage conditions
    are the events that must occur for a run to pass.
 5. For each run, one state glyph per process and the number of records written.
 
-Items 2 to 4 are skipped while a run is in progress or queued.
+Items 2 to 4 are skipped while a run is in progress or queued. A user action is an intervention during a run, such as a
+fault that the spec did not plan.
 In the code, `side` names a variant of the incident: "broken", or "canonical" for the fixed one.
 """
 
@@ -27,7 +28,8 @@ from tui.modes.incidents.view import SIDES, IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, format_number, width_of
 
-BACKLOG_WARNING_BYTES = 64 * 1024  # fewer unread bytes are normal between two polls of the record files
+# The bar warns if a run's record files have this much unread data. A smaller backlog is normal between two polls.
+BACKLOG_WARNING_BYTES = 64 * 1024
 LABEL_WIDTH = 28  # width reserved for a run's name and record count beside its glyphs
 BOTH_RUNS_LABEL = "▒ in both runs: "
 INDIVIDUAL_GLYPHS_MAX = 20  # up to this many processes always get a glyph each
@@ -94,8 +96,8 @@ def _render_changed_run_summary(view: IncidentView, ui: UiState, width: int) -> 
     """Summarize a run with changed settings: "BROKEN fencing off → on: FAIL 28 → PASS, fixed".
 
     The example shows the variant, the setting with its old and new values, and the results before and after the change.
-    Only a run that passed or failed without user actions qualifies. If both runs qualify, the selected one is used.
-    Return no spans if neither does.
+    A run is summarized only if it had no user actions and its verdict is PASS or FAIL. If both runs meet these
+    conditions, the selected run is used. If neither does, return no spans.
     """
     for side in sorted(SIDES, key=lambda side: side != ui.of(IncidentState).side):
         outcome = view.runs[side].outcome if side in view.runs else None

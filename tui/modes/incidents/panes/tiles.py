@@ -27,6 +27,7 @@ from tui.widgets.drawing.spans import clip, pad, width_of
 MIN_WIDTH = 10
 MIN_HEIGHT = 3
 TILE_GAP = 2
+# The value styles, in the order in which a tile's title prefers to count them. "" is the style of a neutral value.
 STYLE_PRIORITY = ("bad", "warn", "good", "")
 
 
@@ -83,9 +84,9 @@ def _render_titles(
 
 
 def _render_title(run: RunView, row_names: Sequence[str], column_index: int, ui: UiState) -> list[Span]:
-    """Render a tile's title with one count of rows.
+    """Render a tile's title, followed by a count of the values in its column.
 
-    It counts the bad rows. If there are none, it counts the good rows, and without those, the rows that have a value.
+    Only the values of one style are counted: the first style in `STYLE_PRIORITY` that occurs in the column.
     """
     column = run.view.column[column_index]
     process = run.processes.get(column.title)

@@ -4,7 +4,7 @@ The vulnerable window is the interval, defined in the incident spec, in which a 
 entry that a process writes to its own log file.
 
 Invariants:
-- A process lane shows the state reported by the runner (up, paused or down), with marks for the process's records.
+- A process lane shows the process's actual state (up, paused or down), with marks for the process's records.
 - The broken and fixed runs (the two sides) share one time axis.
 - If not all lanes fit, idle processes are hidden first. Processes with a bad value in the run's table are hidden last.
 """
@@ -45,7 +45,8 @@ TICK_WIDTH = 8  # minimum distance between two axis labels
 ABBREVIATION_LENGTH_MIN = 3  # letters that an abbreviated process name keeps
 MANUAL_SUFFIX = " (you)"  # follows the label of a fault that the user injected
 MANUAL_LABEL_WIDTH = LABEL_WIDTH - 1 - len(MANUAL_SUFFIX)
-TRACE_ROWS_MIN = 3  # free rows that are needed to list the selected process's trace events
+# The number of free rows needed to list the selected process's trace events (see `_render_trace_events`).
+TRACE_ROWS_MIN = 3
 PROCESS_LANES_MIN = 3  # the lane of the vulnerable window is shown only if this many process lanes still fit
 # Each entry is (symbol, style, meaning). A narrow legend drops entries from the end.
 LEGEND = (
@@ -100,8 +101,8 @@ def render_legend(width: int, entry_count: int = len(LEGEND), *, ascii: bool = F
 def _lane_priorities(runs: list[RunView]) -> dict[str, int]:
     """Map process names to the priority of their lanes, where a lower number is more important.
 
-    A process with a bad value in the run's table has priority 0, and any other process for which `has_events` is true
-    has priority 1. The remaining processes are idle and are omitted.
+    A process with a bad value in the run's table has priority 0. Any other process for which `has_events` is true has
+    priority 1. The remaining processes are idle. They are not in the result, and the caller ranks them last.
     """
     priorities = {process.name: 1 for run in runs for process in run.processes.values() if has_events(run, process)}
     bad = (
@@ -200,7 +201,7 @@ def _truncate(text: str, max_width: int) -> str:
 
 
 def _link_label(ends: tuple[str, ...], max_width: int) -> str:
-    """Name a proxy's link, abbreviating the caller if necessary: "amer.>warehouse"."""
+    """Return "client>server" for the two ends of a proxy. Abbreviate the client if necessary: "amer.>warehouse"."""
     label = ">".join(ends)
     kept = max_width - len(label) + len(ends[0]) - 1
     if len(label) > max_width and kept >= ABBREVIATION_LENGTH_MIN:
@@ -247,9 +248,10 @@ def _faults_by_lane(run: RunView) -> list[list[ObservedFault]]:
 
 
 def merge_typed_words(faults: Iterable[ObservedFault]) -> list[ObservedFault]:
-    """Merge consecutive `type` actions (text typed into a collaborative editor) that target the same editor.
+    """Merge consecutive `type` actions that target the same editor into one.
 
-    The run lists each such action among its faults, where they would crowd out the real faults.
+    In a collaborative editing incident, a `type` action enters text into an editor. The run lists these actions among
+    its faults, so without merging they would crowd out the real faults.
     """
     merged: list[ObservedFault] = []
     for fault in faults:

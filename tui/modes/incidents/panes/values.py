@@ -7,7 +7,8 @@ The incident spec rates values with conditions such as `bad = "> 1"` (see `scena
   both the broken and the fixed run, or if the run passed.
 - Plain text otherwise.
 
-A fault counts as *handled* in a row that has both a warning and a good value. The warning can then be shown as ✓.
+A fault counts as *handled* in a row that has both a warning and a good value. `value_mark` shows such a warning as ✓,
+whereas `plain_value_mark` still shows it as ▒.
 
 The module also marks counters, which are single values for the whole run, and draws gauges (bars beside numbers).
 A *mark* is a (glyph, style) pair.
@@ -35,7 +36,10 @@ def plain_value_mark(run: RunView, row_name: str, column_index: int) -> Span:
 
 
 def counter_mark(run: RunView, counter_index: int) -> Span:
-    """Return the mark of a counter. A total that is still too low stays neutral until the run is over."""
+    """Return the mark of a counter.
+
+    A count or sum that is below its required minimum is neutral until the run is over, because it may still grow.
+    """
     counter = run.view.counter[counter_index]
     rank = rank_of(counter, run.counters[counter_index].compared)
     if rank < 0 and not run.is_over and _may_still_reach_minimum(counter):
@@ -44,7 +48,7 @@ def counter_mark(run: RunView, counter_index: int) -> Span:
 
 
 def _may_still_reach_minimum(counter: Column) -> bool:
-    """Return whether a counter has a lower bound that further records may still satisfy."""
+    """Return whether a counter is a count or sum with a required minimum, such as `bad = "< 10"`."""
     return parse_show(counter)[0] in ("count", "sum") and not counter.stage and counter.bad.startswith("<")
 
 

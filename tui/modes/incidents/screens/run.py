@@ -28,13 +28,13 @@ from tui.widgets.drawing.spans import width_of
 BARS_HEIGHT = 6  # the rows above and below the panes: title, summary, narration, status and footer
 TIMELINE_OVERHEAD_LINES = 4  # border, time axis and the lane of the vulnerable window
 TIMELINE_LINES_MAX = 11
-TIMELINE_LINES_MAX_WIDE = 16
+TIMELINE_LINES_MAX_WIDE = 16  # on a wide terminal
 TIMELINE_LINES_MAX_STACKED = 8  # below a run panel on a small terminal
 TIMELINE_LINES_MIN = 8  # kept even if the comparison needs more space
 BOTTOM_PANES_LINES = 6  # the settings and verdict panes
-BOTTOM_PANES_LINES_WIDE = 12
+BOTTOM_PANES_LINES_WIDE = 12  # on a wide terminal
 RUN_PANEL_LINES_MIN = 7
-OMITTED_COUNT_WIDTH = 4  # the width of "  +2"
+OMITTED_COUNT_WIDTH = 4  # in columns: the width of a count of omitted parts, such as "  +2"
 
 
 class RunScreen(ModeScreen):

@@ -12,9 +12,11 @@ from tui.state import Row, UiState
 from tui.widgets.drawing.spans import ELLIPSIS, clip, fit, format_clock, truncate_at_clause, width_of, window_around
 
 LINES_PER_EVENT_MAX = 4
-# With fewer cells than this beside its time, node and kind, an event's text is truncated instead of wrapped.
+# An event's text starts to the right of its time, node and kind. If the width left for the text is less than this, the
+# text is truncated instead of wrapped.
 FIRST_LINE_WIDTH_MIN = 20
-# With fewer cells than this, the further lines of an event start at `NARROW_INDENT` and not below its first line.
+# If the width left for the text is at least this, continuation lines are aligned with the start of the text. Otherwise
+# they are indented by `NARROW_INDENT`.
 ALIGNED_WIDTH_MIN = 45
 NARROW_INDENT = 10
 _NO_BREAK_SPACE = "\N{NO-BREAK SPACE}"

@@ -11,8 +11,8 @@ A group stops accepting lines:
 
 Invariants:
 - No line is lost: the groups' line counts (`LineGroup.line_count`) add up to the number of input lines.
-- Groups are ordered by the time of their first line. A line that is reported `REORDER_MAX_US` or more late stays in
-  arrival order.
+- Groups are ordered by the time of their first line, except that two groups whose times differ by `REORDER_MAX_US` or
+  more stay in the order in which they arrived.
 """
 
 from __future__ import annotations
@@ -30,7 +30,8 @@ GROUP_GAP_MAX_US: Micros = 1_000_000
 REORDER_MAX_US: Micros = 100_000
 SHOW_DURATION_MIN_US: Micros = 1_000_000  # groups that span this long show their duration
 LARGE_CLUSTER_MIN = 16  # the minimum size of a large cluster
-# Maps a kind of line to its opposite kinds. Such a line closes the reporting node's groups of the opposite kinds.
+# Maps a kind of line to its opposite kinds. When a node reports a line of one kind, the node's groups of the opposite
+# kinds stop accepting lines.
 _OPPOSITE_KINDS: dict[str, frozenset[str]] = {
     "SUSPECT": frozenset({"CLEAR"}),
     "CLEAR": frozenset({"SUSPECT"}),
@@ -146,10 +147,7 @@ def _group_cached(lines: tuple[LogLine, ...], is_large_cluster: bool) -> tuple[L
 
 
 def _sort_by_event_time(groups: Iterable[LineGroup]) -> list[LineGroup]:
-    """Sort groups by the time of their first line.
-
-    A group is never moved in front of one that is newer by `REORDER_MAX_US` or more.
-    """
+    """Sort groups by the time of their first line, correcting only differences of less than `REORDER_MAX_US`."""
     ordered: list[LineGroup] = []
     for entry in groups:
         index = len(ordered)

@@ -1,7 +1,7 @@
 """Filters and selects the entries of the event log, for the EVENTS and JOURNAL panes.
 
-An entry is a `LineGroup`: one log line, or several similar ones that are shown as one. Parameters named `lines` hold
-entries.
+An entry is a `LineGroup`: one log line, or several similar ones that are shown as one. Despite its name, the parameter
+`lines` is always a list of entries.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def build_line_filter(view: ClusterView, ui: UiState) -> Callable[[LogLine], boo
 
 
 def server_name_width(view: ClusterView) -> int:
-    """Return the width of the column that names the reporting server, or 0 if the lab has no named servers.
+    """Return the width of the column that names the reporting server, or 0 unless the lab runs real servers.
 
     The width allows for a count of further servers that reported the same event, as in `etcd1+2`.
     """

@@ -1,6 +1,7 @@
 """The narrator of the lab screens: one or two sentences on the most important thing that is happening in the cluster.
 
-The first matching rule in `RULES` provides the text. Rules read the cluster view, never a command's intended effect.
+The first matching rule in `RULES` provides the text. Rules describe the observed state of the cluster, and never assume
+that a command had its intended effect.
 """
 
 from __future__ import annotations
@@ -48,7 +49,7 @@ class Hint(NamedTuple):
     Attributes:
         dashboard_text: The wording for the dashboard, or "" if the footer suffices.
         plain_text: The wording for plain-text mode, in which the user types commands.
-        is_read_only: Whether the step leaves the cluster unchanged.
+        is_read_only: Whether the step leaves the cluster unchanged. Only such hints are shown to a read-only client.
     """
 
     dashboard_text: str

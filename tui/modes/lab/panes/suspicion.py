@@ -11,7 +11,7 @@ from cluster.telemetry.memoize import memoize_last_per_node
 from cluster.telemetry.view import ClusterView
 
 NO_EVIDENCE = -1  # in place of a φ value: the node has no data about the peer
-# A peer counts as near conviction only from this φ, in tenths.
+# The lowest φ, in tenths, at which a peer counts as near conviction.
 NOTABLE_PHI_TENTHS = 5
 
 
@@ -45,7 +45,7 @@ def convicted_peers(state: NodeState) -> tuple[NodeId, ...]:
 
 @memoize_last_per_node
 def peers_near_conviction(state: NodeState) -> tuple[Belief, ...]:
-    """Return the peers that the node will mark down if they stay silent."""
+    """Return the peers that have reached `NOTABLE_PHI_TENTHS` and will be marked down if they stay silent."""
     return tuple(
         [belief for belief in state.beliefs if belief.phi_tenths >= NOTABLE_PHI_TENTHS and belief.countdown_us > 0]
     )

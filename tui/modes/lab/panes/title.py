@@ -1,6 +1,6 @@
 """The title row of the lab screens: mode, clock, fault count, status badges and tabs.
 
-In a narrow row, parts are placed in order of priority. Once one does not fit, all less important parts are dropped.
+The row consists of parts, such as the clock. If a part does not fit, it is dropped along with all less important parts.
 """
 
 from __future__ import annotations
@@ -48,7 +48,8 @@ class TitlePart(NamedTuple):
     variants: list[list[Span]]
 
 
-ESSENTIAL_PRIORITY_MAX = 3  # parts up to this priority are essential
+# A part is essential if its priority number is at most this. Space is reserved for its shortest variant.
+ESSENTIAL_PRIORITY_MAX = 3
 
 
 def _fit_parts(parts: list[TitlePart], free_width: int, separator_width: int) -> list[tuple[int, list[Span]]]:

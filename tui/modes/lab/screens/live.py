@@ -33,6 +33,7 @@ class LiveScreen(LabScreen):
         Pane("metrics", "METRICS"),
         Pane("spread", "GOSSIP"),
     )
+    # The panes that are shown only on a wide terminal.
     WIDE_ONLY = frozenset({"why"})
     _node_count = 0
     _extra_sides = 0  # partition sides beyond the second; each adds a heading to the node table

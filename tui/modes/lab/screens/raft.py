@@ -28,6 +28,7 @@ class RaftScreen(LabScreen):
         Pane("why", "WHY"),
         Pane("events", "EVENTS"),
     )
+    # The panes that are shown only on a wide terminal.
     WIDE_ONLY = frozenset({"events"})
 
     def body(self) -> ComposeResult:

@@ -18,7 +18,10 @@ _TIMELINE_HINT = "Press 4 to trace the messages."
 
 
 class Narration(NamedTuple):
-    """A fact and the next step. `is_command` is true if the step needs a client that may send commands."""
+    """A fact about the run, and a suggested next step.
+
+    `is_command` is true if the step sends a command to the lab. Such a step is not shown to a read-only client.
+    """
 
     text: str
     style: str
@@ -39,7 +42,7 @@ def narration_rows(narration: Narration, ui: UiState, width: int, height: int) -
 
 
 def narrate(view: ClusterView) -> Narration:
-    """Return the narration of the first rule that applies."""
+    """Return the narration of the first rule in `_RULES` that applies."""
     return next(filter(None, (rule(view) for rule in _RULES)))
 
 

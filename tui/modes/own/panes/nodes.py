@@ -20,11 +20,12 @@ from tui.widgets.drawing.spans import duration, fit, window_around
 UNREAD_WARNING_US: Micros = SECOND // 2
 _FIXED_WIDTH = 23  # the cursor, name, side and state
 _STATE_WIDTH = 12
+# Maps node states to their display names. Other states are shown unchanged.
 _STATE_NAMES = {"follower": "up", "dead": "down"}
 
 
 class Column(NamedTuple):
-    """A numeric column. In a narrow pane, those with the lowest `priority` numbers stay."""
+    """A numeric column. A narrow pane keeps the columns with the lowest `priority` numbers."""
 
     heading: str
     width: int

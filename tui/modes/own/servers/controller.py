@@ -1,4 +1,4 @@
-"""Key handling for servers. Prompts and copied text use the servers' names instead of their node IDs."""
+"""Key handling for a lab of real servers, such as etcd. Prompts and copied text use server names, not node IDs."""
 
 from __future__ import annotations
 
@@ -28,7 +28,8 @@ from tui.state import Prompt, UiState
 from tui.widgets.drawing.spans import text_of
 
 _PARTITION_VERBS = {"cut": "partition", "reject": "reject"}  # by action name
-_VOTERS_FOR_MINORITY = 3  # a primary and one replica have no minority
+# The number of voters needed to partition off a minority. With fewer, the default partition isolates the leader.
+_VOTERS_FOR_MINORITY = 3
 _ROWS_TO_COPY_BY_PANE = {"links": links.rows, "checker": checker.rows}
 
 
@@ -100,7 +101,7 @@ class ServersController(OwnController):
         return replace(prompt, label=name_servers(view, prompt.label), value=name_servers(view, prompt.value))
 
     def row_text(self) -> str:
-        """Return the text to copy. In the SERVERS pane, that is the client addresses of the targets."""
+        """Return the text to copy. In the SERVERS pane, copy the marked or selected servers' client addresses."""
         view = with_server_names(self._store.view)
         ui = self._store.ui
         pane = self._dashboard.focused_pane()

@@ -20,7 +20,10 @@ from tui.widgets.drawing.spans import clip
 
 
 class _ServerNamesScreen(LabScreen):
-    """Replaces node IDs by names. List it as the last base class, because Textual takes CSS from the first."""
+    """A mixin that replaces node IDs with server names on a screen.
+
+    Subclasses must list it as their last base class, because Textual inherits CSS only from the first base class.
+    """
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
         assert isinstance(view, ClusterView)

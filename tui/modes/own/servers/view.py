@@ -17,7 +17,10 @@ def find_server(view: ClusterView, node: NodeId) -> ServerInfo | None:
 
 
 def server_state(view: ClusterView, node: NodeId) -> str:
-    """Return `UNRESPONSIVE`, or a key of `NODE_GLYPHS`. A running server that does not lead is a "follower"."""
+    """Return a server's display state: the constant `UNRESPONSIVE`, or a key of `node_glyphs.NODE_GLYPHS`.
+
+    A running server that is not the leader is a "follower".
+    """
     state = node_state(view, node)
     is_running = state in ("leader", "stale", "follower")
     return UNRESPONSIVE if is_running and traffic_of(view, node).role == UNRESPONSIVE else state
@@ -29,7 +32,7 @@ def servers_in_state(view: ClusterView, *states: str) -> list[str]:
 
 
 def describe_server_state(view: ClusterView, node: NodeId) -> str:
-    """Name a server's state, with the term that the server reported when its role was probed: `follower t3`."""
+    """Name a server's state, with the Raft term from its latest role query: `follower t3`."""
     state = server_state(view, node)
     traffic = traffic_of(view, node)
     if state == "follower" and not traffic.role:

@@ -1,4 +1,8 @@
-"""Classifies and completes the timeline's command lines, which are queries about the trace or commands for the lab."""
+"""Classifies and completes the command lines that the user types on the message timeline.
+
+A line is either a command for the lab or a query about the trace, which is the history of messages and events. The
+parameter `branch` holds the trace that the timeline shows.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Handles the timeline's keys for user-supplied nodes.
 
 Navigation keys are inherited from the debugger. The other keys send commands to the lab. A *waiting* message is one
-that is held or still in flight, so that a command can still affect it.
+that is held, or that is in flight while the lab is frozen. A command can still affect such a message.
 """
 
 from __future__ import annotations
@@ -95,7 +95,7 @@ class OwnTimelineController(DebuggerController):
         return message.selected_message(self._view, self._store.ui)
 
     def _require_waiting_message(self) -> ObservedMessage | None:
-        """Return the selected message if it is held or in flight. Otherwise explain why the key does not apply."""
+        """Return the selected message if it is waiting. Otherwise show a notice and return None."""
         if self._store.ui.of(InterceptionState).is_waiting_selected:
             return self._selected_message
         self.show_notice(NO_MESSAGE_NOTICE if self._selected_message is None else NOT_WAITING_NOTICE)

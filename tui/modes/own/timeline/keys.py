@@ -13,20 +13,21 @@ from tui.state import UiState
 
 TOPICS = {"interception": "Intercept messages", **debugger_keys.TOPICS}
 
+# Help texts that replace the inherited ones, by action name.
 _DESCRIPTIONS = {
     "time": "Show the messages and their causes, and deliver, drop or edit held messages.",
     "search-run": "Search for a value or text in message bodies, a type or an event: '17', '17 lost', "
     "'gossip from n1 to n2', 'leader', 'crash'.",
     "debug-command": "Type a query (to, find, why, show, export) or a lab command, such as hold, break or partition.",
 }
-# Groups of keys, as in `Footer.groups`: each maps action names to priorities.
+# The default footer. As in `Footer.groups`, each group maps action names to priorities.
 _NAVIGATION_FOOTER = (
     {"cut": 6, "heal-all": 6, "freeze": 2, "final-check": 7},
     {"search-run": 1, "next-hit": 3, "why-this": 1, "to-cause": 2, "to-effect": 3, "open-row": 4, "time-back": 7},
     {"hold-type": 4, "break-on-type": 5, "step-message": 5, "debug-command": 3},
     GENERAL_KEYS,
 )
-# The same, while the selected message is held or in flight.
+# The footer while the selected message is held, or is in flight in a frozen lab.
 _WAITING_FOOTER = (
     {
         "deliver-message": 0,

@@ -1,6 +1,7 @@
-"""Supplies the timeline of user-supplied nodes from a running lab or a recording.
+"""Builds the trace that the message timeline shows for user-supplied nodes, from a running lab or a recording.
 
-The router always logs messages, so a running lab is traced from the moment at which the dashboard attaches.
+The trace is the history of messages and events, and a step is one entry in it. The lab always logs the messages between
+user-supplied nodes, so the trace of a running lab begins when the dashboard attaches.
 """
 
 from __future__ import annotations

@@ -71,11 +71,12 @@ class OwnTimelineTab(TimelineTab):
             self._dashboard.run_in_background(self._timeline.refresh(), "timeline")
 
     def _selection_after(self, new_view: DebugView) -> DebuggerState:
-        """Return the selection for the redrawn view. Waiting messages are the last rows, so their indexes change.
+        """Return the selection for the redrawn view.
 
-        A selected waiting message stays selected. Once it no longer waits, or if the selection follows the newest row,
-        select the first of these that exists:
-        1. The message at the breakpoint.
+        Waiting messages are listed last, so their row indexes change whenever rows are added. A selected message stays
+        selected while it is waiting. When it stops waiting, or if the selection follows the newest row, select the
+        first of these that exists:
+        1. The message at which a breakpoint froze the lab.
         2. The oldest waiting message.
         3. The delivery or loss of the previously selected message.
         4. The newest row.

@@ -1,11 +1,15 @@
 """The PHI CHART pane: how one observer's failure detectors react to one peer's heartbeats.
 
-The observer is the node that monitors the peer. φ is a detector's suspicion level, which rises while no heartbeat
-arrives. To convict a peer is to mark it down. A silence is the time between two heartbeats. An outage is a period in
-which a node was paused or unreachable.
+From top to bottom, the pane shows these parts on one time axis: the φ curves (see `plot`), the heartbeat arrivals, the
+peer's actual state, and one lane (a horizontal strip) per detector. A lane is filled while its detector convicts the
+peer. The legend and the settings follow.
 
-From top to bottom, on one time axis: the φ curves (see `plot`), the heartbeat arrivals, the peer's actual state, and a
-lane for each detector that is filled while that detector convicts the peer. The legend and the settings follow.
+Terms:
+- The observer is the node that monitors the peer. Together they are a pair.
+- φ is a detector's suspicion level, which rises while no heartbeat arrives.
+- To convict a peer is to mark it down.
+- An outage is a period in which a node was paused or unreachable.
+- A silence is the time between two heartbeats. It counts as long if it includes a conviction or an outage of the peer.
 """
 
 from __future__ import annotations
@@ -49,7 +53,8 @@ class _Layout(NamedTuple):
     """The first row of each part.
 
     Attributes:
-        has_captions: Whether each detector's lane has a row of text above its bars, and the time axis one below it.
+        has_captions: Whether there are extra rows for text: one above each detector's bars, and one below the time
+            axis.
         bar_height: The height of the bars in the detectors' lanes.
     """
 

@@ -2,7 +2,8 @@
 
 Terms:
 - A pair is an observer node and the peer that it monitors.
-- A silence is the time between two of the peer's heartbeats (see `silences`).
+- A silence is the time between two of the peer's heartbeats (see `silences`). It counts as long if it includes a
+  conviction or an outage of the peer, such as a pause.
 - To convict a peer is to mark it down. The chart compares four failure detectors, but only the deciding detector
   determines whether the observer convicts the peer.
 """
@@ -21,14 +22,15 @@ from tui.state import Row, UiState
 from tui.widgets.drawing.spans import duration, fit
 from tui.widgets.narration import wrap_narration
 
-# The detectors in the order in which they convict with the default settings.
+# The names of the four failure detectors, from the first to convict to the last under the default settings.
 DETECTOR_ORDER = ("akka", "normal", "timeout", "cassandra")
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the narration, which describes the pair's latest long silence.
 
-    Fall back to the lab's general narration if there is no recent long silence, or if that narration is more important.
+    Return the lab's general narration instead if there is no recent long silence, or if the lab has something more
+    important to report (see `narrator.overrides_screen_narration`).
     """
     pair = selected_pair(view, ui)
     if pair is not None and not narrator.overrides_screen_narration(view):

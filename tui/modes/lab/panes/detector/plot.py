@@ -2,7 +2,8 @@
 
 φ is a detector's suspicion level for a peer. Four detectors are plotted for comparison, but only one, the deciding
 detector, determines whether the observing node suspects the peer. The deciding detector's curve is continuous. The
-other three are drawn only during long silences between heartbeats, for clarity.
+other three are drawn only during long silences, to reduce clutter. A long silence is a gap between two heartbeats in
+which a detector reached its threshold or the peer had an outage.
 
 Invariants:
 - A column shows the highest φ within its period, so a short peak is never lost.
@@ -26,7 +27,8 @@ HEAVY_LINE = "━┃┛┏┓┗"
 LIGHT_LINE = "─│╯╭╮╰"
 HEAVY_LINE_ASCII = "######"
 LIGHT_LINE_ASCII = "-|'..'"
-# The detectors whose curves rise first and nearly coincide. They are labelled on the left, the others on the right.
+# The detectors whose curves rise first and nearly coincide. Their labels go to the left of their curves. The other
+# detectors' labels go to the right.
 STEEP_DETECTORS = ("akka", "normal")
 DETECTOR_DISPLAY_NAMES = {"timeout": "fixed timeout"}
 

@@ -7,8 +7,9 @@ Terms:
   one. A *verdict* is a decision that the observer actually made.
 - An *outage* is a period in which a node was paused, down or unreachable.
 
-The observer sends a report (a `PeerSample`) a few times per second. Each has the heartbeat arrivals and the statistics
-behind φ, so φ and the conviction times can be computed for every moment in between. All times are lab times.
+The observer sends a report (a `PeerSample`) a few times per second. A report lists the heartbeat arrivals and the
+statistics from which φ is computed. This module uses them to compute φ and the conviction times between reports. All
+times are on the lab's clock, which accounts for freezes and slow motion.
 
 Invariants:
 - Nothing is extrapolated. There is no data after the last report, or while the observer was paused or down.
@@ -105,11 +106,11 @@ def find_overlapping_outage(outages: Sequence[Outage], start_us: Micros, end_us:
 
 
 def _drop_unconfirmed_convictions(view: ClusterView, pair: NodePair, silences: list[Silence]) -> list[Silence]:
-    """Remove the computed convictions of each silence for which the observer's own verdicts contradict them.
+    """Remove a silence's computed convictions if the observer should have convicted the peer but did not.
 
-    An observer that is starved of CPU time does not count its own pauses as silence, so it may not convict. If a
-    heartbeat arrives before the next report, that report does not show the pause. `_find_convictions` then computes a
-    conviction that never happened.
+    This happens when the observer is starved of CPU time, because it excludes its own pauses from the silence. If a
+    heartbeat arrives before the next report, the pause appears in no report. `_find_convictions` then overestimates the
+    silence and computes a conviction that never happened.
     """
     is_complete = len(view.verdicts) < VERDICTS_MAX
     known_since_us = 0 if is_complete else lab_us(view, view.verdicts[0].at_us)

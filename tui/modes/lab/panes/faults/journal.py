@@ -1,4 +1,8 @@
-"""The JOURNAL pane: all retained events, with long lines wrapped and similar events grouped."""
+"""The JOURNAL pane: the lab's whole retained event log, with long lines wrapped.
+
+An entry (`LineGroup`) is one event, or several similar events that are shown as one. A reporter is a node that logged
+one of an entry's events.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,7 @@ REPORTER_NAMES_MAX = 6
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return a heading, the events around the selected one, and the response to the last command."""
+    """Return a heading, the entries around the selected one, and the response to the last command."""
     response = _render_last_response(view, width) if height >= 6 else []
     heading = 1 if height >= 4 else 0
     available = height - len(response)

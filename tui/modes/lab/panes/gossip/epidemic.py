@@ -1,7 +1,7 @@
 """Models of how fast a rumor spreads, which the gossip panes compare with the measured spread.
 
 The module provides the expected curve for push-pull gossip, and a lower bound on the rounds for push-only gossip.
-`fanout` is the number of peers that a node contacts per round.
+`fanout` is the number of peers that a node contacts per round. A node is informed once it has received the rumor.
 
 The curve is the mean-field form of the simple epidemic in Demers et al. 1987. Nodes gossip on independent timers, so a
 measured round is a time bucket of one gossip interval.
@@ -12,7 +12,7 @@ from __future__ import annotations
 from functools import lru_cache
 
 ROUNDS_MAX = 64
-# The curve never reaches all nodes, so it ends when less than this fraction of a node is left.
+# The expected number of uninformed nodes never reaches 0, so the curve ends when that number falls to this value.
 UNINFORMED_CUTOFF = 0.5
 
 

@@ -6,8 +6,8 @@ trails the newest copy that any node has reported. A node's generation increases
 are comparable only within one generation.
 
 Invariants:
-- Nodes report at different times. Heartbeats that were sent up to `REPORT_AGE_MAX_US` after an observer's latest report
-  therefore do not count as lag.
+- Nodes report at different times, so an observer's report can be older than the newest report. The heartbeats that were
+  sent between the two reports do not count as lag, up to a limit of `REPORT_AGE_MAX_US`.
 - An observer that cannot report (paused, down or silent) is hatched, never shown as zero.
 """
 
@@ -38,10 +38,9 @@ from tui.widgets.drawing.spans import count, duration, fit, merge_spans, pack_in
 # Lags, in heartbeats, shown as a warning and as an error: 0.5 s and 2 s at the usual 100 ms interval.
 WARN_HEARTBEATS = 5
 BAD_HEARTBEATS = 20
-# The longest time after an observer's report in which new heartbeats are not counted as lag. Reports are normally up
-# to 250 ms apart.
+# The largest age difference between two reports that the lag is corrected for. Reports are normally up to 250 ms apart.
 REPORT_AGE_MAX_US = 500_000
-# Special cell values. Larger is worse, so a cell that several nodes share can take the maximum.
+# Special cell values. Larger is worse, so a cell that covers several pairs of nodes can show the maximum.
 OLD_KEYS = 1_000_000  # the lag is at most one heartbeat, but the observer has an old version of the subject's keys
 OLD_GENERATION = 1_000_001  # the observer's copy is from before the subject's latest restart
 NEVER_SEEN = 1_000_002  # the observer has never seen the subject
@@ -133,7 +132,10 @@ def _lag_by_observer(view: ClusterView) -> LagTable:
 
 
 def _newest_reports(view: ClusterView) -> dict[NodeId, NewestState]:
-    """Map each subject to its newest reported state, with the time of the earliest report that has it."""
+    """Map each subject to the newest copy of its state that any node has reported.
+
+    If several reports contain the newest heartbeat, the report time is that of the earliest one.
+    """
     reports = [node.state for node in view.nodes.values() if node.state is not None]
     nodes = tuple(view.nodes)
     heartbeats = zip(*(_reported_heartbeats(state, nodes) for state in reports), strict=True)

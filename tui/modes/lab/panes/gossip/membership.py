@@ -1,7 +1,7 @@
 """The MEMBERSHIP pane: groups the nodes by their live set, which is the set of nodes that they consider alive.
 
-The nodes with the same live set are called a band, and share a letter. Letters are assigned by band size, so they stay
-stable while the contents of the live sets change. Nodes that cannot report have no letter.
+The nodes with the same live set are called a band, and share a letter. The largest band is "a", the next is "b", and so
+on, so a band's letter does not depend on the contents of its live set. Nodes that cannot report have no letter.
 """
 
 from __future__ import annotations

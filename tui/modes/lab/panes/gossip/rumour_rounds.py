@@ -4,7 +4,8 @@ A rumor is a value given to one node to show how gossip spreads it. A node is in
 The expected curve comes from `epidemic`.
 
 Invariants:
-- Rounds are gossip intervals counted from the start of the rumor. Each receiver reports its own sender.
+- Rounds are gossip intervals counted from the start of the rumor.
+- The sender that is shown for a node is the one that the node itself reported receiving the rumor from.
 - A node that was paused, down or partitioned in a round is drawn as such, not as merely uninformed.
 """
 
@@ -50,8 +51,8 @@ class RumourSpread(NamedTuple):
     """The spread of one rumor.
 
     Attributes:
-        interval_us: The gossip interval, which is the length of a round.
-        fanout: The gossip fanout. Both settings are those in force when the rumor started.
+        interval_us: The gossip interval when the rumor started. It is the length of a round.
+        fanout: The number of peers that a node contacts per round, as set when the rumor started.
         receipts: Maps each informed node to the round in which it received the rumor, and the sender.
         partitioned_since_us: When the oldest active partition began, or a future time if there is none.
         last_round: The round in which the last node was reached, or the current round while the rumor is spreading.

@@ -25,7 +25,7 @@ from tui.widgets.drawing.spans import clip, count, duration, fit, pack_into_line
 
 LABEL_WIDTH = 9
 VALUE_WIDTH = 7
-# The number of sparklines kept when faults need the room. The last ones are dropped first.
+# Sparklines are dropped from the bottom to make room for faults and checks, but this many always remain.
 SPARKLINES_MIN = 4
 # A fault that expires within this time is highlighted.
 EXPIRES_SOON_US = 3_000_000

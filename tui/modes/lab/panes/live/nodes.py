@@ -1,4 +1,4 @@
-"""The NODES pane: one row per node, grouped by partition side.
+"""The NODES pane: one row per node. During a network partition, the nodes are grouped by side.
 
 Invariants:
 - A narrow pane drops the least important columns. The node name and role always stay.
@@ -22,7 +22,7 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import NODE_GLYPHS, display_states, node_glyph, state_name
 from tui.widgets.drawing.spans import clip, duration, fit, width_of, window_around
 
-# The heading, width and priority of each column. The highest numbers are dropped first.
+# The heading, width and priority of each column. A narrow pane drops the columns with the highest priority numbers.
 COLUMNS = (
     ("term", 5, 1),
     ("commit", 8, 2),
@@ -127,8 +127,8 @@ class _RowInputs(NamedTuple):
     Attributes:
         phi_tenths: The highest suspicion level φ that any running node reports for this node, in tenths.
         threshold_tenths: The φ at which a node is suspected, in tenths.
-        commit_lag: The number of entries behind the highest commit index. It is None for the current leader, which
-            cannot really lag, although its report may be older than a follower's.
+        commit_lag: The number of entries by which the node trails the highest commit index. It is None for the current
+            leader, which would otherwise appear to lag whenever its report is older than a follower's.
         fault_column: The content of the fault column.
     """
 

@@ -3,10 +3,10 @@
 An observer is a node that monitors a peer (the subject). φ is the suspicion level of the observer's failure detector. A
 verdict is an observer's decision to suspect a subject or to clear that suspicion.
 
-Patterns of high values:
-- A column: the subject is silent.
-- A row: the observer was paused.
-- Blocks off the diagonal: a partition.
+The pattern of high values shows the cause:
+- A high column means that the subject is silent.
+- A high row means that the observer was paused.
+- High blocks off the diagonal mean a partition.
 
 Invariants:
 - An observer that is down or paused is hatched, never shown as zero.
@@ -33,7 +33,8 @@ LEVEL_COUNT = 10  # φ is mapped to this many levels, each with a shade (see `su
 NO_DATA = -1  # in place of a level: the observer has no current report
 SELF = -2  # in place of a level: the observer is the subject
 LABEL_WIDTH = 4
-FULL_MATRIX_NODES_MAX = 16  # a larger cluster is drawn with half blocks, two observers per row
+# A larger cluster is drawn with half-block characters (▀), which fit two observers into one row.
+FULL_MATRIX_NODES_MAX = 16
 NUMBER_WIDTH_MIN, NUMBER_WIDTH_MAX = 4, 6  # width of a column that shows φ as a number
 FOOTER_ROWS = 5  # legend, current suspicions and three verdicts
 # The glyph for each level, so that the matrix is readable without colour. Level 8 is the threshold.
@@ -152,7 +153,7 @@ def _number_style(phi_tenths: int, threshold: float) -> str:
 
 
 def _render_shaded_matrix(view: ClusterView, ui: UiState, nodes: list[NodeId]) -> list[Row]:
-    """Draw φ as shades, two cells per pair, with a line between sides."""
+    """Draw φ as shades, two characters per pair of nodes, with a line between partition sides."""
     state = ui.of(LabState)
     sides = [view.nodes[node].side for node in nodes]
     separator = "│" if not ui.ascii else "|"

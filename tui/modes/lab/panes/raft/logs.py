@@ -1,11 +1,12 @@
 """The RAFT LOGS pane: a row ("lane") per voter and a cell per entry, showing the last digit of the entry's term.
 
+The *window* is the range of visible log indexes. It ends `ui.scroll` entries before the newest entry, and moves in
+steps of ten entries so that growing lanes do not jitter. A *side* is a group of nodes in a network partition.
+
 Invariants:
-- A column is the same log index in every lane, up to the mark (┃) that follows the lane's last committed entry.
-  The mark takes one cell, so it shifts the later entries.
+- A column has the same log index in every lane, with one exception: the mark (┃) after a lane's last committed entry
+  takes one cell, and shifts that lane's later entries to the right.
 - `!` marks only entries that conflict with the current leader's log.
-- The *window* is the range of visible log indexes. It ends `ui.scroll` entries before the newest entry, and moves in
-  steps of ten entries so that growing lanes do not jitter.
 """
 
 from __future__ import annotations
@@ -25,9 +26,10 @@ from tui.widgets.drawing.spans import count, duration, fit, width_of, window_aro
 from tui.widgets.log_cells import COMMIT_MARK, first_overwritten_index, render_entries, term_style
 
 AXIS_TICK_ENTRIES = 10
-# If a lane has fewer entries than this in the window, and none of them is committed, it shows the end of its log.
+# A log is treated as ending before the window if it has at most this many entries in the window, all uncommitted.
 VISIBLE_ENTRIES_MIN = 4
-TAIL_ENTRIES = 8  # the number of entries shown for a log that ends before the window
+# If a log ends before the window, its lane shows this many of its last entries instead.
+TAIL_ENTRIES = 8
 # The columns to the right of the lanes: key, width, and the minimum pane width at which each is shown.
 STATUS_COLUMNS = (("next", 6, 100), ("match", 6, 48), ("vote", 5, 70), ("timer", 14, 48))
 HEADINGS = {"next": "next", "match": "match", "vote": "vote", "timer": "lease / timer"}

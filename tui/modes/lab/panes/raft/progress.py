@@ -2,8 +2,8 @@
 
 The match index is the highest log entry known to be on the follower. The next index is the next entry to send to it.
 
-The numbers are those that the leader reports. The status glyph and the cause of any lag come from the follower's actual
-state instead. `✓` marks followers that have all committed entries.
+All numbers come from the leader's report. The status glyph and the cause of any lag come from the follower's actual
+state, which the leader may not know. `✓` marks followers that have all committed entries.
 """
 
 from __future__ import annotations
