@@ -106,8 +106,9 @@ class DrillAction(msgspec.Struct, frozen=True):
 
     Attributes:
         verb: The value of a `Verb`.
-        argument: The text of a root cause, "SETTING=VALUE", a process, a severity or free text. For a pin, a `LineId`,
-            a log file, or a log file and a phrase, which the console replaces with a `LineId`.
+        argument: Depending on the verb: the text of a root cause, "SETTING=VALUE", a process, a severity or free text.
+            A pin's argument is a `LineId`, a log file, or "FILE PHRASE". The console replaces "FILE PHRASE" with the
+            `LineId` of the matching line.
         at_s: In a script, the seconds after the first page at which to perform the action.
         batch: In a script, the batch at whose start to perform the action instead; 0 for none.
         root_cause_id: For a diagnosis, the id of the chosen root cause.
@@ -164,7 +165,8 @@ def parse_drill_script(
     """Parse the script `name`. Raise `UsageError` with one line per invalid command.
 
     `former_choices` holds the root causes that earlier faultline versions offered, which a script may still name.
-    The actions are sorted by `at_s`. It is 0 for `batch N` actions, so they stay at the front, in file order.
+    The actions are sorted by `at_s`, and ties keep their file order. An action scheduled with `batch N` has an `at_s`
+    of 0.
     """
     actions = list[DrillAction]()
     errors = list[str]()

@@ -1,8 +1,7 @@
 """Pages a drill's trainee when one of the incident's alert rules fires.
 
-The rules are evaluated against the records of the running batch (one run of the service's workload) as they are
-written. Baseline batches, which run before the incident starts, supply the normal values that some rules compare with.
-The later batches are called affected.
+A batch is one run of the service's workload. The rules are evaluated against the records of the current batch as they
+are written. Baseline batches run before the incident starts, and supply the normal values that some rules compare with.
 """
 
 from __future__ import annotations
@@ -23,11 +22,15 @@ from scenarios.watch.messages import RecordLines
 def list_alerts(
     pages: Sequence[AlertFired], states: Sequence[AlertState], batches: Sequence[BatchResult]
 ) -> tuple[AlertState, ...]:
-    """Return the state of each alert that paged the trainee, in the order of their first pages.
+    """Return the state of each alert in `pages`, in the order in which the alerts first fired.
 
-    `pages` lists every alert that has fired, and `states` holds their current states. An alert that fired before the
-    drill was interrupted and resumed is missing from `states`. It counts as cleared if a whole batch has run since its
-    last page.
+    An alert has no entry in `states` if it last fired before the drill was interrupted and resumed. Such an alert
+    counts as cleared if a whole batch has run since it last fired.
+
+    Args:
+        pages: One entry for each time that an alert fired during the drill.
+        states: The states that the `AlertMonitor` has tracked since this process started.
+        batches: The completed batches.
     """
     measured = {state.name: state for state in states}
     last_began_s = batches[-1].began_s if batches else 0.0
@@ -40,8 +43,8 @@ def list_alerts(
 class AlertMonitor:
     """Tracks one batch at a time and calls `page` for each alert that fires.
 
-    Alerts cover only the workload phase of a run, not its startup or shutdown. Metrics reset with each batch,
-    but an alert clears only after a full batch completes without meeting its condition.
+    The rules apply only while the batch's workload runs, not during startup or shutdown. Metrics reset with each batch,
+    but an alert clears only after a whole batch in which it did not fire.
 
     Attributes:
         baselines: The value of each alert's metric in the last baseline batch, by metric.
@@ -58,7 +61,7 @@ class AlertMonitor:
 
     @property
     def states(self) -> tuple[AlertState, ...]:
-        """The present state of each alert that has fired."""
+        """The current state of each alert that has fired since this monitor was created."""
         return tuple(self._states.values())
 
     def reset(self) -> None:
@@ -86,8 +89,8 @@ class AlertMonitor:
     def check(self, now_ns: int, *, is_final: bool = False) -> None:
         """Evaluate the rules at `now_ns`. `is_final` means that no more records will arrive.
 
-        If the workload has ended, its end time replaces a later `now_ns`. Otherwise the silence after the workload
-        would fire alerts.
+        The rules are never evaluated at a time after the end of the workload, because the lack of traffic would fire
+        alerts.
         """
         for evaluator in self._evaluators:
             alert = evaluator.check(min(now_ns, self._ended_ns or now_ns), is_workload_over=is_final)

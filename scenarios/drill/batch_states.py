@@ -11,7 +11,10 @@ from scenarios.drill.trends import BatchState, ObservedBatch
 
 
 def batch_state(result: BatchResult) -> BatchState:
-    """Return `UNSCORED` for an invalid result, else `CLEAN` or `IMPACTED` by whether customers were affected."""
+    """Return whether a completed batch was `CLEAN` or `IMPACTED`, that is, whether customers were affected.
+
+    Return `UNSCORED` if the batch has no valid result, for example because the host was overloaded.
+    """
     if result.invalid:
         return BatchState.UNSCORED
     return BatchState.CLEAN if result.clean else BatchState.IMPACTED

@@ -1,7 +1,7 @@
 """Builds the change log that a drill's trainee can consult to see what was recently changed in the service.
 
-It lists the trainee's own mitigations and restarts, and releases: setting changes that the trainee did not make. They
-are found by comparing the settings of consecutive batches (runs of the service's workload).
+It lists the trainee's own mitigations and restarts, and releases: setting changes that the trainee did not make.
+Releases are found by comparing the settings of consecutive batches (runs of the service's workload).
 """
 
 from __future__ import annotations

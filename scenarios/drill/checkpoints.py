@@ -1,7 +1,8 @@
 """Checkpoints a running drill, so that it can be resumed after its terminal, process or machine is lost.
 
-An interrupted drill stays resumable for a few minutes (`history.list_resumable`). After that, only its completed
-batches (runs of the service's workload) are reported.
+A checkpoint is a file with the state of the drill so far. An interrupted drill stays resumable for a few minutes
+(`history.list_resumable`). After that, the drill history lists it as unfinished, with the batches (runs of the
+service's workload) that it completed.
 
 Invariants:
 - A drill that ends normally, or that the trainee quits, leaves no checkpoint.
@@ -57,7 +58,8 @@ def checkpointing(
     """Write a checkpoint after each drill event and yield its path, or yield None if `folder` is None.
 
     The file is removed when the block ends normally or with `KeyboardInterrupt`. Any other exception keeps the file, so
-    that the drill can be resumed. A caller that quits a drill with such an exception must remove the file itself.
+    that the drill can be resumed. If the caller uses another exception to end the drill for good, the caller must
+    remove the file.
 
     Args:
         blind: Whether the incident's name is hidden from the trainee until the debrief.

@@ -5,8 +5,8 @@ topic. "The team" means all compared people together. It is unrelated to a team 
 score.
 
 Invariants:
-- An average covers one version of the scoring rules.
-- An average omits the drills that `exclusion_reason` rejects.
+- An average never mixes drills that were scored under different versions of the scoring rules.
+- An average omits team drills, and drills whose score is invalid or not comparable (see `exclusion_reason`).
 """
 
 from __future__ import annotations

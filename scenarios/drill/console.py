@@ -1,7 +1,8 @@
 """The on-call console of a drill: validates and performs the trainee's actions, whether typed or scripted.
 
 A batch is one run of the service's workload. It is clean if it had no violations and served enough requests. The
-`Driver` runs the service, and the `Journal` records what happens in the drill.
+`Driver` runs the service, and the `Journal` records what happens in the drill. A pin is a log line or log file that the
+trainee marked as evidence.
 """
 
 from __future__ import annotations
@@ -121,7 +122,10 @@ class Console:
         )
 
     def _find_pin_target(self, argument: str) -> tuple[str, str]:
-        """Return the line id or file that `pin` names, and the text of the line. Raise `UsageError` if absent."""
+        """Resolve the argument of a `pin` command to (line id, line text), or to (file, "") for a whole log file.
+
+        Raise `UsageError` if there is no such line or file.
+        """
         if line_id := LineId.parse(argument):
             if line := self._find_line(line_id):
                 return argument, line.text
@@ -155,7 +159,7 @@ class Console:
                 yield batch.number, observation.lines or read_batch(batch).lines
 
     def _find_pin_to_remove(self, argument: str) -> str:
-        """Return the latest pin that `unpin` names. Raise `UsageError` if there is none."""
+        """Return the latest pin that matches the argument of an `unpin` command. Raise `UsageError` if none does."""
         pins = current_pins(self._journal.actions)
         if argument in pins:
             return argument

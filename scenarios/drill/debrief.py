@@ -1,10 +1,12 @@
-"""The statements that the debrief screen, the text report and the post-mortem make about a drill, as plain text.
+"""Builds the plain-text statements about a drill that its debrief screen, text report and post-mortem share.
 
 Numbers come from the drill's log and score, and explanations from the incident spec.
 
 Terms:
 - A batch is one run of the service's workload. It is clean if it had no violations and served enough requests.
-- A release is a setting change that the trainee did not make.
+- A release is a setting change that the trainee did not make. A decoy is a release unrelated to the incident.
+- An observed effect of a setting change comes from this drill's batches. A measured effect comes from an earlier test
+  run with only that change (`Effects`).
 - The served share is the completed work relative to the fixed variant.
 - A pin is a log line or log file that the trainee marked as evidence.
 - The detail question asks the trainee for a fact that only the logs show, such as the affected node or order.
@@ -69,7 +71,7 @@ class ReleaseEvent(NamedTuple):
 
     Attributes:
         is_trigger: Whether they started the incident.
-        is_unrelated: Whether they are decoys: changes that were measured to have no effect.
+        is_unrelated: Whether they are decoys.
         is_secondary: Whether they were released together with the settings that started the incident, but rolling them
             back does not reduce the impact.
     """
@@ -93,7 +95,7 @@ def build_timeline(log: DrillLog, drill: DrillSpec | None = None) -> list[tuple[
 
 
 def list_releases(log: DrillLog) -> list[ReleaseEvent]:
-    """Return the releases of the change log. Those that the plan added as decoys are unrelated to the incident."""
+    """Return the drill's releases, grouped by their time and by their role in the incident."""
     decoys = {release.setting for release in log.plan.releases}
     incident_start_s = next((batch.began_s for batch in log.batches if batch.affected), None)
     groups: dict[tuple[float, bool, bool], list[str]] = {}
@@ -114,7 +116,10 @@ def list_releases(log: DrillLog) -> list[ReleaseEvent]:
 
 
 def name_releases(log: DrillLog, release: ReleaseEvent) -> str:
-    """Format the ID and the setting of each release in the event. Drills under scoring rules 1 have no release IDs."""
+    """Format the ID and the setting of each release in the event.
+
+    A drill under version 1 of the scoring rules has no release IDs, so only its settings are listed.
+    """
     if log.rules == 1:
         return f"release: {', '.join(release.settings)}"
     names = ", ".join(f"{log.plan.release_id(setting)}: {setting}" for setting in release.settings)
@@ -135,7 +140,7 @@ def list_pages(log: DrillLog) -> Iterator[AlertFired]:
 
 
 def list_injected_faults(batch: BatchResult) -> tuple[str, ...]:
-    """Return the faults that the spec injected into a batch, such as "pause w1". The lab drill has none to list."""
+    """Return the faults that the spec injected into a batch, such as "pause w1"; none in a lab drill."""
     if not batch.run_dir:
         return ()
     try:
@@ -288,9 +293,9 @@ def measure_effects(log: DrillLog) -> list[ObservedEffect]:
 
 
 def rate_setting(effects: Effects | None, *settings: str) -> tuple[Rating | None, str]:
-    """Return the measured rating of a change made on its own, and a note on how it affects the requests served.
+    """Rate the measured effect of a setting change, and describe how the change affects the served share.
 
-    The rating is None if the change was not measured.
+    Return (None, "") if the change was not measured.
     """
     for measurement in effects.single_settings if effects is not None else ():
         if effects is not None and measurement.settings == settings:
@@ -305,7 +310,7 @@ def was_clean_with(log: DrillLog, setting: str) -> bool:
 
 
 def assess_change(drill: SavedDrill, record: ActionRecord) -> str:
-    """Return the score's assessment of a change, and its measured effect on its own; "" if neither is known."""
+    """Describe how the score assessed a change, and the change's measured effect; "" if neither is known."""
     assessed = [
         _ASSESSMENT_TEXTS[change.assessment]
         for change in drill.score.changes

@@ -53,7 +53,11 @@ class Driver(Protocol):
         """Return the number of violations in an affected batch with no mitigation applied."""
 
     def observe(self, *, live: bool = False) -> BatchObservation:
-        """Return what the trainee can see of the latest batch. With `live`, measure log gaps up to the present."""
+        """Return what the trainee can see of the latest batch.
+
+        Set `live` while the batch is running, so that the time since a process's last log line counts as a gap in its
+        log.
+        """
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
         """Return what the trainee can see of a completed batch, with all its log lines. May block on file reads."""
@@ -62,7 +66,10 @@ class Driver(Protocol):
         """Apply `NAME=VALUE` and describe when it takes effect. Raise `UsageError` if it cannot be applied."""
 
     def restart(self, name: str) -> str:
-        """Restart a process, killing it first if it is up, and describe the effect. Raise `UsageError` if absent."""
+        """Restart a process, killing it first if it is up, and describe the effect.
+
+        Raise `UsageError` if the process cannot be restarted now.
+        """
 
     def inject(self, line: str, on_result: ResultCallback, actor: str = "") -> str:
         """Inject an instructor's fault command and describe when it will run.
@@ -72,7 +79,7 @@ class Driver(Protocol):
         """
 
     def resume_state(self) -> ResumeState | None:
-        """Return what another process needs, besides the log, to resume the drill; None if it cannot be resumed."""
+        """Return the state, besides the log, that is needed to resume the drill; None if it cannot be resumed."""
 
     def resume(self, checkpoint: ClaimedCheckpoint) -> None:
         """Restore the driver's state from an interrupted drill."""

@@ -3,14 +3,15 @@
 A mitigation is a setting change that a drill's trainee can make. `faultline matrix SLUG --save` measures each one by
 running the incident's broken variant with that change. The measurements have two uses:
 - The debrief after a drill shows what each of the trainee's changes achieves.
-- The drill's plan uses changes that have no effect as decoys: recent releases that did not cause the incident.
+- The drill's plan uses changes that have no effect as decoys: recent changes that did not cause the incident.
 
 A measurement has the run's verdict, its violation count and its served share. The served share is the work that the run
-completed, relative to the fixed variant. In this module, a "setting" is a `SETTING=VALUE` string.
+completed, relative to the fixed variant. A setting change is written `SETTING=VALUE`, and `Settings` is a tuple of such
+changes.
 
 Invariants:
 - Only measured effects are reported; nothing is inferred from the incident spec.
-- A saved file stays readable in every later release (see `FORMAT`).
+- A saved file stays readable in every later version of faultline (see `FORMAT`).
 - Local measurements take precedence over the `effects.json` shipped with the incident, which has the same format.
 """
 
@@ -68,7 +69,7 @@ class Effects(msgspec.Struct, frozen=True):
         single_settings: The broken variant with one setting changed at a time.
         minimal_fix: The smallest set of setting changes that fixes the incident; empty if none was found.
         measured_locally: Whether the measurements were taken on this machine.
-        harmless: The `neutral_settings` that also do not interfere with the fix. Drills use them as decoys.
+        harmless: The changes in `neutral_settings` that also do not interfere with the fix. Drills use them as decoys.
         repeat_violations: The violation counts of repeated runs of the broken variant, which show its random variation.
     """
 
@@ -84,7 +85,7 @@ class Effects(msgspec.Struct, frozen=True):
 
     @property
     def neutral_settings(self) -> Settings:
-        """The settings that have no effect on their own, and are not part of the fix.
+        """The changes that have no effect on their own, and are not part of the fix.
 
         No effect means the same violation count and served share as in the broken variant.
         """
@@ -102,7 +103,7 @@ class Effects(msgspec.Struct, frozen=True):
 
     @property
     def helpful_settings(self) -> Settings:
-        """The settings that fix the incident, are part of its minimal fix, or reduce its impact."""
+        """The changes that fix the incident, are part of its minimal fix, or reduce its impact."""
         helpful = (Rating.FIXES, Rating.PART_OF_FIX, Rating.MITIGATES)
         return tuple(
             measurement.settings[0] for measurement in self.single_settings if self.classify(measurement) in helpful
@@ -124,12 +125,16 @@ class Effects(msgspec.Struct, frozen=True):
         return min(counts), max(counts)
 
     def classify(self, measurement: Measurement) -> Rating:
-        """Rate the run of one changed setting against the broken variant.
+        """Rate the run with one setting change against the broken variant. The first matching case applies:
 
-        A setting that fixes the incident, or belongs to the minimal fix, is rated as such. For any other, the violation
-        count is compared with the range of counts in the broken variant's runs. The count must lie outside that range
-        by the fraction `SIGNIFICANT_CHANGE` to be better or worse. A served share that drops by that fraction is also
-        worse.
+        1. `FIXES`: the change fixes the incident on its own.
+        2. `PART_OF_FIX`: the change belongs to the minimal fix.
+        3. `WORSENS`: the violation count is above the broken variant's highest count, or the served share is below the
+           broken variant's.
+        4. `MITIGATES`: the violation count is below the broken variant's lowest count.
+        5. `NONE`: any other result.
+
+        A difference counts only if it is at least the fraction `SIGNIFICANT_CHANGE`.
         """
         if measurement.is_fix:
             return Rating.FIXES
@@ -146,7 +151,7 @@ class Effects(msgspec.Struct, frozen=True):
     def describe_served(self, measurement: Measurement) -> str:
         """Describe a change in the served share, such as "71% served, 41% without it".
 
-        Return "" if the setting has no effect, or the shares differ by at most `SERVED_TOLERANCE`.
+        Return "" if the setting change has no effect, or the shares differ by at most `SERVED_TOLERANCE`.
         """
         if (
             self.classify(measurement) is Rating.NONE
@@ -175,7 +180,7 @@ def measure_run(spec: IncidentSpec, settings: Settings, outcome: Outcome) -> Mea
 
 
 def fixed_settings(spec: IncidentSpec) -> Settings:
-    """Return the settings that a trainee would have to change to reach the fixed variant."""
+    """Return the setting changes that a trainee would have to make to reach the fixed variant."""
     return tuple(
         f"{setting.name}={setting.fixed}"
         for setting in spec.settings
@@ -184,10 +189,10 @@ def fixed_settings(spec: IncidentSpec) -> Settings:
 
 
 def is_measured_fix(spec: IncidentSpec, effects: Effects, settings: Mapping[str, str]) -> bool:
-    """Return whether `settings` are known to fix the incident.
+    """Return whether a configuration (`settings`, values by name) is known to fix the incident.
 
-    They must include a measured fix. Every other setting must have its broken value, its fixed value, or a value that
-    was measured to be harmless.
+    The configuration must include a measured fix. Every other setting must have its broken value, its fixed value, or a
+    value that was measured to be harmless.
     """
     assignments = {f"{name}={value}" for name, value in settings.items()}
     fixes = [effects.minimal_fix, *(run.settings for run in effects.single_settings if run.is_fix)]
@@ -198,7 +203,7 @@ def is_measured_fix(spec: IncidentSpec, effects: Effects, settings: Mapping[str,
 def find_minimal_fix(settings: Settings, is_fix: Callable[[Settings], bool]) -> Settings:
     """Reduce `settings` to a minimal fix, or return () if they do not fix the incident.
 
-    A single sufficient setting is preferred. Otherwise settings are dropped one at a time while the rest still work.
+    A single sufficient change is preferred. Otherwise changes are dropped one at a time while the rest still work.
     """
     if not is_fix(settings):
         return ()

@@ -27,7 +27,7 @@ _FILLER_WORDS = frozenset(
     )
 )
 _NEGATED_WORD = re.compile(r"\bnot (\w+)")
-# Numbers that are context and name no candidate: "in batch 4", "for 2.5 s".
+# Numbers that are context and name no detail: "in batch 4", "for 2.5 s".
 _CONTEXT_NUMBER = re.compile(r"\bbatch \d+\b|(?<![\w.-])\d+(?:\.\d+)? ?(?:ms|s|seconds|times)\b")
 _SPELLED_OUT_NAME = re.compile(r"\b([a-z]+) (\d+)\b")  # "node 3", which may stand for "n3"
 
@@ -70,7 +70,8 @@ class GroundTruth(msgspec.Struct, frozen=True, omit_defaults=True):
 
     Attributes:
         evidence: Log file (such as "ledger/payd") -> the numbers of its lines that show the root cause or the impact.
-        details: The correct answers to the drill's detail question. Empty if the answer is a release.
+        details: The correct answers to the drill's detail question. They are release ids if the question asks which
+            release caused the incident.
         impact: The customer impact in the incident's business unit; None if it has no unit.
     """
 
@@ -82,14 +83,14 @@ class GroundTruth(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def matches_detail(answer: str, details: Iterable[str], question: str = "") -> bool:
-    """Return whether the trainee's free-text answer names one of the correct `details`, and no wrong candidate.
+    """Return whether the trainee's free-text answer names one of the correct `details`, and no wrong answer.
 
     Case, punctuation and word order are ignored. The number in a detail is enough: "1003" names "order-1003".
 
-    Which words of the answer count as candidates depends on the details:
+    A word that belongs to no correct detail can count as a wrong answer:
 
-    - If every detail contains a number, only words with a digit count.
-    - Otherwise every word counts, except for common words and those in the `question`.
+    - If every detail contains a number, only a word with a digit can count.
+    - Otherwise any word can count, except for common words and those in the `question`.
     """
     candidates = [_split_words(detail) for detail in details]
     text = _join_spelled_out_names(" ".join(answer.casefold().split()), set[str]().union(*candidates))

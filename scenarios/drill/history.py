@@ -3,8 +3,10 @@
 The schedule uses spaced repetition: each success lengthens the interval (`REVIEW_INTERVAL_DAYS`). Consecutive drills
 also alternate between families, the groups of incidents on one topic.
 
-Invariant: a saved drill stays readable in every later release (see `FORMAT`). A file from a newer release is rejected
-with a one-line error, never partly read.
+A checkpoint is the file of a drill that is still running or was interrupted. The drill can be resumed from it.
+
+Invariant: a saved drill stays readable in every later version of faultline (see `FORMAT`). A file from a newer version
+is rejected with a one-line error, never partly read.
 """
 
 from __future__ import annotations
@@ -36,7 +38,7 @@ SAVED_DRILLS_MAX = 1_000
 # The checkpoint of a running drill. The name omits the incident, because the trainee may look in the directory.
 CHECKPOINT_NAME = "{stamp}-open-{pid}.json"
 _CHECKPOINT_SUFFIX = re.compile(r"-open-(\d{1,9})\.json\Z")
-# Days until an incident is due again, by the number of consecutive successes. After a failure it is due the next day.
+# Days until an incident is due again after 1, 2, 3, ... consecutive successes. After a failure it is due the next day.
 REVIEW_INTERVAL_DAYS = (1, 3, 7, 21, 60)
 DUE_MAX = 3  # a longer list of due incidents discourages practice
 DAY_S = 86_400
@@ -174,7 +176,7 @@ def score_and_save(
 
 
 def read(path: Path) -> SavedDrill:
-    """Read a saved drill. Raise `UsageError` if the file is invalid or from a newer release."""
+    """Read a saved drill. Raise `UsageError` if the file is invalid or from a newer version of faultline."""
     text = read_text(str(path), DRILL_BYTES_MAX)
     try:
         version = decode_json(text, _FormatHeader).format
@@ -297,7 +299,10 @@ def _is_in_progress(path: Path) -> bool:
 
 
 def next_due_s(drills: Sequence[SavedDrill]) -> float:
-    """Return when an incident is next due, given its drills in time order. A drill with hints is not a success."""
+    """Return when an incident is next due, given its drills in time order.
+
+    The interval grows with each consecutive drill that succeeded without hints. Any other drill resets the interval.
+    """
     successes = 0
     for drill in drills:
         successes = successes + 1 if drill.succeeded and not drill.score.hints else 0

@@ -89,10 +89,11 @@ class ImpactMeter(msgspec.Struct, frozen=True):
         return format_count(count, self.singular, self.plural)
 
     def describe(self, batches: Sequence[BatchResult]) -> str:
-        """Describe the impact of batches.
+        """Describe the impact of batches. The text has up to three parts:
 
-        The text has up to three parts: the count in this unit, the violations of batches whose count is 0, and the
-        lowest share of completed work if that share is too low.
+        - The total count in this unit.
+        - The number of violations in those batches that have a count of 0 in this unit.
+        - The lowest share of the expected work that a batch completed, if that share is below `SERVED_MIN`.
         """
         count = self.count(batches)
         other = sum(batch.violations for batch in batches if not self.count([batch]))
@@ -114,10 +115,10 @@ class ImpactMeter(msgspec.Struct, frozen=True):
         return self.describe_clean([batch]) if self.count([batch]) else "clean"
 
     def describe_clean(self, batches: Sequence[BatchResult]) -> str:
-        """Describe clean batches.
+        """Describe clean batches, including their count in this unit if it is above 0.
 
-        The text says that there was no customer impact only if the impact was measured. Drills that earlier releases
-        saved have no such measurement.
+        With `is_independent_of_violations`, the text never claims "no impact". A count of 0 may then mean that the
+        drill was saved by an earlier version of faultline, which did not measure the impact.
         """
         if count := self.count(batches):
             return f"passed the correctness checks, with {self.format(count)}"

@@ -41,10 +41,10 @@ from scenarios.watch.request import RunOptions, RunRequest
 
 
 def parts_omitted_in_baseline(spec: IncidentSpec) -> tuple[str, ...]:
-    """Return the value of `RunOptions.without` for a baseline batch, which normally omits the faults.
+    """Return the parts of the spec that a baseline batch omits (`RunOptions.without`): normally its faults.
 
-    Nothing is omitted if the settings alone cause the incident. The baseline then runs the fixed variant and differs
-    only in its settings.
+    Some incidents have no faults and are caused by their settings alone. Their baseline batches run the fixed variant
+    instead, and omit nothing.
     """
     return ("faults",) if spec.faults or not baseline_uses_fixed_variant(spec) else ()
 
@@ -165,7 +165,7 @@ class IncidentDriver:
         )
 
     def _report_pack_error(self, outcome: Outcome) -> None:
-        """Report a failed run of a third-party incident (a pack). End the drill if the trainee has not acted yet."""
+        """Report a failed run of an incident from a third-party pack. End the drill if nobody has acted yet."""
         message = f"{self._spec.slug}: {outcome.error}"
         if self._blind:  # the error names the pack's files, and even a drill that ends here can be resumed
             message = (
@@ -314,8 +314,8 @@ class IncidentDriver:
     def change_setting(self, setting: str) -> str:
         """Apply `NAME=VALUE` and describe when it takes effect.
 
-        Raise `UsageError` if the spec forbids combining it with the other settings. Those can differ before and during
-        the incident, so both the first and the last planned batch are checked.
+        Raise `UsageError` if the spec forbids the new value in combination with the other settings. The other settings
+        can change when the incident starts, so the check covers both the first and the last planned batch.
         """
         name, _, value = setting.partition("=")
         for batch in (self._plan.batches[0], self._plan.batches[-1]):
@@ -332,7 +332,7 @@ class IncidentDriver:
     def _reject_hidden_conflict(self, change: str, settings: Mapping[str, str]) -> None:
         """Raise `UsageError` if `settings` has a forbidden combination that involves a hidden setting.
 
-        A setting is hidden from the trainee if it configures the failure, so the message does not name it.
+        Settings that configure the failure are hidden from the trainee, so the error message must not name them.
         """
         hidden = {setting.name for setting in self._spec.settings if setting.configures_failure}
         for conflict in self._spec.conflicts:

@@ -20,10 +20,10 @@ INSTRUCTOR_HELP: Final = (
     "commands: hint TEXT (shown to the trainee) · note TEXT (for the debrief) · inject FAULT (such as pause payd 3s)"
     " · wait (hold the next request batch and pause the scoring clock) · go (start the held batch) · leave"
 )
-COMMANDS_MAX: Final = 500  # per drill, for an instructor who is a team member
+COMMANDS_MAX: Final = 500  # the most commands that an instructor who is a team member may send in one drill
 _ALIASES: Final = {"pause": "wait", "resume": "go"}
-# What a team's instructor may inject besides the faults that have a duration. Commands such as `keep` and `freeze`
-# control the lab itself, and are not allowed.
+# A team's instructor may inject any fault that takes a duration, and may also use these commands. Commands that control
+# the lab itself, such as `keep` and `freeze`, are not allowed.
 _OTHER_INJECTABLE_VERBS: Final = ("drop-response", "hold-response", "arm", "restart", "heal", "undo")
 
 

@@ -127,7 +127,11 @@ class Journal:
             self.announce(f"HINT  [{actor}] {text}" if actor else f"HINT  {text}")
 
     def page(self, alert: AlertFired) -> None:
-        """Record an alert at the current time and announce it, as a page unless it is a repeat."""
+        """Record an alert at the current time and announce it.
+
+        The announcement is labeled as a repeat if the same alert fired earlier, with no clean batch since. Otherwise it
+        is labeled as a page.
+        """
         self.alerts.append(replace(alert, at_s=self.now_s()))
         label = REPEAT_LABEL if is_repeat(self.alerts[-1], self.alerts, self.batches) else "PAGE"
         self.announce(f"{label}  {alert.name}: {alert.message}")

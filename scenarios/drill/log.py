@@ -5,6 +5,8 @@ no violations and served enough requests. A baseline batch runs before the incid
 
 A pin is a log line or log file that the trainee marked as evidence. A detail is an answer to the drill's detail
 question (see `Rubric`).
+
+In a lab drill, the trainee can send a simulated repair crew, which repairs the fault only if the diagnosis is right.
 """
 
 from __future__ import annotations
@@ -201,11 +203,12 @@ class DrillLog(msgspec.Struct, frozen=True):
         actions: The trainee's actions.
         alerts: The alerts that fired. Their times count from the start of the drill.
         unmitigated_violations: The violation count of an affected batch with no mitigation applied.
-        target_multiplier: The multiplier for the spec's target times: the level's multiplier times the time scale.
+        target_multiplier: The factor by which the target times are scaled for the difficulty level and the time scale.
         rules: The version of the scoring rules.
         rubric: The facts about the incident that version 2 of the scoring rules uses.
         pauses: The periods that do not count towards any response time.
-        is_basic_script: A script ran the drill, and used no line pin, detail, severity or status update.
+        is_basic_script: Whether a script ran the drill without pinning individual lines, answering the detail question,
+            setting a severity or posting a status update.
         team: The participants of a team drill; unset in a solo drill.
     """
 
@@ -299,7 +302,10 @@ def current_pins(actions: Sequence[ActionRecord]) -> dict[str, ActionRecord]:
 
 
 def clean_streak_start_s(affected_batches: Sequence[BatchResult]) -> float | None:
-    """Return when the final streak of clean batches started, or None if it is too short to rule out luck."""
+    """Return when the final streak of clean batches started.
+
+    Return None unless the last `RECOVERY_BATCHES` batches are all clean.
+    """
     clean = _final_clean_streak(affected_batches)
     return clean[0].began_s if len(clean) >= RECOVERY_BATCHES else None
 
@@ -309,10 +315,11 @@ def _final_clean_streak(affected_batches: Sequence[BatchResult]) -> list[BatchRe
 
 
 def recovered_at(log: DrillLog, affected_batches: Sequence[BatchResult]) -> float | None:
-    """Return when the service recovered, or None if it did not.
+    """Return when the service recovered, or None unless the last `RECOVERY_BATCHES` batches are all clean.
 
-    Recovery requires a final streak of clean batches. The result is the time of the last setting change before the end
-    of that streak's first batch. Without such a change, it is the start of that batch.
+    The recovery batch is the first one in the final streak of clean batches. The result is the time of the trainee's
+    last setting change before the recovery batch ended. If there is no such change, the result is the start of the
+    recovery batch.
     """
     if clean_streak_start_s(affected_batches) is None:
         return None

@@ -1,6 +1,6 @@
 """Keeps the logs of a drill's completed batches (runs of the service's workload), so that they can be searched.
 
-Invariant: each batch's log is kept compressed. A search decodes one batch at a time, and only its matching lines.
+Invariant: each batch's log is kept compressed. A search decompresses one batch at a time.
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ class LogArchive:
         return clock.as_entries(batch.number, (_LINE_DECODER.decode(log.lines[index]) for index in indexes))
 
     def _search_texts(self, batch: BatchResult) -> list[bytes]:
-        """Return the search text of each line of a batch. The first search of the batch builds them."""
+        """Return `ObservedLine.search_text` for each line of a batch. The texts are built on the first search."""
         if _batch_run_key(batch) not in self._indexes:
             texts = [line.search_text.encode(errors="replace") for line in self.read(batch).lines]
             self._indexes[_batch_run_key(batch)] = zlib.compress(msgspec.msgpack.encode(texts), _FASTEST_COMPRESSION)

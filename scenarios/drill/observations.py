@@ -1,6 +1,7 @@
 """Value types for what the trainee can observe of a batch (one run of the service's workload), and the change log.
 
-A signal is a service-level metric, such as traffic or p99 latency.
+A signal is a service-level metric, such as traffic or p99 latency. Events and fields have stored names, which appear in
+the record files, and may be displayed under other names.
 
 Invariant: these types hold only what an operator of the service could see. Injected faults, failpoints and the spec's
 descriptions of them never appear.
@@ -36,7 +37,7 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
         kind: The stored name of the event, such as "lock.lost". In a lab drill, the kind of event (such as
             "SUSPECT"), "status", or the name of a sampled metric.
         value: The value of that metric.
-        stored_text: The text with the stored names of its fields, if `text` shows other names; otherwise "".
+        stored_text: `text` with the stored field names in place of the displayed ones; "" if they are the same.
     """
 
     at_ns: int
@@ -68,9 +69,11 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
 
     @cached_property
     def search_text(self) -> str:
-        """The lowercase text that a search covers.
+        """The lowercase text that a search covers. It joins these forms of the line:
 
-        It has the message with its level and origin, the message with its process name, `kind` and `stored_text`.
+        - `LEVEL ORIGIN MESSAGE`
+        - `PROCESS MESSAGE`
+        - `kind` and `stored_text`
         """
         message = self.message
         return f"{self.level} {self.origin} {message}\n{self.process} {message}\n{self._stored_names}".lower()

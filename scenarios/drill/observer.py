@@ -2,8 +2,10 @@
 
 The result is a `BatchObservation`: log lines, process states and metrics. Each batch of a drill is one run.
 
-Invariant: link proxies, failpoints and other traces of fault injection are hidden, as are the directories of
-host paths, because a team drill sends the log to browsers.
+Invariants:
+
+- Link proxies, failpoints and other signs of fault injection are hidden from the trainee.
+- A path on the host is reduced to its file name, because a team drill sends the log to other people's browsers.
 """
 
 from __future__ import annotations
@@ -134,7 +136,11 @@ class RunObserver:
         self._times_written.setdefault(record.process, []).append(record.at_ns)
 
     def snapshot(self, now_ns: int = 0) -> BatchObservation:
-        """Summarize the records so far. For a run in progress, `now_ns` is the end of the last log gap."""
+        """Summarize the records so far.
+
+        For a run in progress, pass the current time as `now_ns`. Metrics and gaps in the logs are measured up to that
+        time.
+        """
         until_ns = self._ended_ns or now_ns
         self._lines.sort(key=lambda line: line.at_ns)
         written = {line.file for line in self._lines}

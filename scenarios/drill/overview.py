@@ -20,7 +20,10 @@ SEVERITIES = {
 
 
 def describe_service(service: ServiceOverview | None, observations: Iterable[BatchObservation]) -> ServiceOverview:
-    """Limit a spec's overview to the processes in `observations`. Those that it does not describe are listed last."""
+    """Return the spec's overview `service`, limited to the processes that appear in `observations`.
+
+    Observed processes that the spec does not describe are listed last.
+    """
     running = tuple(dict.fromkeys(process.name for batch in observations for process in batch.processes))
     service = service or ServiceOverview(name="Service")
     deployed = {

@@ -6,7 +6,7 @@ service's workload. A release is a setting change that the trainee did not make,
 Invariants:
 - The same incident spec, seed and level give the same plan.
 - Baseline batches come first and have no faults. The incident affects all later batches, so it never ends by itself.
-- Around the start of the incident, releases change settings that were measured to have no effect. They teach that a
+- A decoy is a release that was measured to have no effect. Decoys start no later than the incident, and teach that a
   recent change is not necessarily the cause.
 """
 
@@ -134,7 +134,7 @@ class Plan(msgspec.Struct, frozen=True):
 
 
 def baseline_uses_fixed_variant(spec: IncidentSpec) -> bool:
-    """Return whether baseline batches run the fixed variant, so that a setting change triggers the incident."""
+    """Return whether baseline batches run the fixed variant. A release then starts the incident."""
     return spec.drill.baseline_variant == _STORED_FIXED_VARIANT
 
 
@@ -149,9 +149,11 @@ def plan_incident_drill(
 ) -> Plan:
     """Plan a drill of the incident `spec`.
 
-    The root causes of `others` serve as wrong choices if the incident has too few of its own. `batches` limits the
-    number of batches; 0 uses the level's default. `harmless` lists the settings that releases may change, and `helpful`
-    those that were measured to reduce the impact.
+    Args:
+        others: Other incidents. Their root causes serve as wrong choices if `spec` has too few of its own.
+        batches: The maximum number of batches; 0 uses the level's default.
+        harmless: The `SETTING=VALUE` changes that may serve as decoys.
+        helpful: The `SETTING=VALUE` changes that were measured to reduce the impact.
     """
     rng = random.Random(f"{seed}/{spec.slug}/{level}")
     baseline_batches = rng.randint(2, 4)
@@ -192,8 +194,8 @@ def shuffle_choices(
 ) -> tuple[tuple[Choice, ...], tuple[Choice, ...]]:
     """Shuffle the choices and those of earlier faultline versions with the same permutation.
 
-    Both sequences must start with the true root cause. It then gets the same menu letter as in those versions, so older
-    drill scripts still select it.
+    Both sequences must start with the true root cause. The true root cause then keeps the menu letter that it had in
+    earlier versions, so older drill scripts still select it.
     """
     order = list(range(len(choices)))
     rng.shuffle(order)
@@ -205,7 +207,8 @@ def shuffle_choices(
 def _trigger_settings(spec: IncidentSpec, helpful: Sequence[str]) -> list[str]:
     """Return the names of the settings whose release causes the incident.
 
-    If the effects were measured, these are the settings whose rollback reduces the impact.
+    These are the settings that differ between the fixed and broken variants. If `helpful` contains the fixed value of
+    some of them, only those are returned.
     """
     if not baseline_uses_fixed_variant(spec):
         return []

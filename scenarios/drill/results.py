@@ -29,14 +29,22 @@ T = TypeVar("T")
 
 
 class Result(msgspec.Struct, frozen=True):
-    """A drill and the person or team that ran it: the names saved in the drill, or else the name of its file."""
+    """A drill and the person or team that ran it.
+
+    `person` is the name saved with the drill. If no name was saved, the name of the result file is used.
+    """
 
     person: str
     drill: SavedDrill
 
 
 class ResultSet(msgspec.Struct, frozen=True):
-    """Distinct results, and the names of the files that repeated one of them, once per repeat."""
+    """The results that were read from a set of files.
+
+    Attributes:
+        results: One result per distinct drill.
+        duplicates: For each skipped copy of a drill, the name of the file that contained the copy.
+    """
 
     results: tuple[Result, ...]
     duplicates: tuple[str, ...] = ()
@@ -79,7 +87,10 @@ def _list_files(path: Path) -> list[Path]:
 
 
 def find_spec(drill: SavedDrill) -> IncidentSpec | None:
-    """Return the spec saved with a drill. For format 1, which saved none, return the installed one if there is one."""
+    """Return the incident spec that was saved with a drill.
+
+    Version 1 of the file format has no spec. In that case, return the installed incident's spec, or None.
+    """
     plan = drill.log.plan
     if drill.spec is not None:
         return drill.spec

@@ -1,7 +1,7 @@
 """Builds the `Rubric` of an incident drill from the incident's spec and its measured effects.
 
-A rubric holds what the scoring rules need to know about the incident: its target times, and which setting changes fix
-it, help, harm or do nothing. The effects are the measured results of each setting change (see
+A rubric holds what the scoring rules need to know about the incident: its target times, its known fixes, and which
+setting changes are helpful, harmful or neutral. The effects are the measured results of each setting change (see
 `scenarios.drill.effects`).
 """
 

@@ -1,10 +1,12 @@
-"""Scores a drill by the version of the rules that its log names, and exports the types of the log and the score.
+"""Scores a drill under the version of the scoring rules in `DrillLog.rules`, and exports the log and score types.
 
 A batch is one run of the service's workload; it is affected if it ran after the incident started.
 
 Invariants:
-- The score is a pure function of the log (under rules 1, also of the incident's target times).
-- A batch without a valid result is not scored. If more than a third of the batches have none, there is no score.
+
+- The score is a pure function of the log. Version 1 of the rules also uses the incident's target times.
+- A batch without a valid result is not scored. If that applies to more than a third of the batches, the drill has no
+  score.
 """
 
 from __future__ import annotations
@@ -75,7 +77,7 @@ CURRENT_RULES = 2
 
 
 def score_drill(log: DrillLog, drill: DrillSpec) -> Score:
-    """Grade a drill. Only rules 1 read `drill`; later rules find what they need in the log."""
+    """Grade a drill. Only version 1 of the rules reads `drill`; later versions find what they need in the log."""
     return v1.score_drill(log, drill) if log.rules == 1 else v2.score_drill(log)
 
 

@@ -1,4 +1,8 @@
-"""The result of a search across the logs of a drill's batches (runs of the service's workload)."""
+"""The result of a search across the logs of a drill's batches.
+
+A batch is one run of the service's workload. A batch without a valid result is retried under the same number, and the
+retry's matches replace those of the first attempt.
+"""
 
 from __future__ import annotations
 
@@ -17,8 +21,8 @@ class SearchResult(msgspec.Struct, frozen=True):
     Attributes:
         entries: The newest `MATCHES_MAX` matches, oldest first.
         counts: The number of matches in each batch that was searched, by batch number.
-        earlier_entries: `entries` as it was before the latest batch was added. If that batch runs again, its new
-            matches are appended to these entries.
+        earlier_entries: `entries` as it was before the latest batch was added. It is kept so that a retry can replace
+            that batch's matches.
     """
 
     phrase: str = ""
@@ -27,7 +31,7 @@ class SearchResult(msgspec.Struct, frozen=True):
     earlier_entries: tuple[LogEntry, ...] = ()
 
     def with_batch(self, batch_number: int, observation: BatchObservation) -> SearchResult:
-        """Return the result extended by a later batch, which replaces an earlier run with the same number."""
+        """Return the result with the matches of one more batch, or of a retry of the latest batch."""
         lines = observation.matching(self.phrase)
         return self.with_matches(batch_number, observation.as_entries(batch_number, lines[-MATCHES_MAX:]), len(lines))
 

@@ -42,11 +42,11 @@ class DrillSession:
     """Runs the planned batches and the scripted actions until the incident is resolved or the plan ends.
 
     Attributes:
-        interactive: Whether a trainee is present, so that only `resolve` ends the drill early. Otherwise the drill also
-            ends once the service has recovered and the script has finished.
+        interactive: Whether a trainee is present. If so, the drill ends early only after a `resolve` command. If not,
+            it also ends once the service has recovered and the script has finished.
         required_scale: Returns the time scale that the host needs at its current load. May block briefly.
         core_share: Returns the share of a core that a CPU-bound process gets at present. May block briefly.
-        is_measured_fix: Returns whether the given settings are known to fix the incident on a quiet host.
+        is_measured_fix: Returns whether the given settings are known to fix the incident on an idle host.
         is_comparing: Whether the comparison batch has started. That extra batch runs last, without mitigations.
         team: The participants of a team drill; empty in a solo drill.
         instructors: The `Instructor` objects that control the drill at present. They add and remove themselves.
@@ -111,7 +111,7 @@ class DrillSession:
         self._driver.resume(checkpoint)
 
     def resume_state(self) -> ResumeState | None:
-        """Return what another process needs, besides the log, to resume the drill; None if it cannot be resumed."""
+        """Return the state, besides the log, that is needed to resume the drill; None if it cannot be resumed."""
         return self._driver.resume_state() if self.interactive else None
 
     def log(self, unmitigated_violations: int | None = None) -> DrillLog:
@@ -181,8 +181,8 @@ class DrillSession:
         """Run a batch while sampling the load on the host. Mark the result invalid in either of these cases:
 
         - In most samples, the load was high enough to delay timers (`required_scale`).
-        - In most samples, the host was busy (`core_share`), and the batch failed although it ran undisturbed with a
-          measured fix. The service may have lacked CPU time.
+        - In most samples, the host was busy (`core_share`), and the batch was not clean although its settings are known
+          to fix the incident and nothing disturbed it. The service may have lacked CPU time.
         """
         samples: list[float] = []
         core_shares: list[float] = []
@@ -254,7 +254,10 @@ class DrillSession:
         return self._driver.inject(line, on_result, actor)
 
     def set_hold(self, hold: bool, actor: str = "") -> None:
-        """Pause (True) or resume (False) the drill for `actor`. A pause holds the next batch and the scoring clock."""
+        """Pause (True) or resume (False) the drill on behalf of the instructor `actor`.
+
+        During a pause, the scoring clock stops and no new batch starts.
+        """
         self._journal.set_paused(hold, actor)
         if hold:
             self._may_start_batch.clear()
@@ -351,7 +354,7 @@ class DrillSession:
         return self._driver.load_observation(batch)
 
     def read_pinned_lines_with(self, read_batch: Callable[[BatchResult], BatchObservation]) -> None:
-        """Look up the lines of older batches for `pin` with `read_batch`, instead of reading their files."""
+        """Make the `pin` command load older batches with `read_batch`, instead of reading their files."""
         self._console.read_batch = read_batch
 
     @property
@@ -385,7 +388,7 @@ class DrillSession:
 
     @property
     def is_held(self) -> bool:
-        """Whether an instructor is holding the next batch."""
+        """Whether an instructor has paused the drill (see `set_hold`)."""
         return not self._may_start_batch.is_set()
 
     @property

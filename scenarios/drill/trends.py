@@ -2,8 +2,9 @@
 
 A batch is one run of the service's workload. A signal is one service-level metric of a batch, such as its p99 latency.
 
-The baseline consists of the clean batches before the first one with customer impact. A deviation from it may be the
-cause, a symptom or noise; this module does not distinguish them.
+The baseline consists of the clean batches before the first one with customer impact. A metric's normal range is its
+range in the baseline, widened by a margin. A value outside the normal range may be the cause of the incident, a symptom
+or noise; this module does not distinguish between these.
 """
 
 from __future__ import annotations
@@ -18,8 +19,8 @@ from typing import NamedTuple
 from scenarios.drill.observations import ERRORS, LATENCY, TRAFFIC, BatchObservation, Signal
 
 BASELINE_BATCHES_MIN = 2  # fewer batches give no estimate of the normal range
-# Measured rates and latencies are noisy, so their normal range is widened. Each tolerance is a pair: a share of the
-# baseline value, and a constant in the signal's unit.
+# Measured rates and latencies are noisy, so a tolerance is added to their margin. Each tolerance is a pair: a share of
+# the baseline value, and a constant in the signal's unit.
 _TOLERANCES = {TRAFFIC: (0.25, 0.0), ERRORS: (0.25, 1.0), LATENCY: (1.0, 20.0)}
 _BUSINESS_TOLERANCE = (0.05, 0.0)
 
@@ -109,7 +110,7 @@ def signal_trends(batches: Sequence[ObservedBatch]) -> list[SignalTrend]:
 
 
 def _compare_with_normal_range(signal: Signal | None, baseline_values: Sequence[float]) -> int:
-    """Return 1 if a signal is above the range of `baseline_values`, -1 if it is below, and otherwise 0."""
+    """Return 1 if a signal is above the normal range for `baseline_values`, -1 if it is below, and otherwise 0."""
     if signal is None or signal.value is None or len(baseline_values) < BASELINE_BATCHES_MIN:
         return 0
     share, constant = _TOLERANCES.get(signal.name, _BUSINESS_TOLERANCE)
@@ -152,7 +153,7 @@ def _natural_sort_key(name: str) -> list[tuple[int, str]]:
 
 
 def _event_count_deviation(event: str, baseline: Sequence[BatchObservation], batch: BatchObservation | None) -> float:
-    """Return how far an event's count in `batch` lies outside its normal range, relative to its baseline maximum.
+    """Return how far an event's count in `batch` is outside its normal range, divided by the highest baseline count.
 
     The normal range is the baseline's minimum to maximum, widened on each side by the difference between the two.
     """

@@ -5,7 +5,7 @@ A batch is one run of the service's workload in a drill. Its ground truth includ
 - Details: the correct answers to the follow-up question in `[drill.detail]`, such as the affected node or key.
 - Impact: the customer impact in business units, such as orders charged twice.
 
-Invariant: evidence and the records behind a detail are lines that the trainee can see.
+Invariant: only log lines that the trainee can see count as evidence, or are used to find a detail.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ class TruthResolver:
         return lines
 
     def _read_all_violations(self) -> tuple[Evidence, ...]:
-        """Return every violation. An outcome holds only the first ones, so the oracle may have to run again."""
+        """Return every violation. Run the oracle again if the `Outcome` holds only a truncated list."""
         violations = self._outcome.violations
         if violations.count == len(violations.evidence):
             return violations.evidence
@@ -117,10 +117,13 @@ class TruthResolver:
         return EvidenceExample(*after_gap, rule.shows)
 
     def _find_default_evidence(self) -> Iterator[LineId]:
-        """Yield the evidence of a spec without evidence tables, in addition to the lines that the oracle cites.
+        """Yield the default evidence for a spec without evidence tables, besides the lines that the oracle cites.
 
-        These are the lines around each process fault, and the lines about a violation's subject in the files of
-        `evidence_logs`. If the oracle cites no visible line, the records that the alerts measure count as well.
+        The default evidence consists of:
+
+        - The lines just before and after each fault on a process.
+        - The lines in the spec's `evidence_logs` that mention the subject of a violation, such as an order ID.
+        - If the oracle's violations cite no visible line, the records that the alert rules measure.
         """
         drill = self._spec.drill
         yield from self._find_lines_around_faults()

@@ -5,8 +5,9 @@ Part of the lww-lost-update incident, in which last-write-wins conflict resoluti
 With `row` granularity (broken), an update reads the profile, changes one field and writes the whole object back. With
 `column` granularity (fixed), it writes only that field.
 
-The last-write-wins store has no compare-and-set, so conditional updates use the run's Raft store. Each cell (one column
-of one profile) has a `CasRegister` there, which holds the cell's latest conditional update. An update has two steps:
+The last-write-wins store has no compare-and-set, so conditional updates use a separate key-value store, the Raft store.
+Each cell (one column of one profile) has a `CasRegister` there, which holds the cell's latest conditional update. An
+update has two steps:
 
 1. Replace the register. This succeeds only if the register is unchanged since it was read.
 2. Write the cell, with a timestamp greater than the cell's previous one.
@@ -63,7 +64,8 @@ class ProfileStore:
     async def _compare_and_set(self, user: str, field: str, value: str, granularity: str) -> Reply:
         """Update a field conditionally, retrying until the compare-and-set succeeds.
 
-        A register that is newer than its cell belongs to an unfinished update, which is completed first.
+        If the register is newer than the cell, an earlier update has replaced the register but not yet written the
+        cell. This method then writes the register's value to the cell before it tries its own update.
         """
         assert self._kv is not None
         while True:

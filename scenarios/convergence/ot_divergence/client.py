@@ -2,20 +2,24 @@
 
 Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
 
-Transforming an operation shifts its positions to account for a concurrent edit. An editor sends one operation at a time
-to the server (`operation_log.py`), and buffers later edits until that operation is acknowledged:
+An operation is one edit of the text. Transforming an operation shifts its positions to account for a concurrent edit.
+An editor sends one operation at a time to the server (`operation_log.py`), and buffers later edits until that operation
+is acknowledged:
 
 - With nothing in flight, a local edit is sent, and a remote operation is applied as it is.
 - With an operation in flight, a local edit is added to the buffer, and a remote operation is transformed first.
 - When the server acknowledges the operation in flight, the buffered edits are sent as the next operation.
 
+Local echo shows an edit before the server acknowledges it. Without local echo, the editor shows only acknowledged
+edits, and only the server transforms operations.
+
 Invariants:
-- A remote operation and the pending local operations are transformed against each other before either is used. The
-  broken variant skips this step (see `ClientPolicy`).
+
+- A remote operation and the pending (buffered or in-flight) local operations are transformed against each other before
+  either is used. The broken variant skips this step (see `ClientPolicy`).
 - At most one operation is in flight, so the server always knows which of the author's operations it builds on.
-- Local echo shows an edit before the server acknowledges it. Without local echo, the editor shows only acknowledged
-  edits, and only the server transforms. An operation is then submitted with the revision (the length of the server's
-  log) that the user edited, even if later log entries arrive before it is sent.
+- A submission names the revision (the length of the server's log) that its positions refer to. Without local echo, that
+  is the revision at the time of the edit, even if more log entries arrive before the submission is sent.
 """
 
 from __future__ import annotations

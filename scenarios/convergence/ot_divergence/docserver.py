@@ -6,10 +6,10 @@ concurrent edits.
 An operation is one edit of the text. A revision is the number of operations that the server has ordered so far.
 
 Broken variant (`save=last_wins`): any saved text overwrites the document. Fixed variant (`save=revision_checked`): a
-save is accepted only if it matches the server's text. With `topology=p2p`, the server has no current text to compare
-with.
+save is accepted only if it matches the server's text. With `topology=p2p`, operations bypass the server, so its text
+does not include the edits.
 
-An operation is recorded in the ledger before the editors can fetch it.
+The server records each operation in its ledger (an append-only file) before the editors can fetch the operation.
 
 Process args: `workload` (contains the initial draft).
 """

@@ -3,8 +3,9 @@
 Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
 
 The oracle reads the editors' histories (keystrokes and saves) and the ledger of the document server.
-Editors trace each remote operation as "text.heard", where `keys` is the number of keystrokes in it and `pending` the
-number of unacknowledged local ones.
+A keystroke inserts or deletes one word. An editor writes a trace event named "text.heard" for each remote edit that it
+receives. The event's `keys` field counts the keystrokes in that edit. Its `pending` field is nonzero if the editor had
+unacknowledged local edits at the time.
 
 Violations: the texts differ after all operations were delivered, or the saved text lacks a word that was never deleted,
 or contains a deleted or duplicated word.
@@ -20,7 +21,7 @@ from collections.abc import Iterator, Mapping
 
 from scenarios.records import Line, OracleResult, Records, RunParams, Violation
 
-CONCURRENT_WORDS_MIN = 20  # minimum number of remote words that must arrive while local edits are pending
+CONCURRENT_WORDS_MIN = 20  # minimum number of remote keystrokes that must arrive while local edits are pending
 SERVER_LABEL = "the server"  # names the server's copy in violations
 CONTEXT_CHARS = 12  # characters of context on each side of the first difference
 

@@ -5,8 +5,12 @@ Part of the pn-counter-oversell incident, in which two shops sell the same stock
 In the customers' history, "buy" is an order and "look" is a read of a shop's product page. The warehouse's ledger marks
 each confirmed order as "packed", or as "missing" if no unit was left.
 
-Violations: a confirmed order cannot be shipped, a product page shows negative stock, a page shows the wrong stock after
-the shops have synced, or an order is rejected on its last attempt while units remain (stored as "sent_away").
+Violations:
+
+- A confirmed order cannot be shipped.
+- A product page shows negative stock.
+- A product page shows the wrong stock after the shops have synced.
+- An order is rejected on its last attempt while units remain. This violation's rule name is "sent_away".
 
 Coverage (required for a conclusive run): both shops showed full stock at first, and every first attempt was made during
 the partition. To pass, every order must also get a response and each confirmed order must reach the warehouse once. If

@@ -4,7 +4,7 @@ A batch is a fixed period of the cluster's operation. Baseline batches run befor
 
 The trainee's operations are presented as settings, so that the console works as in an incident drill:
 - `repair` sends a simulated repair crew, which heals the fault only if the trainee's last diagnosis is right.
-  At levels 2 and 3, the diagnosis includes the affected nodes.
+  At difficulty levels 2 and 3, the diagnosis must also name the faulty nodes.
 - `transfer` moves the leadership to a node.
 - `replace` replaces a node with a new one.
 
@@ -210,7 +210,7 @@ class LabDriver:
         return self._view.ops.ok if self._view.ops is not None else 0
 
     async def _make_target_leader(self) -> None:
-        """For a slow leader, transfer the leadership to the fault's target. A transfer can fail, so it is retried."""
+        """If the planned fault is a slow leader, make its target node the leader. Retry if the transfer fails."""
         node = self._fault.nodes[0]
         for _ in range(LEADER_TRANSFER_ATTEMPTS_MAX if self._fault.kind == SLOW_LEADER else 0):
             if any(term.node == node for term in self._view.leader_terms if not term.ended_us):

@@ -1,6 +1,8 @@
 """The faults of the lab drill, and the plan, candidate root causes and incident spec generated for each.
 
-In the lab drill, the trainee diagnoses an undisclosed node or network fault in a five-node Raft cluster.
+In the lab drill, the trainee diagnoses an undisclosed node or network fault in a five-node Raft cluster. The trainee's
+one-off operations, such as replacing a node, are presented as settings. Choosing a value runs the operation, but does
+not change the setting.
 
 Invariants:
 - Only faults that a trainee can notice and tell apart are included. A slow disk, lossy link or skewed clock on one
@@ -32,7 +34,7 @@ from scenarios.spec.processes import ProcessSpec
 
 LAB = "lab"  # used in place of an incident slug
 NODES: tuple[NodeId, ...] = ("n1", "n2", "n3", "n4", "n5")
-IDLE_VALUE = "no"  # the permanent value of the settings that represent one-off operations
+IDLE_VALUE = "no"  # the value that the setting for a one-off operation always shows
 INVESTIGATION_HINT = (
     "Compare the nodes: gaps in logging, replication lag, disk latency, peer RTT and suspicion by peers."
 )
@@ -200,7 +202,7 @@ class LabFault(msgspec.Struct, frozen=True):
 
     @property
     def former_choice(self) -> Choice:
-        """The fault as a candidate root cause of earlier releases, whose text named both the kind and the nodes."""
+        """The fault as earlier versions of faultline offered it: one choice that names both its kind and its nodes."""
         return Choice(self.id, self.description, former_wordings(self.kind, self.nodes, self._healthy_nodes))
 
     @property
@@ -276,7 +278,10 @@ def _build_choices(fault: LabFault, seed: int, level: int) -> list[Choice]:
 
 
 def _former_wrong_choices(fault: LabFault, rng: random.Random) -> list[Choice]:
-    """Return the wrong choices of earlier releases: other faults on the same nodes, and the same fault elsewhere."""
+    """Return the wrong choices that earlier versions of faultline offered.
+
+    They are other kinds of fault on the same nodes, and the same kind of fault on other nodes.
+    """
     same_nodes = [other.former_choice for other in _plausible_faults(fault.nodes) if other.kind != fault.kind]
     node_sets = [nodes for nodes in combinations(NODES, len(fault.nodes)) if nodes != fault.nodes]
     other_nodes = [LabFault(fault.kind, nodes).former_choice for nodes in node_sets]
@@ -348,7 +353,7 @@ def _rate_severity(fault: LabFault) -> Literal[1, 2, 3]:
 
 
 def _build_diagnoses(fault: LabFault) -> Iterator[Diagnosis]:
-    """Yield every candidate root cause, and then those of earlier releases, to which saved drills still refer.
+    """Yield every candidate root cause, and then those of earlier faultline versions, which saved drills use.
 
     The `why_not` of a wrong diagnosis is the symptom that the trainee would have seen if it were true.
     """
@@ -364,7 +369,7 @@ def _build_diagnoses(fault: LabFault) -> Iterator[Diagnosis]:
 
 
 def _build_operator_settings() -> tuple[SettingSpec, ...]:
-    """Return the trainee's one-off operations as settings. Choosing a value runs one, and the setting stays "no"."""
+    """Return the settings that represent the trainee's one-off operations."""
     return (
         _build_operator_setting(
             "repair", ("yes",), "send a crew to repair the fault you diagnosed; no effect if the diagnosis is wrong"

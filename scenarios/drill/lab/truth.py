@@ -29,8 +29,8 @@ from scenarios.drill.log import Rubric
 from scenarios.drill.observations import BatchObservation, ObservedLine
 from scenarios.drill.rubric import build_rubric
 
-# A sampled metric counts as evidence from these values upward. A healthy cluster stays below them. The lag is the
-# replication lag, in log entries.
+# A sample of a metric counts as evidence if it reaches the metric's threshold, which a healthy cluster never does. The
+# replication lag is measured in Raft log entries.
 ABNORMAL_LAG_MIN = 20
 ABNORMAL_DISK_LATENCY_MIN_MS = 250
 ABNORMAL_RTT_MIN_MS = 50
@@ -87,7 +87,7 @@ def _explain_evidence(fault: LabFault, line: ObservedLine) -> str:
 
 
 def _is_suspicion_across_fault(fault: LabFault, line: ObservedLine) -> bool:
-    """Return whether a suspicion is between a faulty node and a healthy one."""
+    """Return whether the line shows a healthy node suspecting that a faulty node is down, or the reverse."""
     named = set(re.findall(r"\bn[0-9]+\b", line.text)) - {line.process}
     return any((node in fault.nodes) != (line.process in fault.nodes) for node in named)
 

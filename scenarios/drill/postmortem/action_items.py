@@ -4,8 +4,8 @@ The responder is the drill's trainee. A release is a setting change that the tra
 that is unrelated to the incident.
 
 Invariants:
-- An item is done exactly if all of its settings were in effect at the end.
-- A setting that an item recommends is not listed again, neither as applied nor as one to revert.
+- An item that recommends setting changes is done if and only if all of them were in effect at the end.
+- If an item from the spec recommends a setting change, no additional item is generated for that change.
 - A recommended setting that was measured to worsen the impact on its own comes with an explanation.
 """
 
@@ -75,10 +75,13 @@ def _recommended_items(facts: IncidentFacts) -> list[ActionItem]:
 def _accept_equivalent_values(
     facts: IncidentFacts, items: list[ActionItem], responder_settings: list[str]
 ) -> list[ActionItem]:
-    """Replace the value that an item recommends for a setting with the responder's value, if that works as well.
+    """Let the responder complete an item with a different setting value than the item recommends.
 
-    The responder's value must have been measured to fix the incident, and no item may already recommend it. Only values
-    that belong to a fix are replaced, so an item with another purpose stays open.
+    The responder's value replaces the recommended value if all of these conditions hold:
+
+    - The responder's value was measured to fix the incident.
+    - No item already recommends the responder's value.
+    - The recommended value is part of a fix. An item with another purpose therefore stays open.
     """
     fixing = {
         setting for fix in build_rubric(facts.spec, facts.log.plan.level, facts.drill.effects).fixes for setting in fix
@@ -172,7 +175,10 @@ def _explain_harm(facts: IncidentFacts, setting: str, in_effect: set[str]) -> st
 
 
 def _find_assessment(facts: IncidentFacts, setting: str) -> Assessment | None:
-    """Return how the score assessed a change of the responder, or else what the measured effects say about it."""
+    """Return the score's assessment of a setting change by the responder.
+
+    If the score has none, derive one from the change's measured effect. Return None if that is unknown too.
+    """
     for change in facts.drill.score.changes:
         action = facts.log.actions[change.action].action
         if action.argument == setting and change.assessment is not Assessment.REPEATED:
@@ -228,7 +234,10 @@ def _follow_ups_for_remediation(facts: IncidentFacts, items: list[FollowUp]) -> 
 
 
 def _follow_up_for_lab_fault(facts: IncidentFacts) -> FollowUp:
-    """Return the item for the fault itself. A restart or replacement restores the service, but may leave the fault."""
+    """Return the item for repairing a lab drill's fault.
+
+    Restarting or replacing a node can restore the service, but only a repair completes this item.
+    """
     fault = as_sentence(facts.log.plan.root_cause)
     if facts.recovery_batches and not facts.is_repaired:
         return FollowUp(

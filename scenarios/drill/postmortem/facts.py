@@ -36,12 +36,12 @@ class IncidentFacts:
     """A saved drill, read as the history of an incident. Times are seconds since the drill started.
 
     Attributes:
-        impacted_batches: The batches with customer impact.
-        degraded_batches: The batches that did too little work for a reason other than the incident, such as host load.
+        impacted_batches: The batches that were not clean, except for `degraded_batches`.
+        degraded_batches: The batches that served too few requests for an unrelated reason, such as host load.
         unmeasured_batches: The batches of the incident that have no valid result.
         page_s: When the first alert fired, if one did.
         responder_noun: How a sentence refers to those who responded: "responder" or "team".
-        recovery_batches: The final run of clean batches, if it is long enough to count as recovery.
+        recovery_batches: The final streak of clean batches, if it is long enough to count as recovery.
     """
 
     def __init__(self, drill: SavedDrill, spec: IncidentSpec) -> None:
@@ -61,10 +61,13 @@ class IncidentFacts:
         ]
 
     def _is_degraded_despite_fix(self, batch: BatchResult) -> bool:
-        """Return whether the incident cannot explain why a batch did too little work.
+        """Return whether a batch that served too few requests did so for a reason unrelated to the incident.
 
-        That is the case if the batch had no violations and its settings were measured to fix the incident. No restart,
-        immediate setting change or instructor's fault may have occurred during the batch.
+        All of these conditions must hold:
+
+        - The batch had no violations.
+        - The batch ran with settings that were measured to fix the incident.
+        - No restart, immediate setting change or instructor's fault disturbed the batch.
         """
         effects = self.drill.effects
         if effects is None or not batch.has_no_impact or not is_measured_fix(self.spec, effects, batch.settings):
@@ -138,7 +141,7 @@ class IncidentFacts:
         return max(self.earliest_resolve_s(request), self.recovery_confirmed_s)
 
     def earliest_resolve_s(self, request: ActionRecord) -> float:
-        """Return the earliest time at which a `resolve` can take effect: it waits for a running batch to end."""
+        """Return the earliest time at which a `resolve` command can take effect. A running batch must end first."""
         running = (batch.ended_s for batch in self.log.batches if batch.began_s < request.at_s < batch.ended_s)
         return next(running, request.at_s)
 

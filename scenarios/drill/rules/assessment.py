@@ -1,11 +1,16 @@
-"""Assesses a trainee's setting changes, restarts and repairs under scoring rules 2.
+"""Assesses a trainee's setting changes, restarts and repairs under version 2 of the scoring rules.
 
-A change is `SETTING=VALUE` or `restart=PROCESS`. It is judged by the incident's measured effects (`Rubric`) and, where
-those say nothing, by the batches before and after it. A change that may have contributed to the recovery is never
-called needless.
+A change is written `SETTING=VALUE` or `restart=PROCESS`. The drill's `Rubric` lists the changes that are known to be
+helpful, harmful or neutral. The batches before and after a change serve as further evidence. A change that may have
+contributed to the recovery is never assessed as needless.
 
-A batch is one run of the service's workload. It is affected if it ran after the incident started, and clean if it had
-no violations and served enough requests. An impacted batch is one that is not clean.
+Terms:
+
+- A batch is one run of the service's workload. It is clean if it had no violations and served enough requests.
+- The service has recovered if the drill ends with a streak of clean batches. The first batch of that streak is the
+  recovery batch.
+- A known fix is a set of changes that together fix the incident (`Rubric.fixes`).
+- A repair is a change in the lab drill. It takes some time, and succeeds only if the trainee's diagnosis is right.
 """
 
 from __future__ import annotations
@@ -45,13 +50,14 @@ def assess_changes(log: DrillLog) -> tuple[AssessedChange, ...]:
 
 
 def mitigated_at(log: DrillLog) -> float | None:
-    """Return when the change that led to the recovery took effect, or None if the service did not recover.
+    """Return the time of the mitigation, in seconds since the drill started. Return None if there was no recovery.
 
-    A change is useful if its assessment is in `_USEFUL_ASSESSMENTS`. The result is the first of these that exists:
+    Only changes with an assessment in `_USEFUL_ASSESSMENTS` are considered. The result is the first of these times that
+    exists:
 
-    1. The last useful change between the start of the last impacted batch and the start of the next batch.
-    2. The first useful change during that next batch, since some settings apply immediately.
-    3. The start of that next batch.
+    1. The last time that a change took effect during the batch before the recovery batch, or between the two batches.
+    2. The first time that a change took effect during the recovery batch. Some settings apply immediately.
+    3. The time at which the recovery batch started.
     """
     since_s = clean_streak_start_s(log.valid_affected)
     if since_s is None:
@@ -117,7 +123,7 @@ def _format_change(record: ActionRecord) -> str:
 
 
 def _changes_between(log: DrillLog, from_s: float, to_s: float) -> list[ActionRecord]:
-    """Return the changes that took effect in a period. A wrong repair changes nothing."""
+    """Return the changes that took effect in a period, except for repairs that followed a wrong diagnosis."""
     return [
         record
         for record in log.actions
@@ -140,9 +146,10 @@ def _has_known_fix(log: DrillLog, at_s: float) -> bool:
 
 
 def _surrounding_batches(log: DrillLog, record: ActionRecord) -> tuple[BatchResult, BatchResult] | None:
-    """Return the last affected batch before a change and the first one after it, or None if either is missing.
+    """Return the last batch before a change and the first batch after it, or None if either is missing.
 
-    If the change was made during the first affected batch, that batch stands for the time before it.
+    Batches that ran before the incident started are ignored. If the change was made during the incident's first batch,
+    that batch counts as the one before the change.
     """
     affected = log.valid_affected
     before = [batch for batch in affected if batch.ended_s <= record.at_s] or affected[:1]
@@ -165,7 +172,7 @@ def _did_reduce_impact(log: DrillLog, record: ActionRecord) -> bool:
 
 
 def _did_increase_impact(log: DrillLog, record: ActionRecord) -> bool:
-    """Return whether the impact rose well above the unmitigated level after a change that was made alone."""
+    """Return whether the impact rose sharply after a change, with no other change around that time."""
     batches = _surrounding_batches(log, record)
     if batches is None:
         return False
@@ -179,11 +186,13 @@ def _did_increase_impact(log: DrillLog, record: ActionRecord) -> bool:
 
 
 def _may_belong_to_fix(log: DrillLog, change: str) -> bool:
-    """Return whether a change may be one step of a fix that was never measured. Both of these must hold:
+    """Return whether a setting change may be part of a fix that the rubric does not list.
 
-    - The change was in force when the service recovered, and no known fix explains the recovery.
-    - The change was measured to have no effect on its own, but may help in a combination. Alternatively, a known fix
-      changes the same setting.
+    All of these conditions must hold:
+
+    - The change was in force at the end of the recovery batch.
+    - No known fix was in force at that time.
+    - Either the change is neutral on its own, or a known fix changes the same setting.
     """
     since_s = clean_streak_start_s(log.valid_affected)
     if since_s is None or change.startswith("restart="):

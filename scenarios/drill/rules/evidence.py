@@ -1,7 +1,8 @@
 """Scores the evidence of a drill under version 2 of the scoring rules.
 
 A pin is a log line or log file that the trainee marked as evidence. It is relevant if it shows the incident's root
-cause or impact. Precision is the share of pins that are relevant. A batch is one run of the service's workload.
+cause or impact. Precision is the number of relevant pins divided by the number of all pins. A batch is one run of the
+service's workload.
 """
 
 from __future__ import annotations
@@ -13,12 +14,13 @@ from scenarios.drill.log import DrillLog, current_pins
 from scenarios.drill.score import AssessedPin
 
 RELEVANT_LINES_REQUIRED = 2  # for full points
-RELEVANT_LINES_COUNTED_MAX = 5  # further pins lower the precision, even if they are relevant
-FILE_PIN_WEIGHT = 0.25  # a relevant file, as a share of a relevant line
+# At most this many pins count as relevant. Each further pin lowers the precision, as if it were irrelevant.
+RELEVANT_LINES_COUNTED_MAX = 5
+FILE_PIN_WEIGHT = 0.25  # the weight of a relevant file pin; a relevant line pin has the weight 1
 
 
 def assess_pins(log: DrillLog) -> tuple[AssessedPin, ...]:
-    """Assess each pin that was not removed. Lines of a batch that ended without any result are left out."""
+    """Assess each pin that was not removed. Skip pinned lines of a batch whose verdict is ERROR."""
     with_result = {batch.number for batch in log.batches if batch.verdict != "ERROR"}
     return tuple(
         AssessedPin(target, record.result, _is_relevant(log, target))
@@ -41,8 +43,8 @@ def evidence_share(log: DrillLog, pins: Sequence[AssessedPin]) -> float:
 def supports_diagnosis(log: DrillLog, pins: Sequence[AssessedPin]) -> bool:
     """Return whether the pins support the trainee's diagnosis.
 
-    At least one pin must be a relevant log line. Fewer than `RELEVANT_LINES_COUNTED_MAX` pins may be irrelevant, so
-    that guessing does not pay.
+    At least one pin must be a relevant log line. To discourage guessing, the number of irrelevant pins must be below
+    `RELEVANT_LINES_COUNTED_MAX`.
 
     A script in the first drill format (see `actions.is_basic_script`) can pin only files. It needs one relevant file,
     and fewer than `RELEVANT_LINES_COUNTED_MAX` pins in total.

@@ -3,8 +3,9 @@
 A batch is one run of the service's workload. It is affected if it ran after the incident started, and clean if it had
 no violations and served enough requests.
 
-The investigation time is the trainee's target time to mitigate (`Targets.recovery_s`). Batches that start after it are
-called preventable, and their impact costs points.
+The trainee has a target time to mitigate the incident (`Targets.recovery_s`). Batches that start after the target time
+are called preventable, and their impact costs points. An unmitigated batch is an affected batch that ran without any of
+the trainee's changes.
 """
 
 from __future__ import annotations
@@ -15,11 +16,11 @@ from scenarios.drill.log import BatchResult, DrillLog, clean_streak_start_s
 from scenarios.drill.targets import target_times
 
 # Bounds on the impact of a batch that is not clean, relative to an unmitigated batch. The lower bound keeps a
-# stopgap from counting as a fix: one double payment per batch is still an incident.
+# partial mitigation from counting as a fix: one double payment per batch is still an incident.
 RELATIVE_IMPACT_MIN = 0.25
 RELATIVE_IMPACT_MAX = 2.0
-# The impact budget, as a multiple of the investigation time. All impact points are lost once the preventable batches
-# have had unmitigated impact for that long.
+# The impact budget is this multiple of the target time. All impact points are lost once the preventable batches have
+# run unmitigated for the whole budget.
 IMPACT_BUDGET_FACTOR = 2
 
 
@@ -40,7 +41,7 @@ def relative_impact(log: DrillLog, batch: BatchResult) -> float:
 
 
 def preventable_batches(log: DrillLog) -> list[BatchResult]:
-    """Return the affected batches that started after the investigation time."""
+    """Return the affected batches that started after the target time to mitigate."""
     start_s = response_start_s(log)
     allowed_s = target_times(log).recovery_s
     return [batch for batch in log.valid_affected if log.elapsed_s(start_s, batch.began_s) >= allowed_s]

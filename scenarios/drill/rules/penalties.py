@@ -1,4 +1,4 @@
-"""The penalties of scoring rules 2: points that particular actions subtract from the total."""
+"""Computes a drill's penalties under version 2 of the scoring rules: points subtracted for particular actions."""
 
 from __future__ import annotations
 

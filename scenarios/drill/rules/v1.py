@@ -1,4 +1,6 @@
-"""Scoring rules 1, which apply to drills saved by earlier releases. Do not change them: saved drills keep their scores.
+"""Version 1 of the drill scoring rules, which applies to drills saved by earlier releases of faultline.
+
+Do not change these rules: saved drills must keep their scores.
 
 The score has five parts: customer impact, recovery, diagnosis, evidence and acknowledgement of the page.
 

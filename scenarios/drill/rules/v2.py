@@ -1,4 +1,4 @@
-"""Scoring rules 2, which reward investigating an incident before changing the service.
+"""Version 2 of the drill scoring rules, which rewards investigating an incident before changing the service.
 
 A drill starts with 100 points, and every loss is a `Deduction`. A shortfall reduces one part of the score, and a
 penalty reduces the total. `docs/drill-scoring.md` states the rules for trainees.
@@ -206,8 +206,10 @@ def _unexplained_fix_penalty(
 ) -> Iterator[Deduction]:
     """Yield a penalty if the trainee has not shown that they understood the incident.
 
-    It applies if the root cause is missing or wrong. It also applies if the root cause is right, but the detail is not
-    and the pins do not support the diagnosis.
+    The penalty applies in two cases:
+
+    - The trainee chose no root cause, or a wrong one.
+    - The root cause is right, but the detail is missing or wrong, and the pins do not support the diagnosis.
     """
     if not _is_root_cause_correct(log):
         missing = "the correct root cause"
@@ -236,11 +238,11 @@ def _last_detail_answer(log: DrillLog) -> str:
 def _correct_details(log: DrillLog) -> tuple[str, ...]:
     """Return the accepted answers to the detail question; none if the drill does not score a detail.
 
-    The answer can differ between batches, and all batches together would accept almost any guess. Only the answers of
-    these batches are accepted:
+    The correct answer can differ between batches. Accepting the answers of all batches would let almost any guess pass,
+    so only these batches count:
 
     - The first batch that has an answer.
-    - The batches that were on screen when the trainee answered.
+    - The running batch and the last completed batch at the time when the trainee answered.
     - The batches of the most recent pins.
     """
     if log.is_basic_script or not log.rubric.detail_question:
