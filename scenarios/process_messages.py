@@ -54,12 +54,13 @@ class Arm(msgspec.Struct, frozen=True, array_like=True, tag="arm"):
 
     Attributes:
         action: The fault to inject, such as "pause" or "delay".
-        hold: Makes tasks that reach the failpoint before the nth hit wait there, so that the action affects them too.
-            True makes all of them wait. A number N applies only to the last N hits before the nth.
+        hold: Which earlier hits wait at the failpoint for the nth hit, so that the action affects them too: none
+            (False), all (True), or the last N (a number N).
         step: The index of the fault, which `FailpointFired` echoes.
         ms: The duration of a `delay` action.
-        field: If set, the action applies only to hits whose value of this field is a key of `hits_left`.
-        hits_left: For each value of `field`, the number of hits that the action still applies to.
+        field: Selects hits by one of the fields that the process passes to the failpoint, such as "order". If it is
+            set, `hits_left` rather than `nth` determines which hits trigger the action.
+        hits_left: For each value of `field`, how many more hits with that value trigger the action.
     """
 
     failpoint: str

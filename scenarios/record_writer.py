@@ -3,8 +3,8 @@
 Invariants:
 - A line is complete in the page cache when `write` returns, so it survives if the process is killed next.
 - A failed or partial write raises `EnvironmentFailed` with the file's name.
-- A lost record is also reported to the `on_lost_record` callbacks, even if the error is caught, because the run
-  cannot be checked without it.
+- Such a failure is also reported to the `on_lost_record` callbacks, so that catching the exception cannot hide it. A
+  run that has lost a record cannot be checked.
 - Each ledger line holds the SHA-256 of the previous one, so a changed, removed or reordered line is detected.
 """
 
@@ -25,7 +25,7 @@ from cluster.runtime.platform import sync_data
 from cluster.workload.run_clock import has_lab_clock, now_us
 
 GENESIS_HASH = "0" * 64  # the "previous hash" of a ledger's first line
-LINE_BYTES_MAX = 256 * 1024  # fits the disk dump of one store node that also holds other nodes' data
+LINE_BYTES_MAX = 256 * 1024  # large enough for a record that contains all the data of one database node
 _encoder = msgspec.json.Encoder(order="deterministic")
 
 

@@ -1,11 +1,11 @@
-"""Clock skew faults: sends each process its wall clock offset and waits for the acknowledgement.
+"""Injects clock skew faults: sends each process its wall clock offset and waits for the acknowledgement.
 
-A step is one fault of an incident run (`scenarios.faults.log`).
+A step (`FaultStep`) is one fault of an incident run. A skew step shifts the wall clock of a process. The offset of a
+process is the sum of its active skews.
 
 Invariants:
 - Only the wall clock that a process reads changes. Its timers and all record timestamps use true time.
-- Overlapping skews add up.
-- A restarted process is sent its active skew again.
+- A restarted process is sent its offset again.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from scenarios.spec.faults import Fault
 
 
 class ClockFaults:
-    """Tracks the active skews. `send_skew(process, skew_ms)` sends an offset, and `on_skew_applied` gets the reply."""
+    """Tracks the active skews. The callback `send_skew(process, skew_ms)` sends a process its offset."""
 
     def __init__(self, log: FaultLog, send_skew: Callable[[str, float], None], call_later: CallLater) -> None:
         self._log = log
@@ -77,7 +77,7 @@ class ClockFaults:
     def on_skew_applied(self, process: str, skew_ms: float) -> None:
         """Handle a process's acknowledgement of an offset.
 
-        It also confirms all offsets that were sent before that one.
+        An acknowledgement is cumulative: it also covers the offsets that were sent to this process earlier.
         """
         pending = self._unconfirmed.get(process, [])
         while pending:
@@ -90,7 +90,7 @@ class ClockFaults:
                 return
 
     def resend_skew(self, process: str) -> None:
-        """Resend the active skew to a process that has just connected."""
+        """Resend the current offset to a process that has just connected."""
         if self._active_steps.get(process):
             self._send_skew(process, self._total_skew_ms(process))
 

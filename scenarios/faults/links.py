@@ -1,11 +1,15 @@
 """Starts and ends the network faults of an incident run, such as partitions, latency and message loss.
 
+A link is the network path from one process to another, identified by a `Pair` of process names. Its rule (`LinkRule`)
+describes its current faults.
+
 A step (`FaultStep`) is one fault of the run. When a step starts or ends, `LinkFaults` sends a new version of the link
 rules to the affected injectors and waits for their acknowledgements. An injector (`LinkInjector`) is a proxy, or a
 built-in cluster whose servers apply link faults themselves.
 
-Invariant: a step has started when every affected injector has applied it, and has ended when all have removed it. With
-no affected injector both happen immediately, so a variant that lacks the link still logs the same faults.
+Invariant: a step has started when every affected injector has applied it, and has ended when all have removed it. A
+step that affects no injector needs no acknowledgement and is still logged. The fault log is therefore the same when a
+run's settings leave a link unused.
 """
 
 from __future__ import annotations
@@ -109,10 +113,10 @@ class LinkFaults:
 
 
 def selected_field_values(fault: Fault) -> tuple[str, ...]:
-    """Return the request field values for which a fault drops or holds the response.
+    """Return the values that select the RPC requests whose responses a fault drops or delays.
 
-    For `where = { order = ["o1", "o2"] }` in the spec, the result is ("o1", "o2"). Without `where`, it is ("",), which
-    selects any request.
+    For example, a fault with `where = { order = ["o1", "o2"] }` in the incident spec selects the requests for these two
+    orders, and the result is ("o1", "o2"). A fault without `where` selects any request, and the result is ("",).
     """
     return next(iter(fault.where.values()), ("",))
 

@@ -4,7 +4,7 @@ A step is one fault of an incident run. It comes from the incident spec, or is m
 the log has one of these phases:
 - "chosen": the user approved a step of the spec. This occurs only in a run that prompts before each fault.
 - "landed": all targets have confirmed that the step is in effect.
-- "hit": a repeating step occurred once more.
+- "hit": the step affected one operation, for example by dropping one RPC response. A step can have many hits.
 - "ended": all targets have confirmed that the step is no longer in effect.
 
 Invariants:
@@ -28,7 +28,7 @@ from scenarios.spec.model import condition_holds
 from scenarios.spec.parts import Trigger, duration_ms, parse_trigger
 
 CallLater = Callable[[float, Callable[[], None]], None]  # calls back after a delay in ms, unless the run has ended
-# The index that the log shows for every manual step. In memory, each manual step has its own index below this value.
+# The log shows this index for every manual step. Their `FaultStep.index` values are unique and lower than this.
 MANUAL_INDEX = -1
 _PHASES = ("chosen", "landed", "hit", "ended")
 _FIELDS_VARYING_BETWEEN_RUNS = ("mono_ns", "who")
@@ -39,10 +39,11 @@ class FaultStep(msgspec.Struct, frozen=True, eq=False):
 
     Attributes:
         index: The fault's position in the spec; negative for a manual fault.
-        trigger: The trigger, or None for a fault that starts at the time `at_ms` or on the user's command.
+        trigger: The event in a process that starts the fault. None if it starts at `at_ms` or on the user's command.
         at_ms: The start time, counted from the start of the workload; None if the step is not timed.
-        after_ms: The delay between the triggering trace event and the fault.
-        duration_ms: The duration, or None if the fault is never undone.
+        after_ms: The delay between the triggering event and the fault.
+        duration_ms: How long the fault lasts, or None for no time limit. For a fault that holds back RPC responses,
+            this is the delay of each response instead.
         delay_ms, jitter_ms: The latency and jitter that a latency fault adds to its links.
         skew_ms: The wall clock offset of a skew fault.
     """
@@ -64,7 +65,7 @@ class FaultStep(msgspec.Struct, frozen=True, eq=False):
 
     @property
     def has_end(self) -> bool:
-        """Whether the step stays active for a while, as opposed to being instantaneous and never undone."""
+        """Whether the step can have an "ended" line. A connection reset, for example, is instantaneous and has none."""
         return (
             self.duration_ms is not None
             or self.fault.do == "pause"
@@ -75,8 +76,7 @@ class FaultStep(msgspec.Struct, frozen=True, eq=False):
     def undone_after_ms(self) -> float | None:
         """The time from the step's start until it is undone, or None if no timer undoes it.
 
-        No timer undoes a fault that drops or holds RPC responses. For such a fault, `duration_ms` is the response
-        delay.
+        This equals `duration_ms`, except that it is always None for a fault that drops or holds back RPC responses.
         """
         return None if self.fault.do in RESPONSE_FAULTS else self.duration_ms
 
@@ -137,9 +137,10 @@ class FaultLog:
         return step in self._landed
 
     def log_hit(self, step: FaultStep, value: str, at_us: int) -> None:
-        """Log one occurrence of a repeating step, such as one dropped response.
+        """Log that a step affected one operation, for example by dropping one response.
 
-        `value` is the value of the field that the fault's `where` key selects on, such as an order ID, or "".
+        A fault can select operations by one field, such as an order ID. `value` is this operation's value for that
+        field, or "" if the fault selects by no field.
         """
         self._write_line(step, "hit", at_us, value=value)
 

@@ -3,7 +3,7 @@
 A fault command becomes a `FaultStep`, which is injected and logged like a fault from the incident spec.
 
 Invariants:
-- A fault is logged only when it is confirmed by the kernel, the process, or the proxy or cluster that controls a link.
+- A fault is logged only after the component that applies it, such as the kernel or a proxy, has confirmed it.
 - Every manual fault is marked as manual, so the run cannot be mistaken for an unmodified one.
 """
 
@@ -124,7 +124,7 @@ class ManualFaults:
         self._processes.on_stopped(name, at_us)
 
     def _resume(self, targets: tuple[str, ...]) -> str:
-        """End the pauses of these processes. Unlike `heal`, this leaves link and clock faults active."""
+        """End the pauses of these processes. Unlike `_heal`, this leaves link and clock faults active."""
         if not targets:
             raise UsageError("nothing to resume: no process is paused")
         for name in targets:

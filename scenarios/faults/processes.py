@@ -7,8 +7,8 @@ undone afterwards, by resuming or restarting the process.
 Invariants:
 - A step is logged only when the kernel has reported the state change, or the process is already in that state.
 - A process that several steps paused is resumed when the last of those steps ends.
-- A process that several steps killed is restarted once all of their durations have elapsed. Steps without a duration
-  are ignored for this purpose.
+- A process that several steps killed is restarted when the last of their durations has elapsed. A kill step without a
+  duration neither causes nor prevents a restart.
 - A stop or exit that no step requested is neither logged nor undone here.
 """
 
@@ -103,7 +103,7 @@ class ProcessFaults:
     def heal(self, name: str) -> None:
         """Resume a paused process at the user's request.
 
-        If the pause came from the incident spec, log a manual `heal`, because the user has changed the run.
+        If the incident spec planned the pause, ending it early changes the run, so this is logged as a manual action.
         """
         if not any(step.is_manual for step in self._pauses.get(name, ())):
             self._healed.add(name)

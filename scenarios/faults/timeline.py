@@ -1,16 +1,17 @@
 """Decides when each fault of an incident run starts, and passes it to the process, link or clock fault handler.
 
-A step (`FaultStep`) is one fault of the run. It has one of three triggers:
+A step (`FaultStep`) is one fault of the run. It is either planned in the incident spec, or manual: entered by the user
+as a command. A planned step has one of three triggers:
 - A time, counted from the start of the workload.
 - A trace event, which is an event that a process reports about itself.
 - A failpoint, which is a named place in a process's code. The failpoint is armed in advance with an `Arm` message, and
   the process then injects the fault itself. A hit is one pass through the failpoint.
 
-In a manual run, the user must approve each step of the incident spec before it starts (see `scenarios.run.freeze`). A
-manual step is different: it is a fault that the user entered as a command, and it needs no approval.
+If `Timeline.prompt_operator` is set, the user must approve each planned step before it starts (see
+`scenarios.run.freeze`). Manual steps never need approval.
 
 Invariants:
-- A failpoint step of the spec is armed before the workload starts. This module starts all other steps of the spec.
+- The failpoints of planned steps are armed before the workload starts.
 - A step at time 0 is in effect before the workload starts.
 - No step starts or is undone after `close`; active steps end then.
 - A step may target a role, such as `kv.leader`. If no server has that role, the step starts as soon as one does.
@@ -53,7 +54,8 @@ def _do_nothing(process: str, message: object) -> None:
 def _start_group_key(step: FaultStep) -> tuple[object, ...]:
     """Return a key that is equal for steps that start together, so that the user is asked about them in one prompt.
 
-    A `delay` fault at a failpoint must be approved before the workload starts, so it joins the steps at time 0.
+    A `delay` step makes a task sleep at a failpoint. The user must approve it before the workload starts, so it has the
+    same key as the steps at time 0.
     """
     if step.fault.do == "delay":
         return (0.0, None, 1, 0.0)
@@ -91,9 +93,9 @@ class Timeline:
 
     Attributes:
         processes, links, clocks: The handlers of process, link and clock faults.
-        prompt_operator: In a manual run, the callback that prompts the user; otherwise None. It receives the steps
-            that are due, and the process that is waiting at their failpoint, or "". The answer must lead to `approve`
-            or `skip_steps`.
+        prompt_operator: The callback that asks the user to approve steps, or None if no approval is needed. Its
+            arguments are the steps that are due and the process that is waiting at their failpoint ("" if there is
+            none). When the user answers, the owner of the callback must call `approve` or `skip_steps`.
     """
 
     def __init__(
@@ -153,7 +155,7 @@ class Timeline:
     # ---- starting steps
 
     def start_initial_steps(self) -> None:
-        """Start the steps at time 0. In a manual run, prompt for those steps and for the `delay` faults instead."""
+        """Start the steps at time 0. If approval is needed, first prompt for them and for all `delay` steps."""
         for step in self._steps:
             if step.at_ms == 0 or (step.fault.do == "delay" and self._needs_approval(step)):
                 self._start_or_prompt(step)
@@ -217,7 +219,8 @@ class Timeline:
     def on_failpoint(self, process: str, index: int, value: str) -> None:
         """Handle a process's report that it has reached the armed failpoint of step `index`.
 
-        `value` is the hit's value of the field that the fault's `where` key selects on, or "".
+        A fault can select hits by one field, such as an order ID. `value` is this hit's value for that field, or "" if
+        the fault selects by no field.
         """
         step = self._by_index[index]
         self._hits[index, value] += 1
@@ -294,7 +297,8 @@ class Timeline:
     def on_response_fault(self, index: int, value: str) -> None:
         """Log that a proxy dropped or held a response for step `index`. End a manual step after its last response.
 
-        `value` is the request's value of the field that the fault's `where` key selects on, or "".
+        `value` is the request's value for the field by which the fault selects requests, or "" if there is no such
+        field.
         """
         step = self._by_index[index]
         self.log.log_hit(step, value, now_ns() // 1_000)

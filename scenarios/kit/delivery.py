@@ -11,7 +11,8 @@ class Delivery(msgspec.Struct, frozen=True):
     """A message received by one subscriber.
 
     Attributes:
-        id: The bus's identifier for the message at this subscriber. A body that is published twice gets two.
+        id: The message ID that the bus assigned for this subscriber. Publishing the same body twice produces two
+            different IDs.
         handle: Opaque data that the bus needs to acknowledge the message.
     """
 

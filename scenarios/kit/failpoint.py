@@ -3,8 +3,8 @@
 The runner, the process that orchestrates the run, arms a failpoint by sending an `Arm` message. The message names the
 action to perform and selects the hits that trigger it. A hit is one pass through the failpoint.
 
-With `Arm.hold`, tasks that reach the failpoint before the triggering hit wait there until the action is performed. One
-pause or crash then affects several requests.
+If the message sets `Arm.hold`, the tasks that make the earlier hits wait at the failpoint until a later hit triggers
+the action. One pause or crash then affects all of those tasks.
 
 Invariants:
 - A signal (SIGSTOP, SIGKILL) is raised synchronously at the failpoint. No `except`, `finally` or other task runs first,
@@ -24,9 +24,9 @@ from typing import Any
 from scenarios.process_messages import Arm
 
 NO_FIELDS: Mapping[str, Any] = MappingProxyType({})  # the default for a hit that has no fields
-HOLD_MAX_S = 20.0  # the longest wait for a later hit's action; a timeout is traced as `failpoint.gave_up`
+HOLD_MAX_S = 20.0  # the longest time that `Arm.hold` makes a task wait; a timeout is traced as `failpoint.gave_up`
 _SIGNAL_BY_ACTION = {"pause": signal.SIGSTOP, "kill": signal.SIGKILL, "term": signal.SIGTERM}
-# (index of the fault in the incident spec, value of the matched field or "")
+# Arguments: the index of the fault, and the hit's value for the field that selects hits ("" if no field does).
 NotifyRunner = Callable[[int, str], None]
 
 
@@ -35,7 +35,7 @@ class Failpoints:
 
     Args:
         trace: Writes an event to the process's trace.
-        notify_runner: Called just before an action, with the fault's index and the matched field value.
+        notify_runner: Called just before an action, to report it to the runner.
         raise_signal: Raises a signal. Tests replace it.
     """
 
@@ -51,14 +51,15 @@ class Failpoints:
         self._raise_signal = raise_signal
 
     def arm(self, request: Arm) -> None:
-        """Arm a failpoint. If it is armed several times, each request counts its hits separately."""
+        """Arm a failpoint. If it is armed several times, each `Arm` request counts its hits separately."""
         armed = _ArmedFailpoint(request, self._trace, self._notify_runner, self._raise_signal)
         self._armed.setdefault(request.failpoint, []).append(armed)
 
     async def hit(self, name: str, fields: Mapping[str, Any] = NO_FIELDS) -> None:
         """Record a hit of the failpoint `name`, and perform any action that is due.
 
-        `fields` describes the hit, for example with an order ID. A request can select hits by the value of one field.
+        `fields` describes the hit, for example with an order ID. An `Arm` request can select hits by the value of one
+        field.
         """
         for armed in self._armed.get(name, ()):
             await armed.hit(fields)
@@ -83,7 +84,7 @@ class _ArmedFailpoint:
         self._action_performed = asyncio.Event()
 
     async def hit(self, fields: Mapping[str, Any]) -> None:
-        """Count a hit that matches the request. Then perform the action, wait for a later hit's action, or return."""
+        """Count a hit if the request selects it. Perform the action if it is due, or wait if `Arm.hold` applies."""
         value = ""
         if self._request.field:
             value = str(fields.get(self._request.field))

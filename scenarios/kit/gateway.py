@@ -8,8 +8,8 @@ A pipeline is a batch of one user's requests that arrives in a single RPC call.
 Invariants:
 - Only the limiter decides admission, and the service never sees a rejected request.
 - The requests of a pipeline are checked in order and forwarded together.
-- At most `PIPELINES_PER_USER_MAX` pipelines per user are checked concurrently, so that requests admitted gradually
-  by a slow limiter do not arrive as one burst. Users never wait for each other.
+- At most `PIPELINES_PER_USER_MAX` pipelines per user are checked concurrently. Otherwise a slow limiter would finish
+  many pipelines at about the same time, and they would reach the service as one burst. Users never wait for each other.
 """
 
 from __future__ import annotations

@@ -2,14 +2,17 @@
 
 An effect is the operation that a request performs, such as a charge. A fingerprint is a hash of the request's fields.
 
-`IdempotencyGuard` runs the effects, and a `Store` holds their results. Incidents weaken the guard in three ways:
+`IdempotencyGuard` runs the effects, and a `Store` holds their results. An incident can configure the guard with any of
+three weaknesses:
 - The result is stored after the effect, not in its transaction. A crash between the two lets a retry repeat the effect.
-- Keys are not locked. Two concurrent requests then both find no result, and both run the effect. Only a store with
-  unique keys can still roll back the second effect, by raising `KeyAlreadyUsed` in its transaction.
+- Keys are not locked. Two concurrent requests then both find no result, and both run the effect. If results are stored
+  in the effect's transaction and the store enforces unique keys, the second effect is rolled back with
+  `KeyAlreadyUsed`.
 - Fingerprints are not compared. A different request that reuses a key then gets the first request's result instead of
   status 422.
 
-Locks are held in the server process's memory: a crash that loses a lock also ends the work that it guarded.
+Key locks are kept only in the server process's memory. That is safe, because a crash also ends the requests that held
+them.
 
 Sources: Stripe's idempotent requests (API v1), and the IETF draft on the Idempotency-Key header.
 """

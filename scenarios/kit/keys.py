@@ -5,8 +5,8 @@ submit it. A rule takes the intent and returns a key generator, which the client
 
 `next_key = RULES["per_payment"](intent)`
 
-Every rule keeps the key stable across retries, except `per_attempt`, where that is the bug. A rule that hashes fields
-raises `KeyError` if the intent lacks one of them.
+The rule `per_attempt` is deliberately wrong: it generates a new key for each attempt. With every other rule, the key
+does not change between attempts. Some rules hash fields of the intent, and raise `KeyError` if one is missing.
 """
 
 from __future__ import annotations

@@ -34,7 +34,8 @@ class Entry(msgspec.Struct, frozen=True):
     Attributes:
         kind: The record's kind, such as "charged".
         line: The record's other fields.
-        row: Its ID in the `entries` table, or 0 if the database was not changed and there is nothing to recover.
+        row: Its ID in the `entries` table. It is 0 for a record that bypasses the outbox because it describes no
+            database change, such as the record of an ignored duplicate request.
     """
 
     kind: str

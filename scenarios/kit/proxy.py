@@ -1,11 +1,12 @@
-"""A fault-injecting proxy process for one network link.
+"""A proxy process that injects faults into the network traffic to one process.
 
-The runner starts one on each link of an incident that supports faults, and sends it rules (`SetLinkRules`) that
-partition, delay or reset the link, or drop its messages. The caller is the process that connects to the proxy, and the
-target is the process behind it.
+A link is the network path between two processes. The runner, which orchestrates an incident run, starts a proxy on each
+link that needs faults, and sends it rules (`SetLinkRules`) that partition, delay or reset the link, or drop its
+messages. The caller is the process that connects to the proxy, and the target is the process behind it.
 
-The proxy relays either raw bytes to a backend server, or RPC frames (`scenarios.kit.rpc`) to another process. In front
-of one member of a cluster, it has several callers, the other members, and treats each as a separate link.
+The proxy relays either raw bytes to a backend server, or RPC frames (`scenarios.kit.rpc`) to another process. Usually
+it has one caller. If the target is a member of a cluster, such as etcd, all other members share the proxy, and each has
+its own rules.
 
 Process arguments:
     src, dst: The names of the caller and the target.
@@ -13,7 +14,7 @@ Process arguments:
     target: The target's address: a port on 127.0.0.1, HOST:PORT, or a Unix socket path.
     calls: Whether the traffic consists of RPC frames.
     delay_ms, jitter_ms: The latency of the healthy link.
-    callers: In front of a cluster member only: the PID file of each calling process, by name.
+    callers: For a shared proxy, the PID file of each caller, by name. It is used to identify who has connected.
 
 Invariants:
 - A partition is a black hole: nothing is forwarded and neither end gets an error. Only a reset closes connections.

@@ -1,12 +1,12 @@
 """Selects the RPC responses that a proxy drops or delays, by matching requests and tracking their IDs. Does no I/O.
 
-A `ResponseFault` describes which requests to affect. When a request matches, the fault claims it: the proxy notes the
-request's ID, and later drops or delays the response with that ID.
+A `ResponseFault` describes which requests to affect. When a request matches, the fault claims its response: the proxy
+notes the request's ID, and later drops or delays the response with that ID.
 
 Invariants:
 - The request is always forwarded and takes effect, whatever happens to its response.
-- A fault claims at most `hits` requests, in arrival order. The proxy reports a claim to the runner only when the
-  response arrives. A claimed request that gets no response is never reported, but still counts towards `hits`.
+- A fault claims at most `ResponseFault.hits` responses, in the order of their requests. A claim counts towards that
+  limit even if the response never arrives. The proxy reports a claim only once the response has arrived.
 - Each connection tracks at most `IN_FLIGHT_MAX` requests, the limit that servers enforce.
 """
 
@@ -30,7 +30,7 @@ class ClaimedResponse(msgspec.Struct, frozen=True):
 
 
 class ResponseFaults:
-    """The active response faults and their hit counts, shared by all connections of a proxy."""
+    """The active response faults and their claim counts, shared by all connections of a proxy."""
 
     def __init__(self) -> None:
         self._faults: tuple[ResponseFault, ...] = ()
@@ -40,7 +40,7 @@ class ResponseFaults:
         self._faults = tuple(faults)
 
     def claim(self, request: Request) -> ClaimedResponse | None:
-        """Claim `request` for the first matching fault that has not reached its `hits`, or return None."""
+        """Claim the request's response for the first matching fault that is below its limit. Return None if none is."""
         for fault in self._faults:
             value = str(request.args.get(fault.field)) if fault.field else ""
             matches = value in fault.values and fault.method in ("", request.method)
@@ -62,7 +62,7 @@ class InFlightCalls:
         self._claims: dict[int, ClaimedResponse] = {}
 
     def track(self, request: Request) -> None:
-        """Track a forwarded request if a fault claims it. Raise `ProtocolError` beyond `IN_FLIGHT_MAX` claims."""
+        """Track a request if a fault claims its response. Raise `ProtocolError` beyond `IN_FLIGHT_MAX` claims."""
         claim = self._response_faults.claim(request)
         if claim is not None:
             if len(self._claims) == IN_FLIGHT_MAX:

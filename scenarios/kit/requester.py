@@ -18,7 +18,8 @@ Process arguments:
 Invariants:
 - An attempt and its idempotency key are recorded in the history before the request is sent.
 - An attempt without a response is recorded as unknown, not as failed, and is retried up to `retries` times.
-- An unsent request or a 409 response is repeated without counting against `retries`.
+- An attempt that could not be sent, or that got status 409 (still in progress), is retried without counting against
+  `retries`. `ATTEMPTS_MAX` limits the total number of attempts.
 - Any other rejection is recorded and is final.
 """
 
@@ -33,7 +34,7 @@ from scenarios.kit.rpc import CONFLICT, OK, OutcomeUnknown, RequestNotSent, Resp
 
 RETRIES_WHEN_ON = 30  # the retry limit if the argument `retries` is "on"
 ATTEMPTS_MAX = 200  # per intent, including attempts that found the server down or busy
-BACKOFF_DOUBLINGS = 3  # how often the retry delay doubles before it stays constant
+BACKOFF_DOUBLINGS = 3  # how many times the retry delay doubles before it stays constant
 _RETRY_LIMIT_BY_NAME = {"off": 0, "on": RETRIES_WHEN_ON}
 
 
@@ -69,7 +70,7 @@ class Requester:
         await asyncio.sleep(self._process.args.get("linger_ms", 0.0) / 1_000)
 
     async def _submit_sequences(self, remaining_sequences: Any) -> None:
-        """Take sequences from an iterator that all workers share, and submit each one's intents in order."""
+        """Take sequences from an iterator that is shared with other tasks, and submit each one's intents in order."""
         for sequence in remaining_sequences:
             for intent in sequence:
                 outcome = await self._submit_intent(intent)

@@ -1,10 +1,10 @@
 """An incident's client for the ring store, faultline's built-in Cassandra-style database.
 
-The ring is the map of keys to the nodes that store them, and a ring request fetches it from a node. Each key has a row
-of cells. A cell is one column's value with the timestamp of its write, and the newest timestamp wins.
+The ring is the map of keys to the nodes that store them. The client fetches it from a node with a ring request. Each
+key has a row of cells. A cell is one column's value with the timestamp of its write, and the newest timestamp wins.
 
 The client chooses the timestamps. An unacknowledged write may have reached any replica, so retry it with the same
-timestamp. A new timestamp would overwrite what other clients have written since.
+timestamp. A retry with a new timestamp would overwrite what other clients have written since.
 """
 
 from __future__ import annotations

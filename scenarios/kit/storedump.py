@@ -8,7 +8,8 @@ For each node, the ledger gets one `held` record with the node's data, and one `
 node removed from the ring. A `held` record has these fields:
     cells: A list of `[key, column, write timestamp, value]`.
     from_ns: When reading began. Writes acknowledged later may be missing.
-    fields: The number of stored values. A deleted value is not counted, and a JSON object counts once per member.
+    fields: The number of values in `cells`. A deleted value counts as 0, a JSON object as its number of members, and
+        any other value as 1.
 
 The files are read directly, because a query could trigger read repair and change the state being observed.
 """

@@ -43,7 +43,8 @@ class Traffic:
     async def send_steadily(self, gateway: str, user: str, pipelines: list[list[str]], duration_ms: float) -> None:
         """Send the pipelines one at a time, spread evenly over `duration_ms`.
 
-        After a slow response the pace stays the same, because catching up would cause a burst.
+        A slow response delays all later pipelines. They are not sent faster to catch up, because that would cause a
+        burst.
         """
         clock = asyncio.get_running_loop().time
         due_s = clock()

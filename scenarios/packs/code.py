@@ -1,8 +1,8 @@
 """Loads the workload module and the oracle of a pack, and reports errors in them with their file and line.
 
-A pack holds incidents outside the installation. The workload module (`workload.py`, or `play.py`) generates a run's
-input, and is optional unless a process uses `$workload`. The oracle (`oracle.py`) finds the violations in a finished
-run's records, with a function named `check`, or `judge`.
+A pack holds incidents outside the installation. The workload module (named `workload.py` or `play.py`) generates a
+run's input, and is required only if the incident spec passes that input to a process as `$workload`. The oracle
+(`oracle.py`) finds the violations in a finished run's records, with a function that is named either `check` or `judge`.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _ORACLE_FUNCTIONS = ("check", "judge")
 
 
 class PackCodeError(UsageError):
-    """A module of a pack is missing, lacks a function, or raised an exception. `line` is 0 if none applies."""
+    """A module of a pack is missing, lacks a function, or raised an exception. `line` is 0 if it is unknown."""
 
     def __init__(self, file: Path, line: int, reason: str) -> None:
         super().__init__(f"{display_path(file)}{f':{line}' if line else ''}: {reason}")
@@ -49,8 +49,8 @@ class OracleFailed(FaultlineError):
 def _output_to_stderr() -> AbstractContextManager[object]:
     """Redirect standard output to standard error, so that a pack's `print` calls cannot corrupt JSON output.
 
-    The redirection applies to the whole process. That is safe: only the dashboard has other threads, and it captures
-    all output anyway.
+    The redirection affects all threads of the process. That is safe, because the only multithreaded caller is the
+    dashboard, which already captures all output.
     """
     return redirect_stdout(sys.stderr) if threading.current_thread() is threading.main_thread() else nullcontext()
 
@@ -116,7 +116,7 @@ def is_builtin_module(name: str) -> bool:
 
 
 def process_module(directory: Path, name: str) -> str:
-    """Return a process's module relative to `scenarios`. A module of the pack takes precedence over a built-in one."""
+    """Resolve a process's module name to one relative to `scenarios`, trying the pack before the built-in modules."""
     if module_file(directory, name) is None:
         return name
     return f"{package_for(directory)}.{name}".removeprefix("scenarios.")

@@ -23,7 +23,8 @@ class Registry:
     Attributes:
         search_path: Returns the configured directories. It is a function, so that the configuration is read only
             by commands that look for packs.
-        named: The directory of each incident that was named by its path, by slug.
+        named: The incidents whose paths were given on the command line. Maps each slug (incident name) to the
+            incident's directory.
     """
 
     def __init__(self) -> None:

@@ -1,7 +1,8 @@
 """Translates between the displayed and the stored names of an oracle's conditions, using `coverage_labels.toml`.
 
-An oracle reports conditions, such as "the network was partitioned", that a run must meet to pass. A label is the text
-that users see. Its key in a verdict's JSON keeps the wording of the first release, so that scripts keep working.
+An oracle reports conditions, such as "the network was partitioned", that a run must meet to pass. Each condition has
+two names. Its label is the text that the oracle reports and users see. Its key is the name that is stored in the
+verdict's JSON. Keys never change, so that scripts keep working when a label is reworded.
 """
 
 from __future__ import annotations

@@ -25,7 +25,7 @@ def variant_name(variant: str) -> str:
 
 
 def format_incident_number(number: int) -> str:
-    """Format an incident's number as two characters. An incident of a pack has the number 0, shown as a dash."""
+    """Format an incident's number as two characters. The number 0 (not built in) is shown as a dash."""
     return f"{number:02}" if number else "--"
 
 
@@ -58,7 +58,8 @@ class Evidence(msgspec.Struct, frozen=True):
 def _parse_subjects_from_text(text: str) -> tuple[str, ...]:
     """Derive a violation's subjects from the start of its text, for an oracle that does not list them.
 
-    Each word before the first ": " is a subject, and so are its parts: `hold:sku3.u1: …` also yields `sku3.u1`.
+    Each word before the first ": " is a subject. Words are also split at ":" and "@". For example, the text
+    "hold:sku3.u1: leaked" has the subjects "hold:sku3.u1", "hold" and "sku3.u1".
     """
     words = text.partition(": ")[0].split()
     return tuple(dict.fromkeys(part for word in words for part in (word, *word.replace("@", ":").split(":"))))
@@ -114,7 +115,8 @@ class Outcome(msgspec.Struct, frozen=True):
         coverage: Whether each of the oracle's conditions was met, by its key (see `coverage_labels`).
         error: The reason for an ERROR verdict; otherwise empty.
         manual_action_log: The user's manual actions during the run.
-        write_error: Why `verdict.json` could not be written. The verdict is valid, but cannot be verified later.
+        write_error: Why `verdict.json` could not be written; otherwise empty. Without that file, the verdict is still
+            valid but cannot be verified later.
     """
 
     slug: str

@@ -34,8 +34,8 @@ from scenarios.record_writer import GENESIS_HASH, LINE_BYTES_MAX, digest
 from scenarios.records.outcome import Evidence, fault_name
 from scenarios.records.version import check_version
 
-# The fault log lines that show that a fault took effect, as (phase, whether the fault is a failpoint delay). A
-# failpoint delay logs only "hit" lines, and any other fault logs "landed".
+# A fault has taken effect if the fault log has a line with the phase "hit" for a `delay` fault, or "landed" for any
+# other fault. Each entry is (phase, whether the fault type is `delay`).
 _IN_EFFECT_LOG_LINES = (("landed", False), ("hit", True))
 MANUAL_TRIGGER = "hand"  # the trigger (`on`) of a manually injected fault
 SIGKILL_STATUS = -9  # the exit status after SIGKILL
@@ -89,7 +89,7 @@ class OracleResult(msgspec.Struct, frozen=True):
         fixed: Conditions that show that the fix took effect, such as a cached response or a rejected write.
         finished: Conditions that show that all work completed.
 
-    An unmet `fixed` or `finished` condition turns PASS into VACUOUS, but does not excuse violations.
+    An unmet `fixed` or `finished` condition makes the verdict VACUOUS only if there are no violations.
     """
 
     violations: tuple[Evidence, ...]
@@ -190,7 +190,7 @@ class Records:
     def ledger(self, name: str) -> list[Line]:
         """Return a ledger's lines after verifying its hash chain.
 
-        A missing ledger raises `RecordsDamaged`, unless its process never started because its trigger did not occur.
+        If the process `name` never started, the result is empty. Otherwise, a missing ledger raises `RecordsDamaged`.
         """
         if not (self._root / "ledger" / f"{name}.jsonl").is_file():
             started = {line["process"] for line in self.supervisor_log() if line["event"] == "started"}
@@ -233,8 +233,8 @@ class Records:
     def sent_after_pause(self, process: str) -> list[Line]:
         """Return the requests that a process sent after it resumed from its first pause.
 
-        Requests are compared with the time at which the pause began. The recorded end of the pause can be too late,
-        because the process may run before its parent is notified.
+        These are all requests since the start of the pause, because a paused process sends nothing. The recorded end of
+        the pause is not used: the process may send a request before its parent records that it has resumed.
         """
         stops = [pause.from_ns for pause in self.pauses(process) if pause.until_ns is not None]
         return [
@@ -267,9 +267,10 @@ class Records:
         return events[-1] if events else None
 
     def unacknowledged_before_exit(self, server: str, client: str, kind: str) -> list[Line]:
-        """Return the ledger lines that `server` wrote just before an exit, and for which `client` got no response.
+        """Find the requests that `server` executed just before exiting, without `client` receiving a response.
 
-        For each exit, only the last ledger line counts, and only if it is of this `kind`.
+        For each exit of the server, take its last ledger line before that exit. Return those lines that are of this
+        `kind` and whose request has an unknown outcome in the client's history.
         """
         ledger = self.ledger(server)
         unanswered = {line["index"] for line in self.history(client) if line["type"] == "info"}
@@ -351,7 +352,7 @@ def first_dump_ns(dumps: Iterable[Line]) -> int:
 
 
 def arrived_exactly_once(sends: Iterable[Line], arrivals: Iterable[Line]) -> bool:
-    """Return whether a service's ledger has each request that the gateways forwarded exactly once.
+    """Return whether each request that the gateways forwarded appears exactly once in a service's ledger.
 
     A gateway is a rate limiter between the clients and the service. `sends` are the clients' history lines
     (`kit/traffic.py`), and `arrivals` are the service's ledger lines. Requests that got no response may be in the

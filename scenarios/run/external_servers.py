@@ -1,12 +1,13 @@
 """Checks, before an incident run starts, that the servers given with `--backend` can support the run.
 
 `--backend` replaces the servers that faultline would start, in one of two ways:
-- External servers (`--backend NAME=URL`) are already running. A run can only disrupt the connections to them.
+- External servers (`--backend NAME=URL`) are already running. A run can disrupt the connections to them, but not the
+  servers themselves.
 - A substitute program (`--backend kv=etcd`) is an installed server binary that the run starts itself. It supports
   nearly all faults, except the loss of single messages between its members.
 
 The time scale is a factor by which a run multiplies all of the incident's durations.
-A run with a fault that could never be injected, or with an unusable server, is rejected with the reason.
+A run is rejected, with the reason, if a server is unusable or does not support one of the run's faults.
 """
 
 from __future__ import annotations
@@ -33,8 +34,8 @@ def probe_external_servers(
 ) -> float:
     """Check the servers for runs with these settings, and return the time scale that the runs must use.
 
-    etcd grants leases in whole seconds and has a minimum TTL. With a shorter lease in the incident, a lock would
-    outlive its intended expiry, so the scale is increased until the requested TTL is one that etcd grants.
+    etcd grants leases in whole seconds and has a minimum TTL. If it rounded up the incident's lease TTL, a lock would
+    expire later than the incident intends. The scale is therefore increased until the TTL needs no rounding.
 
     Raise `UsageError` as `check_external_servers` does, and `EnvironmentFailed` if a server is unreachable or rejects
     the connection.

@@ -2,18 +2,20 @@
 
 A freeze stops the run's processes together with its clock. A run freezes in two cases:
 - The operator requests it with the command `FREEZE`, and later sends `RESUME`.
-- In a manual run, a fault of the incident spec is due. The run then asks the operator what to inject, and resumes after
-  the answer. This prompt is called a question.
+- A planned fault (one from the incident spec) is due, and the run is manual, which means that the operator decides on
+  each planned fault. The run asks the operator what to inject, and resumes after the answer. This prompt is called a
+  question.
 
 A step (`FaultStep`) is one fault of the run. The command and answer constants are in `scenarios.watch.messages`.
 
 Invariants:
 - The run's clock (`cluster.clock.lab_clock`) stops during a freeze. No lease, timeout or delay elapses, and the
   records exclude the frozen time.
-- A freeze is not recorded as a pause. A process that a fault pauses stays stopped when the others resume.
+- A freeze is not recorded as a pause, which is a fault that stops one process. A paused process stays stopped when a
+  freeze ends.
 - The answer `AS_PLANNED` injects the planned fault as an unattended run would.
 - The answer `NO_FAULT` skips the planned fault. A fault command, such as `pause w1`, replaces it.
-- A question that times out is answered with `NO_FAULT`. A requested freeze ends after the same timeout.
+- After `ANSWER_TIMEOUT_S`, an open question is answered with `NO_FAULT`, and a requested freeze ends.
 - A run with predefined answers does not freeze for a question. Once those answers are used up, it answers `NO_FAULT`.
 """
 
@@ -113,8 +115,11 @@ class RunFreezer:
     def prompt_operator(self, steps: tuple[FaultStep, ...], process: str = "") -> None:
         """Ask the operator whether to inject these steps. Steps that are due together form one question.
 
-        `process` is the process that stops itself at the steps' failpoint, if there is one. A fault that affects one
-        process after another (`in_turn` in the spec) is asked about once, and its later steps reuse that answer.
+        If the steps are due because a process reached a failpoint (a fault injection point in its code), `process`
+        names that process, which stops itself there.
+
+        A fault with `in_turn` in the spec affects several processes in sequence, with one step for each. The operator
+        is asked only about the first step, and the answer also applies to the others.
         """
         first = not self._steps
         decided = self._series_decisions.get(_in_turn_series_key(steps[0]))
@@ -137,14 +142,14 @@ class RunFreezer:
         self._record_phase("stands", asks=pending_faults)
 
     def handles_command(self, text: str) -> bool:
-        """Return whether a command line must go to `answer`.
+        """Return whether the caller must pass this command line to the method `answer`.
 
         That applies to `FREEZE` and `RESUME`, and to every command while a question is open.
         """
         return self.has_open_question or text in (FREEZE, RESUME)
 
     def _set_frozen(self, *, frozen: bool) -> str:
-        """Freeze or resume on an operator's request. This decides no fault and is not recorded."""
+        """Freeze or resume the run on an operator's request, and return the response text."""
         self._freeze_requested = frozen
         if frozen and not self._frozen_since_ns:
             self._freeze()
@@ -188,7 +193,7 @@ class RunFreezer:
         """Apply an operator's command line to the open question, and return the response text.
 
         - `AS_PLANNED`, `NO_FAULT` or a fault command closes the question and resumes the run.
-        - `set`, `type`, `heal` and `resume` are executed and leave the question open.
+        - `set`, `type`, `heal` and `resume` (which ends a process's pause) are executed and leave the question open.
         - `FREEZE` and `RESUME` freeze and resume the run. They need no open question.
 
         If the command raises `UsageError`, the question stays open.

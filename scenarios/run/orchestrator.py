@@ -1,7 +1,7 @@
 """Drives one incident run through its phases: start servers and processes, arm failpoints, run the workload, shut down.
 
-`runner` prepares the run's directories and ports, and hands them to an `Orchestrator`, which owns the run until its
-processes have exited. The workload is the work that the incident's client processes perform.
+The module `runner` prepares the run's directories and ports, and hands them to an `Orchestrator`, which owns the run
+until its processes have exited. The workload is the work that the incident's client processes perform.
 
 A failpoint is a named place in a process's code; arming it makes the process inject a fault there. The operator is the
 user who enters commands during the run. All processes are forked by one parent, the zygote, which sends a `Report`
@@ -9,7 +9,7 @@ whenever one of them starts, stops, continues or exits.
 
 Invariants:
 - The workload begins once all processes are ready and all failpoints are armed. The exception is a process with
-  `start_on` in the incident spec, which starts only when its trace event occurs.
+  `start_on` in the incident spec: it starts later, when another process reports the event that `start_on` names.
 - A process that exits early fails the run, unless a fault or the server's restart policy accounts for the exit.
 """
 
@@ -250,7 +250,7 @@ class Orchestrator:
         await self._wait_for_workload()
 
     def _arm_failpoints(self, process: str) -> list[control.Arm]:
-        """Send a process its failpoint faults, and return the messages sent."""
+        """Send a process the `Arm` messages for its failpoints, and return those messages."""
         arms = self._timeline.arm_messages(process)
         for arm in arms:
             self._processes.send(process, arm)
@@ -364,7 +364,7 @@ class Orchestrator:
             self._processes.send(name, control.ChangeSetting(setting, value))
 
     def _send_changed_settings(self, name: str) -> None:
-        """Send a new process the settings that differ from the initial ones: it may have missed a change."""
+        """Send a newly connected process all settings that have changed since the start of the run."""
         for setting, value in self._settings.items():
             if value != self._params.settings[setting]:
                 self._processes.send(name, control.ChangeSetting(setting, value))
@@ -388,13 +388,13 @@ class Orchestrator:
             raise _RunEnded
 
     async def _wait_for_go(self) -> None:
-        """Wait for `GO` if `waits_for_go` was set. There is no timeout: the UI ends the run by detaching."""
+        """Wait for `GO` if `waits_for_go` was set. There is no timeout, but the run ends if the UI detaches."""
         if self._awaiting_go:
             self._record_phase("waiting")
         await self._wait_while(lambda: self._awaiting_go)
 
     async def _wait_while(self, condition: Callable[[], object]) -> None:
-        """Wait without a timeout while `condition()` is true, because it depends on an operator."""
+        """Wait while `condition()` is true. There is no timeout, because this waits for the operator."""
         while condition() and not self._failure:
             self._state_changed.clear()
             await self._state_changed.wait()
@@ -404,7 +404,7 @@ class Orchestrator:
     async def _wait_for_workload(self) -> None:
         """Wait until every started client is done and every timed or triggered fault has taken effect.
 
-        Reaching the run's duration is not a failure: the records show what was left undone.
+        Also return when the run reaches its time limit. That is not a failure: the records show what was left undone.
         """
         ends_ns = now_ns() + round(self._spec.scenario.duration_s * self._params.scale * 1e9)
         while (

@@ -4,11 +4,12 @@ SIGSTOP has two uses here. A pause is a fault that stops one process, and is rec
 together with its clock, and is not recorded. The zygote is the parent of all processes and reports their state changes.
 
 Invariants:
-- A process's state comes from the zygote's `waitpid`. Except for the stops and continues of a freeze, each change is
-  written to `supervisor.jsonl` before `on_report` receives it.
+- A process's state comes from the zygote's `waitpid`. Each change is written to `supervisor.jsonl` and then passed to
+  `on_report`. The stops and continues of a freeze are neither written nor passed on.
 - `close` leaves no process behind, paused ones included. If the runner is killed, the zygote kills them instead.
-- A process that is about to stop itself at a failpoint is not also sent SIGSTOP. If that signal arrived first, the
-  process would reach its failpoint after the freeze, and stop a second time.
+- A process can stop itself at a failpoint (a fault injection point in its code). A freeze sends no SIGSTOP to a process
+  that is about to do so. Otherwise the process could stop twice: once for the freeze, and again at the failpoint after
+  the freeze has ended.
 """
 
 from __future__ import annotations
@@ -46,7 +47,7 @@ class Processes:
         supervisor_log: The file `supervisor.jsonl`.
         on_message: Called with each message from a process.
         on_report: Called with each state change that the kernel reports.
-        on_lost: Called with the reason if all processes are lost.
+        on_lost: Called with an error message if the connection to the zygote is lost.
     """
 
     def __init__(
@@ -207,7 +208,7 @@ class Processes:
         self._on_message(message)
 
     def _receive_report(self, report: Report) -> None:
-        """Handle a state change from the zygote, through the freeze filter if the run can be frozen."""
+        """Record a state change from the zygote, unless a freeze caused it."""
         if self._clock is None:
             self._record_report(report)
         else:

@@ -130,8 +130,9 @@ class Servers:
 
     Attributes:
         urls: The URLs of every backend, including external ones.
-        peers: The peer addresses of groups that cannot inject link faults themselves and so need proxies.
-        injectors: The link injectors of the groups that can inject link faults themselves.
+        peers: The addresses on which a group's servers listen for each other. Only groups that cannot inject network
+            faults themselves are listed, because those addresses need proxies.
+        injectors: A `PeerLinkInjector` for each group that can inject network faults itself.
     """
 
     def __init__(
@@ -200,7 +201,7 @@ class Servers:
         }
 
     def exited_voluntarily(self, name: str, status: int) -> bool:
-        """Return whether the exit status means that a server exited voluntarily rather than crashed."""
+        """Return whether the exit status means that a server chose to exit, for example after failing to join."""
         return name in self._backends and status == self._groups[self._backends[name]].voluntary_exit_status != 0
 
     def handle_report(self, report: Report) -> None:
@@ -224,7 +225,7 @@ class Servers:
 
     @property
     def running_during_freeze(self) -> frozenset[str]:
-        """The servers that keep running while the run is frozen."""
+        """The servers that keep running during a freeze, which stops the run's other processes and its clock."""
         return frozenset(server for server, name in self._backends.items() if self._groups[name].runs_while_frozen)
 
     async def freeze(self) -> None:

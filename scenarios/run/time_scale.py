@@ -1,7 +1,8 @@
 """Measures the machine's scheduling latency and picks the time scale that an incident needs.
 
-The time scale (`--scale`) multiplies all of an incident's timers, waits and limits. On a busy machine, processes are
-delayed by almost as much as the shortest timer, which could change the verdict. A larger scale prevents that.
+The time scale (`--scale`) multiplies all of an incident's timers, waits and limits. On a busy machine, the scheduling
+delay of a process can be almost as long as the incident's shortest timer, which could change the verdict. A larger
+scale prevents that.
 
 Two measurements determine the scale:
 - Wake-up latency: how late a process wakes up from a short sleep.
@@ -16,7 +17,8 @@ import time
 
 SLEEP_SAMPLES = 50
 _CPU_PROBE_S = 0.03  # CPU time that is spent on measuring the core share
-# Below this core share, the measured wake-up latency understates the delays, so `_SCALE_FOR_LOW_SHARE` is the minimum.
+# If the core share is below this value, the scale is at least `_SCALE_FOR_LOW_SHARE`. On such a busy machine, the real
+# delays are longer than the measured wake-up latency.
 _LOW_CORE_SHARE = 1 / 6
 _SCALE_FOR_LOW_SHARE = 4
 # Larger scales make runs too long to wait for.
@@ -56,7 +58,8 @@ def measure_scale(share_needed: float = 0.0) -> int:
 def measure_uncapped_scale(share_needed: float = 0.0) -> int:
     """Measure the machine's load and return the scale that it requires: 1, 2, 4, 8 or 16.
 
-    Unlike `measure_scale`, the result can exceed `_SCALE_MAX`, so it shows whether an already large scale is enough.
+    Unlike `measure_scale`, this does not limit the result to `_SCALE_MAX`. A result of 16 means that the machine is too
+    busy even for that scale.
     """
     return scale_needed(measure_wakeup_latency_ms(), measure_core_share(), share_needed)
 

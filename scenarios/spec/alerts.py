@@ -5,13 +5,13 @@
     is = "surplus ledger/payd:charged by order"
     when = "> 0"                        # durations are in seconds, and follow the run's time scale
     lasting_s = 1                       # optional: fire only after the condition has held this long
-    against = "baseline"                # optional: test the percent change from the baseline, when the workload ends
+    against = "baseline"                # optional: when the workload ends, test the percent change from a healthy run
     say = "duplicate charges: {value}"  # optional
-    formerly = ["PaidTwice"]            # optional: former names, under which older checkpoints stored the baseline
+    formerly = ["PaidTwice"]            # optional: the alert's names in earlier releases
 
-In the expressions below, S, T and U are record sources, written `FOLDER[/PROCESS]:KIND` as in `[view]`. F and G are
-record fields. S may have conditions: `ledger:refused where left > 0`. A record is one JSON line that a process writes.
-For example, the source `ledger/payd:charged` selects the records of kind `charged` in the ledger of the process `payd`.
+In the expressions below, S, T and U are record sources, and F and G are record fields. A record is one JSON line that a
+process writes. A source is written `FOLDER[/PROCESS]:KIND`. For example, `ledger/payd:charged` selects the records of
+kind `charged` in the ledger of the process `payd`. S may have conditions: `ledger:refused where left > 0`.
 
     count S                             the number of records
     sum F S                             the sum of a field
@@ -101,7 +101,7 @@ class Alert(SpecTable, frozen=True, kw_only=True):
 
 
 class Condition(msgspec.Struct, frozen=True):
-    """A filter on a record field. `test` is a comparison as in `[view]`, such as `> 0`."""
+    """A filter on a record field. `test` is a comparison, such as `> 0`."""
 
     field: str
     test: str

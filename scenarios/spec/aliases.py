@@ -1,9 +1,9 @@
 """Lets an incident spec use standard terms (`setting`, `partition`) in place of the released ones (`toggle`, `cut`).
 
 A *released* name is the spelling of a key or value that earlier releases introduced. Records and JSON still store it,
-so the parser converts each standard name (an alias) to its released name before validation. For error messages,
-`restore_key` converts a released name back to the one in the file. A *path* locates a key in the spec, as in
-`toggle[0].name`.
+so the parser converts each standard name to its released name before validation. The standard names are also called
+aliases. For error messages, `restore_key` converts a released name back to the one in the file. A *path* locates a key
+in the spec, as in `toggle[0].name`.
 """
 
 from __future__ import annotations
@@ -99,7 +99,7 @@ def released_value(path: str, value: str) -> str:
 
 
 def standard_value(value: str) -> str:
-    """Return the standard spelling of a stored value for messages: `partition` for `cut`, also in `fault:cut`."""
+    """Return the standard name of a released value. For example, `fault:cut` becomes `fault:partition`."""
     prefix, separator, word = value.rpartition(":")
     return prefix + separator + _STANDARD_VALUES.get(word, word)
 

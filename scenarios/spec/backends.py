@@ -1,8 +1,8 @@
 """The `[backend.NAME]` tables of an incident spec: the servers that a run needs besides its application processes.
 
 A backend is a group of servers of one kind. The kinds `etcd` and `ringstore` run as built-in clusters, which faultline
-implements itself. Servers are named like other processes: `redis` for a single one, or `redlock1` to `redlock5`.
-Members of a built-in cluster are always numbered (`kv1`).
+implements itself. A single server has the name of its backend, such as `redis`. Several servers are numbered, such as
+`redlock1` to `redlock5`. The servers of a built-in cluster are numbered even if there is only one.
 """
 
 from __future__ import annotations
@@ -30,15 +30,17 @@ class Backend(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         description: What the incident uses the backend for (TOML key "use").
         when: A condition, "SETTING=VALUE". The backend is started only if it holds.
         policy: Options of a built-in cluster: the Raft policy fields for `etcd`, or those in
-            `cluster/backends/ringstore/policy.py`. A value may be `$setting`; live settings reach a running cluster.
-        timers_ms: Timers of a built-in cluster, multiplied by the time scale; a value may be `$setting`. `etcd` has
-            `heartbeat`, `election` (the minimum timeout), `spread` (maximum minus minimum) and `lease` (the TTL that
-            processes request; an external etcd may not grant one so short).
-        replicate: For `redis`, replicate the first server to the others asynchronously. A `[[link]]` from a replica to
-            the backend puts a proxy between them.
+            `cluster/backends/ringstore/policy.py`. A value of the form `$NAME` is replaced by the setting NAME. If that
+            setting changes during a run, the cluster is updated.
+        timers_ms: Timers of a built-in cluster, multiplied by the time scale; a value may be `$NAME`. The keys for
+            `etcd` are `heartbeat` (the interval), `election` (the minimum election timeout), `spread` (the maximum
+            election timeout minus the minimum) and `lease` (the TTL that processes request).
+        replicate: For `redis`, replicate the first server to the others asynchronously. To inject network faults into
+            the replication, declare a `[[link]]` from a replica to this backend.
         restart_delays_ms: The delays before successive restarts of a server that exits by itself, as a ringstore
             node does when it finds no seed node. Without them, such an exit ends the run.
-        registry: For `ringstore`, an earlier `etcd` backend in which the nodes look up their seed node.
+        registry: For `ringstore`, the name of an `etcd` backend, declared earlier in the spec, in which the nodes look
+            up their seed node.
         builtin_only: "SETTING=VALUE" entries that only the built-in cluster supports (TOML key "own_only"). With an
             external etcd, a run that uses one is rejected.
     """

@@ -7,29 +7,30 @@
     wrong = ["none", "one"]
     scale = 4.0                         # slows the run down, so that the audience can read each caption
 
-    [demo.counter]                      # the large number that is shown for both variants
+    [demo.counter]                      # the headline number, which the demo shows in large digits
     title = "customers charged twice"
-    column = "charges"                  # counts the bad rows of this `[view]` column; or name a `counter` instead
-    show = "sum"                        # optional: the sum of the column's values, or the number of "distinct" ones
-    seconds = true                      # the number is a duration, shown without the time scale
+    column = "charges"                  # the `[view]` column from which the number is computed
+    show = "sum"                        # optional: how the number is computed (see `HeadlineNumber`)
+    seconds = true                      # optional: the number is a duration, which is shown divided by `scale`
 
     [[demo.say]]
     on = "fault:pause"
     says = "w1 is paused, but its locks keep expiring."
 
-`on` is the caption's trigger:
+`[view]` is the spec's table that defines the columns and counters of the dashboard. `on` is the caption's trigger:
 - `begin`: the workload started.
 - `window`: the period in which a fault causes violations (`[window]`) began.
 - `fault:TYPE`, `after:TYPE`: a fault of this type started or ended.
 - A record source as in `[view]`, such as `ledger/payd:charged`: its first record arrived.
-- `counter > 1`: the large number meets this test.
+- `counter > 1`: the headline number meets this test.
 - `verdict:FAIL`, `verdict:PASS`: the run ended with this verdict.
 
-The text of a caption may contain {number} for the large number, and {bad} for the number of violations.
+The text of a caption may contain {number} for the headline number, and {bad} for the number of violations.
 
 Invariants:
 - Of the captions that have been triggered, the last in the file is shown. List them in chronological order.
-- The broken and fixed variants share the captions. Each run's records decide which caption that run shows.
+- The demo runs the incident's broken and fixed variants with the same list of captions. Each run triggers captions
+  independently.
 """
 
 from __future__ import annotations
@@ -68,7 +69,8 @@ class HeadlineNumber(SpecTable, frozen=True, kw_only=True):
     Attributes:
         column: The title of the `[view]` column from which the number is computed.
         counter: Instead of `column`: the title of the `[view]` counter whose value is shown.
-        show: What to compute from the column: the number of "bad" rows, their "sum", or the "distinct" value count.
+        show: How the number is computed from the column. "bad" counts the values that meet the column's `bad` test,
+            "sum" adds up all values, and "distinct" counts the different values.
         seconds: Whether the number is a duration in seconds.
     """
 

@@ -1,18 +1,20 @@
 """`[[drill.diagnosis]]`: the root cause of an incident and the plausible wrong answers, each with a stable id.
 
     [[drill.diagnosis]]
-    id = "expired_lock"                 # stored in saved drills and accepted by `diagnose`; never change it
+    id = "expired_lock"                 # used in saved drills and by the `diagnose` command; never change it
     text = "Write under an expired lock"
     right = true                        # exactly one diagnosis has this
-    formerly = ["a holder paused …"]    # wordings of earlier releases, which their drill scripts use; only append to it
+    formerly = ["a holder paused …"]    # its texts in earlier releases; keep them, because old drill scripts use them
 
     [[drill.diagnosis]]
     id = "client_retry"
     text = "Client retry after a timeout"
     why_not = "a retry would show one worker and two request ids"
 
-A spec may instead have the keys `right = "TEXT"` and `wrong = ["TEXT (WHY NOT)", …]` in `[drill]`. The parser converts
-them to diagnoses whose id is their text.
+A drill is a training exercise in which the trainee picks one of these diagnoses.
+
+Instead of these tables, a spec may have the keys `right = "TEXT"` and `wrong = ["TEXT (REASON)", …]` in `[drill]`. The
+parser converts them to diagnoses whose id is their text.
 """
 
 from __future__ import annotations

@@ -10,8 +10,8 @@ Violations:
 - The gaps total more than 1.5 s. Each full half second of a gap then counts as one violation.
 - An operation is not linearizable.
 
-Coverage (required for a conclusive run): the flap lasted its full duration, there was a leader before it, and every
-writer kept sending requests.
+Coverage (required for a conclusive run): the flap lasted its full duration, there was a leader before it, every writer
+kept sending requests, enough messages were delayed, and the linearizability check reached a result.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ FLAP_DURATION_MS = 10_000
 MIN_GAP_MS = 500  # the shortest period without an acknowledged write that counts as a gap
 MAX_UNAVAILABLE_MS = 1_500  # tolerated total length of the gaps
 MIN_REQUESTS = 15  # requests per writer during the flap; with a 500 ms timeout, a writer sends at least 20
-MIN_DELAYED_MESSAGES = 500  # messages that must be sent during the flap
+MIN_DELAYED_MESSAGES = 500  # messages that the Raft nodes must send during the flap
 
 
 class NetworkFlap(msgspec.Struct, frozen=True):

@@ -1,11 +1,12 @@
-"""Stock reservations (holds) in Redis: one key per unit, whose value identifies the owner.
+"""Stock reservations (holds) in Redis: one key per unit, whose value is a token that identifies the owner.
 
 Part of the lock-leak-crash incident, in which a crashed checkout worker leaves its stock reservations locked.
 
 The caller chooses how safe each operation is:
-- `acquire` sets the key and its TTL in one command (`SET NX PX`). Acquiring without a TTL and then calling `extend`
-  leaves a window for a crash.
-- With an owner, `extend` and `release` compare it atomically. Without one, they act on any worker's hold.
+- Given `ttl_ms`, `acquire` sets the key and its TTL in one command (`SET NX PX`). A caller can instead set the TTL
+  afterwards with `extend`, but a crash between the two calls leaves a hold that never expires.
+- Given `owner`, `extend` and `release` change the hold only if it has that owner. With None, they change any worker's
+  hold.
 
 A worker can also keep a lease, a separate key with a TTL that shows that its process is running (see `reaper.py`).
 """

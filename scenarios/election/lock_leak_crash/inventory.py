@@ -3,8 +3,9 @@
 Runs as the process `inventory` in the lock-leak-crash incident, in which a crashed checkout worker leaves its stock
 reservations locked.
 
-A hold is a worker's reservation of one unit, stored as a Redis key (see `holds.py`). This process is the same in both
-variants. It records every sale that is requested; only the holds prevent selling a unit twice.
+A hold is a worker's reservation of one unit, stored as a Redis key (see `holds.py`). The inventory behaves the same in
+the incident's broken and fixed variants. It never rejects a sale, so only the holds prevent a unit from being sold
+twice.
 
 A record is durable before the response is sent, and a worker reports the end of its hold before deleting the key. Each
 hold's interval in the ledger therefore starts after the key was set and ends before the worker deletes it.
@@ -21,8 +22,10 @@ from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, Handler, serve
 
 ALREADY_SOLD = 409  # the unit is already sold
-# Why a hold ended without a sale: its worker released it on SIGTERM ("released"), its worker found that it no longer
-# owned it ("lost"), or another worker released it after its owner's lease expired ("reaped").
+# Why a hold ended without a sale:
+# - "released": The worker released the hold on SIGTERM.
+# - "lost": The worker found that it no longer owned the hold.
+# - "reaped": Another worker released the hold, because its owner had stopped sending heartbeats.
 HOLD_END_REASONS = ("released", "lost", "reaped")
 
 

@@ -2,9 +2,9 @@
 
 In this incident, a crashed checkout worker leaves its stock reservations locked.
 
-Workload: 80 purchases for 40 units. Five purchases are in progress on the worker w1 when it crashes, twenty request the
-same product afterwards, and one has a long checkout. Times and durations are in ticks of 100 ms, multiplied by the
-run's time scale.
+Workload: 80 purchases for 40 units. When the worker w1 crashes, it has reserved all five units of the product sku3.
+Twenty later purchases request sku3. One purchase of another product has a long checkout. Times and durations are in
+ticks of 100 ms, multiplied by the run's time scale.
 
 A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the TTL, heartbeat
 and crash cleanup.
@@ -21,7 +21,7 @@ UNITS_PER_PRODUCT = 5
 LEAKED_SKU = "sku3"  # the product whose units w1 holds when it crashes
 LONG_CHECKOUT_SKU = "sku5"
 CRASH_TICK = 10
-# Two purchases before the crashed worker's holds can have expired, and 18 well afterwards.
+# Two purchases come before the crashed worker's reservations can have expired, and 18 come well afterwards.
 LEAKED_SKU_PURCHASE_TICKS = (15, 25, *(45 + 4 * i for i in range(18)))
 LONG_CHECKOUT_START_TICK = 20
 LONG_CHECKOUT_DURATION_TICKS = 50

@@ -3,13 +3,18 @@
 Part of the split-brain-scheduler incident, in which two schedulers lead during a partition and send the same email.
 
 Five schedulers, s1 to s5, elect a leader that sends email through the mailer. The first leader, s1, is paused and ends
-up on the minority side of the partition.
+up on the minority side of the partition. The mailer sends email in batches, and a delivery is its ledger record of one
+batch.
 
-Coverage (required for a conclusive run): the network was partitioned, s1 was paused for longer than the lock TTL,
-another scheduler led meanwhile, and s1 sent the mailer a request after resuming. With Redis and asynchronous
-replication, two leaders must also have been active at once.
+Coverage (required for a conclusive run):
+- The network was partitioned, and s1 was paused for longer than the TTL of the leader lock.
+- Another scheduler sent email during that pause. This is not required if the lock is in Redis with synchronous
+  replication.
+- If s1 was paused just before running a job, it sent the mailer a request after resuming.
+- If the lock is in Redis with asynchronous replication, two leaders were active at once.
 
-With Raft and fencing, the fix counts as effective only if the mailer rejected that request from s1.
+The fix is a lock in Raft plus fencing tokens. If s1 was paused just before running a job, a run with the fix passes
+only if the mailer rejected a request from s1.
 """
 
 from __future__ import annotations
@@ -137,7 +142,7 @@ def _longest_pause_ms(records: Records) -> float:
 
 
 def _deliveries_during_pause(records: Records, deliveries: list[Line]) -> list[Line]:
-    """Return the batches that other schedulers sent while s1 was paused."""
+    """Return the deliveries that other schedulers requested while s1 was paused."""
     return [
         line
         for line in deliveries

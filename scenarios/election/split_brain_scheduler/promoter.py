@@ -3,9 +3,9 @@
 Runs as the processes `m1` to `m3` in the split-brain-scheduler incident, in which two schedulers lead during a
 partition and send the same email.
 
-In the broken variant, the schedulers keep their leader lock on this Redis primary. A monitor sees only missing
-responses, so it cannot distinguish a crashed primary from a partitioned one that still serves its side of the
-partition. Promoting the replica then creates a second primary. The fixed variant does not keep its lock in Redis.
+In the incident's broken variant, the schedulers keep their leader lock on the monitored Redis primary. A monitor sees
+only missing responses, so it cannot distinguish a crashed primary from a partitioned one that still serves its side of
+the partition. If the primary is only partitioned, promoting the replica creates a second primary.
 
 When the old primary is reachable again, one monitor demotes it to a replica of the new primary. The writes that the old
 primary accepted during the partition are discarded.
@@ -13,7 +13,7 @@ primary accepted during the partition are discarded.
 Process args:
     others: The names of the other monitors.
     probe_ms: The interval between probes of the primary, and the timeout of each probe.
-    timeout_ms: How long the "fixed" detector waits for a response before it suspects the primary.
+    timeout_ms: How long the fixed-timeout detector waits for a response before it suspects the primary.
     speaks: Whether this is the monitor that demotes the old primary.
 
 Settings:

@@ -4,7 +4,8 @@ Part of the split-brain-scheduler incident, in which two schedulers lead during 
 
 The job log is a Redis set of the completed jobs: `record` adds a job, and `recorded` returns them all.
 
-A client uses the first reachable server that reports the primary role, so two primaries can each grant the lock.
+A client uses the first reachable server that reports the primary role. If the replica is promoted during a partition,
+both servers have that role, and each can grant the lock.
 
 By default, a write does not wait for the replica. With `replicated`, each write waits for it with the `WAIT` command,
 and acquiring or extending the lock fails if the wait times out. The write still exists on the primary in that case, so

@@ -79,7 +79,7 @@ def _find_violations(orders: list[str], charges: list[Line], *, must_be_charged:
 
 
 def _describe_duplicate(first: Line, duplicate: Line) -> str:
-    """Describe a duplicate charge. Fencing cannot prevent it if the old holder's charge arrived first."""
+    """Describe who charged an order twice, and whether the second charge had the higher fencing token."""
     if (first["token"] or 0) < (duplicate["token"] or 0):
         return f"{first['caller']}, then by {duplicate['caller']} with a higher token, which fencing accepts"
     return f"{first['caller']}, and again by {duplicate['caller']}"

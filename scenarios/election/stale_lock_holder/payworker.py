@@ -3,9 +3,10 @@
 Runs as the processes `w1` and `w2` in the stale-lock-holder incident, in which a paused payment worker charges orders
 after its locks have expired.
 
-For each order it acquires the lock, checks the order's status, runs a fraud check, charges, and releases the lock. No
-check before the charge can protect against a pause that follows it. Broken variant: the payment service accepts the
-late charge. Fixed variant: the lock comes from Raft, and the payment service rejects the stale fencing token.
+For each order it acquires the lock, checks the order's status, runs a fraud check, charges, and releases the lock. If
+the worker is paused between its last check and the charge, the lock can expire unnoticed. Broken variant: the payment
+service accepts the late charge. Fixed variant: the lock comes from Raft, and the payment service rejects the stale
+fencing token.
 
 Process args:
     orders: The workload, each with `id` and `cents`.
@@ -60,8 +61,8 @@ class PaymentWorker:
     async def _retry_until_charged(self, order: dict[str, Any]) -> None:
         """Retry one order until it is charged.
 
-        Each order needs its own retry loop. Just before a charge, the incident's injected fault blocks the attempt
-        until the worker has locked all other orders too, so a shared loop would never advance.
+        The incident's injected fault blocks each order just before its charge, until all orders have reached that
+        point. One retry loop for all orders would therefore hang, so each order has its own.
         """
         while True:
             if await self._try_lock_and_charge(order):

@@ -1,7 +1,7 @@
 """The Count-Min sketch: approximate per-item counts in a fixed-size table.
 
-An item hashes to one counter (cell) in each row of the table. Adding the item increments those counters, and its
-estimate is the lowest of them.
+Each cell of the table is a counter, and an item hashes to one cell in each row. Adding the item increments those cells,
+and its estimate is the lowest of their values.
 
 Invariants:
 - An estimate is never below the true count, because collisions only add to it.
@@ -54,7 +54,7 @@ class CountMin:
 
     @property
     def error_bound(self) -> float:
-        """The amount by which an estimate may be too high (εN). It is exceeded with probability at most e^-depth."""
+        """The bound εN on an estimate's error. A larger error has a probability of at most e^-depth."""
         return math.e * self.total / self.shape.width
 
     def add(self, item: str) -> int:

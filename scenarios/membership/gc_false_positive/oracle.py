@@ -13,8 +13,8 @@ supervisor's log.
 Violations: a node is removed while its process is running, or an acknowledged write is not on any disk.
 
 Coverage (required for a conclusive run): both pauses were long enough, clients wrote to the paused nodes, and all nodes
-detected the real crash. If the settings remove nodes after a timeout shorter than the pause, a node must have been
-removed while paused.
+detected the real crash. If the cluster is configured to remove a node after a timeout that is shorter than the pauses,
+at least one node must also have been removed during its pause.
 """
 
 from __future__ import annotations
@@ -74,8 +74,8 @@ def judge(records: Records, params: RunParams) -> OracleResult:
 def _expects_removal(settings: dict[str, str]) -> bool:
     """Return whether the settings make the cluster remove a paused node.
 
-    A run may still lack that removal on an overloaded machine. The other nodes are then delayed too, and a node that
-    notices its own delay suspects no peer.
+    On an overloaded machine, the removal may not happen even then, because a node that is itself delayed temporarily
+    stops suspecting its peers.
     """
     times_out = settings["detector"] == "timeout" and int(settings["timeout_ms"]) < int(settings["pause_ms"])
     return times_out and settings["on_suspect"] == "decommission"

@@ -3,12 +3,12 @@
 Runs as the processes `w1` and `w2` in the gc-false-positive incident, in which a Cassandra-style store mistakes a GC
 pause for a crash and removes the node.
 
-The client is the same in both variants. In the broken one, the cluster removes a node after a fixed timeout; in the
-fixed one, it uses a phi accrual detector and only marks the node down.
+The client is the same in the incident's broken and fixed variants. In the broken variant, the cluster removes a node
+after a timeout. In the fixed variant, the cluster uses a phi accrual detector and only marks the node down.
 
 Invariants:
-- The ring (the map of keys to nodes) is cached and refreshed only after a write does not succeed, so writes keep going
-  to a paused node.
+- The client caches the ring (the map of keys to nodes), and refreshes it only after an unsuccessful write. Writes
+  therefore keep going to a paused node.
 - A write without a response is recorded with an unknown outcome.
 
 Process args:

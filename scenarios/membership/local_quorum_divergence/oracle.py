@@ -3,13 +3,17 @@
 Part of the local-quorum-divergence incident, in which two datacenters stay diverged after a partition heals.
 
 The auditor process dumps each node's rows as one "held" ledger record. Keys that were written in the last four seconds
-before the dump are not compared, because repair may not have reached them yet. If there are any, a run that would
-otherwise pass is inconclusive (`VACUOUS`).
+before the dump are not compared, because repair may not have reached them yet. A run that has such keys cannot pass: it
+is inconclusive unless it has a violation.
 
-Violation: the newest value of a key differs between the datacenters. The stored name of this rule is "apart".
+Violation: the newest value of a key differs between the datacenters. The verdict reports this under the rule name
+"apart".
 
 Coverage (required for a conclusive run): the partition was injected and healed, and each datacenter's application
 attempted to write most of its keys during the partition. Failed writes count as attempts.
+
+The fix adds an inconsistency metric, with which the nodes report data that differs between the datacenters. The first
+such report is the alarm. If the metric is enabled, a run passes only if the alarm comes soon after the partition heals.
 """
 
 from __future__ import annotations
@@ -21,8 +25,8 @@ from scenarios.records import MANUAL_TRIGGER, Line, OracleResult, Records, RunPa
 WRITERS = ("weu", "wus")  # the applications in the datacenters "eu" and "us"
 NODES_BY_DATACENTER = {"eu": ("db1", "db2", "db3"), "us": ("db4", "db5", "db6")}
 MIN_KEYS_WRITTEN = 140  # how many of its 150 keys each datacenter must try to write during the partition
-ALARM_DEADLINE_MS = 4_000  # time allowed from the heal until the fix's inconsistency metric reports a mismatch
-REPAIR_GRACE_MS = 4_000  # time allowed for a repair round after the heal or after a write
+ALARM_DEADLINE_MS = 4_000  # time allowed from the end of the partition until the alarm
+REPAIR_GRACE_MS = 4_000  # time allowed for a repair round after the end of the partition or after a write
 
 CellsByKey = Mapping[str, tuple[int, str | None]]  # key -> (timestamp, value)
 
@@ -116,7 +120,7 @@ def _build_divergence_violation(
 
 
 def _alarm_delay_ms(records: Records, healed_ns: int) -> int:
-    """Return the time from the heal to the first mismatch that a node reported, or -1 if none did."""
+    """Return the time from the end of the partition to the alarm, or -1 if there was no alarm."""
     reported_ns = [
         line["mono_ns"]
         for nodes in NODES_BY_DATACENTER.values()

@@ -6,11 +6,11 @@ after a partition heals.
 Both datacenters read each shared key at the same time. Requests are sent on schedule without waiting for earlier
 responses, so that every key is written during the partition.
 
-The application is the same in both variants. The fixed one adds scheduled repair and an inconsistency metric to the
-store.
+The application is the same in the incident's broken and fixed variants. The fix is in the store, which gets scheduled
+repair and an inconsistency metric.
 
 Process args:
-    keys: The workload. This process writes the keys whose `dcs` contains `dc`.
+    keys: The workload. Each item lists in `dcs` the datacenters that write the key.
     dc, nodes: The datacenter, and its coordinator nodes, used round-robin.
     every_ms, until_ms: The interval between writes and when they stop.
     read_every_ms, reads_until_ms: The same for reads.

@@ -5,11 +5,14 @@ Part of the seed-bootstrap incident, in which a Cassandra-style store cannot res
 A seed is a node that a starting node contacts to join the cluster. A token range is one section of the hashed key
 space.
 
-The prober reads and writes one key in every token range, four times per second. Power "returns" when the first node
-restarts after the shutdown.
+The incident simulates a power failure by stopping all nodes. The first restart after that marks the return of power.
 
-Violations: the outage lasts longer than ten seconds, or a row returns a value other than the one written. Such an
-outage counts as one violation per second.
+A probe reads and writes one key. Four times per second, the prober process sends a round of probes, one per token
+range.
+
+Violations:
+- The outage lasts longer than ten seconds. Each full second of the outage then counts as one violation.
+- A probe reads a value other than the one that was written.
 
 Coverage (required for a conclusive run): all nodes stopped, most restarted together, and the seed node db1 restarted
 much later.
@@ -29,7 +32,7 @@ MIN_SEED_DELAY_MS = 23_500  # the seed node must restart at least this long afte
 RESTART_WINDOW_MS = 2_000  # counted from the return of power
 MIN_ROWS = 500  # rows that must be written before the shutdown
 MIN_RESTARTED_NODES = 6  # nodes that must restart within RESTART_WINDOW_MS
-MIN_NO_SEED_EXITS = 6  # required exits of nodes that could not reach a seed
+MIN_NO_SEED_EXITS = 6  # if nodes are configured to exit without a seed, at least this many exits must occur
 MIN_SUCCESS_FRACTION = 0.95  # share of a round's probes that must succeed
 RECOVERY_ROUNDS = 4  # consecutive healthy probe rounds (one second) that end the outage
 NO_SEEDS_EXIT_STATUS = 1  # the exit status of a node that could not reach a seed

@@ -23,7 +23,11 @@ ROW_COUNT = 500
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """Return the rows. `range` is the token range's number for the first key in each range, and None for the rest."""
+    """Return the rows to write.
+
+    The first key in each token range is the one that is read to probe the range's availability. In its row, `range` is
+    the number of the token range. In all other rows, `range` is None.
+    """
     tokens = even_tokens([f"n{i}" for i in range(1, NODE_COUNT + 1)], TOKENS_PER_NODE)
     placement = Placement({node: Member(1, MemberStatus.NORMAL, tokens=tokens[node]) for node in tokens}, {"": 1})
     first = rng.randrange(1_000_000)

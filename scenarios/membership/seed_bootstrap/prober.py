@@ -8,8 +8,8 @@ A token range is one section of the hashed key space. A seed is a node that a st
 The client is the same in both variants. In the broken one, the cluster has a single seed, which starts last; in the
 fixed one, each rack has a seed, and seeds start first.
 
-Like a real driver, it uses only nodes that respond. If none does, it records a failure for every range. It stops once
-all ranges have been available for two seconds.
+Like a real database driver, the client uses only nodes that respond. If no node responds, it records a failure for
+every range. It stops once all ranges have been available for two seconds.
 
 Process args:
     rows: The workload.

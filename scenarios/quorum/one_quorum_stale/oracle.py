@@ -3,12 +3,13 @@
 Part of the one-quorum-stale incident, in which QUORUM reads miss shopping carts that were written at consistency level
 ONE.
 
-The shop saves version 1 of every cart to a healthy cluster, and version 2 while the coordinator (db1) is isolated.
+The shop saves version 1 of every cart to a healthy cluster, and version 2 while the coordinator (db1) is isolated: it
+is partitioned from one replica, and the other replica (db3) is down.
 
 Violation: a read returns an older version than one that was acknowledged before the read began.
 
-Coverage (required for a conclusive run): carts were written while the coordinator could reach no other replica, and
-read while it was paused.
+Coverage (required for a conclusive run): carts were written while the coordinator was isolated, and read later while
+the coordinator was paused.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ SHOP_PROCESS = "shop"
 CUSTOMERS_PROCESS = "visitors"
 COORDINATOR = "db1"
 CRASHED_REPLICA = "db3"  # the replica that is down during the second round of writes
-ISOLATED_WRITES_MIN = 40  # carts that must be written while the coordinator can reach no other replica
+ISOLATED_WRITES_MIN = 40  # carts that must be written while the coordinator is isolated
 READS_MIN = 60  # carts that must be requested while the coordinator is paused
 
 
@@ -81,7 +82,7 @@ def _check_read(read_invocation: Line, read_result: Line, saves: list[Line]) -> 
 
 
 def _began_while_isolated(records: Records, save: Line) -> bool:
-    """Return whether a write began while the coordinator was partitioned and the third replica was down."""
+    """Return whether a write began while the coordinator was partitioned and `CRASHED_REPLICA` was down."""
     partitions = [line for line in records.fault_log() if line["do"] == "cut" and line["on"] != MANUAL_TRIGGER]
     starts_ns = [line["mono_ns"] for line in partitions if line["phase"] == "landed"]
     ends_ns = [line["mono_ns"] for line in partitions if line["phase"] == "ended"]

@@ -3,8 +3,8 @@
 Part of the stale-config-read incident, in which a partitioned member of an etcd-style store serves outdated
 configuration.
 
-The store has five members, kv1 to kv5, one per rack. In a service's history record, `asks` is the member that the
-service contacted first.
+The store has five members, kv1 to kv5, one per rack. The `admin` process writes version 1 of the configuration, and
+later version 2. Each service reads the configuration once, when it starts.
 
 Violation: a service reads an older version than one that was committed before the read began.
 

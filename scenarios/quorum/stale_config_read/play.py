@@ -22,8 +22,8 @@ SERVICES_WITH_MIN_VERSION = 10  # how many of those are deployed with a minimum 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return the services in startup order.
 
-    `member` is the store member in the service's rack. `told` is its minimum version, which is set for half of the
-    services in rack 5.
+    In each item, `member` is the number of the store member in the service's rack. `told` is the minimum configuration
+    version that the service was deployed with: 2 for half of the services in rack 5, and 0 for all others.
     """
     services = [
         {"member": 5, "told": 2 if number < SERVICES_WITH_MIN_VERSION else 0}
