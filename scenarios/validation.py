@@ -43,7 +43,8 @@ def validate_incidents(directories: Iterable[Path]) -> list[Validation]:
 def validate_incident(directory: Path, paths_by_slug: Mapping[str, str]) -> Validation:
     """Validate the incident in `directory`.
 
-    `paths_by_slug` maps the slug (name) of each other incident to its directory. Reusing one of them is an error.
+    `paths_by_slug` maps the slug (name) of each other incident to its directory. It is an error if this incident has
+    one of those slugs.
     """
     file = display_path(directory / SPEC_FILE)
     try:
@@ -72,7 +73,7 @@ def _parse_problem(file: str, error: str) -> Problem:
 
 
 def _pack_spec_problems(directory: Path, spec_check: SpecCheck) -> Iterator[Problem]:
-    """Yield the spec errors that apply only to a pack: a reserved slug, and missing process modules."""
+    """Yield the errors that only a pack (a user's own incident) can have: a reserved slug, and missing modules."""
     if spec_check.spec is None:
         return
     if error := reserved_slug_error(spec_check.spec.slug):

@@ -1,7 +1,8 @@
 """The dashboard's Textual app: displays the events of one session and sends the user's commands to it.
 
-The *session* is the connection to a lab or a recording. The *store* (`tui.shell.store`) holds the cluster view and the
-UI state. A *mode* (`tui.shell.mode`) is one feature of the dashboard, with its own screens and keys.
+The *session* is the connection to a lab (a running cluster) or to a recording. The *store* (`tui.shell.store`) holds
+the cluster view and the UI state. A *mode* (`tui.shell.mode`) is one feature of the dashboard, with its own screens and
+keys.
 
 Invariants:
 - Data flows one way: events go from the session into the store, and each frame computes the panes' rows from the
@@ -54,7 +55,7 @@ from tui.widgets.rows import RowPane, make_printable
 from tui.widgets.themes import ThemeStyles
 
 TOAST_S = 4.0
-TOAST_S_PRESENTING = 8.0
+TOAST_S_PRESENTING = 8.0  # how long a toast stays when the dashboard is presented to an audience
 
 
 class DashboardOptions(NamedTuple):
@@ -340,9 +341,9 @@ class FaultlineApp(App[None]):
         self.notify(make_printable(text), severity="error" if bad else "information", markup=False, timeout=timeout)
 
     def open(self, what: str, *arguments: object) -> None:
-        """Open `what`: "palette", "help", "themes", or the name of a mode's overlay, which receives `arguments`.
+        """Open the dialog named by `what`: "palette", "help", "themes" or one that a mode defines.
 
-        "shell" suspends the dashboard instead.
+        A mode's dialog receives `arguments`. If `what` is "shell", suspend the dashboard and return to the shell.
         """
         match what:
             case "palette":
@@ -392,7 +393,7 @@ class FaultlineApp(App[None]):
         return [pane for pane in panes if name in ("", pane.pane) and pane.display and pane.region.area]
 
     def request_quit(self) -> None:
-        """Quit, after confirmation if that would stop a lab or a run."""
+        """Quit. If quitting would stop a lab or an incident run, ask for confirmation first."""
         self._quit_handler.request_quit()
 
     def action_help_quit(self) -> None:

@@ -1,10 +1,13 @@
 """The `[drill]` table of an incident spec: what an on-call drill shows, asks and expects.
 
 In a drill, a trainee is paged for the incident and must diagnose and fix it. The service runs in *batches*: one batch
-is one run of the incident's workload. After each, the oracle (the incident's checker) reports the violations. A
+is one run of the incident's workload. After each batch, the oracle (the incident's checker) reports violations. A
 violation *cites* the records that prove it, and names its *subjects*, such as the order that was charged twice.
 
-A *metric expression*, such as `count ledger/payd:charged`, computes a number from the records (see `alerts`).
+A *metric expression*, such as `count ledger/payd:charged`, computes a number from the records, which are the JSON lines
+that the processes write. `scenarios.spec.alerts` defines the syntax.
+
+An incident has two *variants*, which differ only in their settings: the broken one fails, and the fixed one does not.
 """
 
 from __future__ import annotations
@@ -25,8 +28,8 @@ class ServedMetric(SpecTable, frozen=True):
     """The `[drill.served]` table, which measures the useful work of the service.
 
     Attributes:
-        expression: A metric expression, as in alerts.
-        fixed: Its value in the fixed variant.
+        expression: The metric expression that measures the work.
+        fixed: The value of `expression` in the fixed variant.
     """
 
     expression: str = msgspec.field(name="is")
@@ -66,7 +69,9 @@ class ServiceOverview(SpecTable, frozen=True, kw_only=True):
 
 
 class ImpactUnit(SpecTable, frozen=True, kw_only=True):
-    """The `[drill.impact]` table: the customer impact of a batch in business units. By default, it counts violations.
+    """The `[drill.impact]` table: how to count the customer impact of a batch, and in which business unit.
+
+    By default, the impact is the number of violations.
 
     Attributes:
         one: The unit in the singular, such as "order charged twice".
@@ -86,10 +91,10 @@ class ImpactUnit(SpecTable, frozen=True, kw_only=True):
 
 
 class RecordSelection(SpecTable, frozen=True, kw_only=True):
-    """The keys that select records, in the order in which they apply.
+    """The spec keys that select records. The filters apply in the order in which they are listed here.
 
     Attributes:
-        source: The records, as in alerts: `FOLDER[/PROCESS]:KIND`, optionally with `where` conditions.
+        source: The records to start from, written `FOLDER[/PROCESS]:KIND`, optionally with `where` conditions.
         violating: Keep only records in which this field names a subject of a violation, such as an order.
         faulted: Keep only records in which this field names a process that was paused, killed, stopped or skewed.
         cited: Keep only records that the oracle cites.
@@ -114,8 +119,9 @@ class EvidenceRule(RecordSelection, frozen=True, kw_only=True):
     """A `[[drill.evidence]]` table: log lines that show the root cause, besides those that the oracle cites.
 
     Attributes:
-        gap: Instead of `source`: the lines on either side of the longest period in which this process logged nothing.
-            "faulted" selects the lines on either side of every injected pause, kill and stop.
+        gap: A process name, given instead of `source`. It selects the lines on either side of the longest period in
+            which that process logged nothing. The value "faulted" selects the lines on either side of every injected
+            pause, kill and stop.
         shows: What such a line shows, for the debrief.
     """
 
@@ -128,8 +134,8 @@ class DetailQuestion(RecordSelection, frozen=True, kw_only=True):
 
     Attributes:
         question: What the trainee is asked. It must not reveal the root cause.
-        field: With `source`: the field of the selected records whose values are the correct answers.
-        answer: Without `source`: what the correct answers are.
+        field: The record field that holds the correct answers. It is used only if `source` is set.
+        answer: What the correct answers are if `source` is not set.
             - "subject": The first subject of each violation.
             - "faulted": The processes that were paused, killed, stopped or skewed.
             - "link": The links that had a fault.
@@ -158,8 +164,8 @@ class ActionItem(SpecTable, frozen=True, kw_only=True):
 class DrillSpec(SpecTable, frozen=True, kw_only=True):
     """The `[drill]` table: the alerts, answers, hints and targets for an on-call drill of the incident.
 
-    A spec has either `[[drill.diagnosis]]` tables or the keys `right` and `wrong`. The method `completed` derives the
-    missing form. All other keys are optional.
+    A spec has either `[[drill.diagnosis]]` tables or the keys `right` and `wrong`. The method `completed` derives
+    either form from the other. All other keys are optional.
 
     Attributes:
         alert_descriptions: Descriptions of the alerts, for display before anything runs.

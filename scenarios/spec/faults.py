@@ -5,11 +5,11 @@ trace event is an event that a process reports about itself. A backend (`kv`) is
 on, and its servers (`kv1`, `kv2`, …) are its processes.
 
 Invariants:
-- A fault has exactly one trigger: a failpoint (the process injects the fault itself at that line), a trace event, or
-  a time.
+- A fault has exactly one trigger: a failpoint, a trace event or a time. At a failpoint, the process injects the fault
+  itself.
 - A field that the fault's type (`do`) does not use is rejected rather than ignored.
-- A fault may depend on a setting only if the broken and fixed variants give that setting the same value, so that both
-  run the same faults.
+- The incident's broken and fixed variants run the same faults. A fault may therefore depend on a setting only if both
+  variants give that setting the same value.
 """
 
 from __future__ import annotations
@@ -98,18 +98,18 @@ class Fault(SpecTable, frozen=True, kw_only=True):
         on: The trigger, "failpoint:NAME@PROCESS" or "trace:EVENT@PROCESS".
         at_ms: The trigger time, from the start of the workload. 0 means active before the workload starts.
         after_ms: The delay between a trace event and the fault.
-        ms: The time until the fault is undone (resumed, restarted or healed); for `delay` and `hold_response`, the
-            length of the delay. Without it, a killed process stays down and a partition stays in place.
+        ms: The time until the fault is undone (resumed, restarted or healed). If it is omitted, a killed process stays
+            down and a partition stays in place. For `delay` and `hold_response` faults, it is the length of the delay.
         delay_ms, jitter_ms: The latency that a latency fault adds, and its random variation.
         percent: The percentage of messages that a `loss` fault drops.
         nth: Which occurrence of the trigger starts the fault, counted across restarts.
-        hold: Makes tasks that reach the failpoint before the nth hit wait there, so that the fault affects them too.
-            True holds all of them; a number holds only that many, the last ones before the nth hit.
+        hold: Blocks tasks that reach the failpoint before hit number `nth` until the fault starts, so that the fault
+            affects them too. True blocks all such tasks. A number N blocks only the last N of them.
         where: Restricts the fault to requests or failpoint hits in which one field has one of the given values.
         method: Restricts a response fault to one RPC method.
-        hits: How many times the fault applies for each of the values that `where` lists.
-        in_turn: Applies the fault to one process after another, one per trigger event. `target` must then be a
-            `[[proc]]` with a `count`.
+        hits: How many requests or failpoint hits the fault affects for each value that `where` lists.
+        in_turn: Applies the fault to the next process of a group each time the trigger occurs. `target` must then name
+            such a group, which is a `[[proc]]` table with a `count`.
         skew_ms: How far the process's wall clock runs ahead. Timers are unaffected.
         when: A condition, "SETTING=VALUE". The fault is injected only if it holds.
         reason: The real-world event that the fault represents, for display.

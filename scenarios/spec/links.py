@@ -1,20 +1,21 @@
 """The `[[link]]` tables of an incident spec, which declare the network paths on which faults can be injected.
 
-A link is the network path from one named process to another. Faults on a link are injected in one of two ways:
-- A proxy process relays the link's traffic. This applies from a process to a server, between two processes, and between
-  the members of an etcd that the run starts from an installed binary.
-- The servers of a built-in cluster, which faultline implements itself, apply faults to the links between them.
+A link is the network path from one named process to another. A backend (`kv`) is a service that the incident depends
+on, and its servers (`kv1`, `kv2`, …) are its processes.
+
+Faults on a link are injected in one of two ways:
+- A proxy process relays the link's traffic. Proxies are used for links from an application process to a server or to
+  another application process, and for links between the members of a real etcd cluster that the run starts.
+- In a built-in cluster (a backend that faultline implements), the servers apply faults to their own links.
 
 This module provides pure functions that:
 - parse a link target, the `target` of a link fault: `A B | C D` (between two groups) or `A > B` (one direction);
 - combine the active faults into one `LinkRule` per link;
 - plan the proxies that a run needs.
 
-A backend (`kv`) is a service that the incident depends on, and its servers (`kv1`, `kv2`, …) are its processes.
-
 Invariants:
 - `rules_by_link` depends only on the set of active faults, not on their order.
-- Overlapping faults combine as in the lab: any partition blocks the link, losses are independent, and delays add up.
+- When faults overlap, any partition blocks the link, losses are independent, and delays add up.
 """
 
 from __future__ import annotations
@@ -37,10 +38,10 @@ class Link(SpecTable, frozen=True):
     """A `[[link]]` table, which puts a transparent proxy between two endpoints.
 
     Attributes:
-        src: A process, or a replica whose replication stream from `dst` goes through the proxy.
+        src: The process that opens the connection. It may be a replica server that replicates from `dst`.
         dst: A process, a server, or a backend (one proxy per server).
         delay_ms: The link's base latency.
-        when: A condition, "SETTING=VALUE". The link exists only if it holds and both ends are part of the run.
+        when: A condition, "SETTING=VALUE". The link exists only if the condition holds and both ends are in the run.
     """
 
     src: str
@@ -96,8 +97,9 @@ class ResponseFault(msgspec.Struct, frozen=True, array_like=True):
 
     Attributes:
         step: The index of the fault in the run.
-        field: The request field that selects the requests. To select any request, it is "" and `values` is ("",).
-        values: The values of `field` that are selected.
+        field: The request field to compare with `values`. If `field` is "" and `values` is ("",), every request
+            matches.
+        values: A request is selected if its `field` has one of these values.
         hits: How many responses are affected for each value.
         method: The RPC method to select, or "" for any.
         hold_ms: How long to delay each response, or None to drop it.
@@ -188,8 +190,8 @@ class LinkProxy(msgspec.Struct, frozen=True):
     Attributes:
         backend: The backend that `dst` belongs to; empty if `dst` is a process.
         server_index: The 0-based index of `dst` among the backend's servers.
-        cluster_members: For a proxy in front of a cluster member, all members. `src` is then the backend's name, and
-            all other members connect through this proxy.
+        cluster_members: Empty unless the proxy carries the traffic from the other members of a cluster to the member
+            `dst`. It then names all members, and `src` is the backend's name.
     """
 
     name: str

@@ -4,9 +4,9 @@ An incident has two variants: the broken one reproduces the failure, and the fix
 The original report (`[seed]`) is the written account on which the incident is based. The time scale is a factor by
 which a run multiplies all durations.
 
-Some keys have two accepted names: a standard one (`setting`), and the one from earlier releases (`toggle`). The structs
-use the latter. A *released path*, such as `toggle[0].name`, identifies a key by those names (see
-`scenarios.spec.aliases`).
+Some TOML keys have two accepted names: a standard name (`setting`) and a released name from earlier versions
+(`toggle`). The parser converts standard names to released names (see `scenarios.spec.aliases`), so the docstrings here
+use the released names. A *released path*, such as `toggle[0].name`, is a key's path written with released names.
 
 Invariants:
 - Each validation error is one line that names the file, the line, the key and the expected value.
@@ -80,7 +80,7 @@ class ScenarioInfo(SpecTable, frozen=True):
     """The `[scenario]` table.
 
     Attributes:
-        n: The number of a built-in incident in `seed.toml`; 0 for any other incident.
+        n: The incident's number in the catalog of built-in incidents (`seed.toml`); 0 for any other incident.
         title: A one-line description. It defaults to the slug.
         family: The group of incidents on the same topic, under which the incident is listed.
         mechanism: The kind of coordination that fails. Drills use it to find similar incidents.
@@ -88,8 +88,8 @@ class ScenarioInfo(SpecTable, frozen=True):
         must_run_alone: Whether the incident is too timing-sensitive to run concurrently with another run.
         exact_scale: The time scale at which a run has the durations of the original report; 1 if the report gives none.
         typical_durations_s: The workload durations of the broken and fixed variants on two idle cores; 0 if unmeasured.
-        core_share: The share of a core that each process needs. If the machine provides less, the run gets a larger
-            time scale.
+        core_share: The fraction of a CPU core that each process needs. If the machine provides less, the run is slowed
+            down with a larger time scale.
     """
 
     slug: str
@@ -137,11 +137,12 @@ class SettingSpec(SpecTable, frozen=True):
         is_live: Whether it can be changed during a run (`set NAME VALUE`). Processes must then call
             `process.setting(name)` on each use. A setting that is passed as an argument (`args = { x = "$name" }`) is
             read once, so it cannot be live.
-        live_caveat: What the fixed value cannot repair if it is set during a run, as a clause such as "existing holds
-            never expire".
-        patterns: The failure patterns in `[seed]` that it reproduces.
-        fixes: The fixes in `[seed]` that it implements.
-        configures_failure: Whether it configures the failure rather than the service. A trainee cannot change it.
+        live_caveat: The damage that remains if the setting is changed to its fixed value during a run. It is a clause
+            for display, such as "existing holds never expire".
+        patterns: The design flaws in `OriginalReport.patterns` that the broken value reproduces.
+        fixes: The fixes in `OriginalReport.fixes` that the fixed value implements.
+        configures_failure: Whether the setting configures the failure rather than the service. A trainee in an on-call
+            drill cannot change such a setting.
         unsupported: Known but unsupported values, each with the reason.
         formerly: Former names of values, which are still accepted, each with its current name.
     """
@@ -176,7 +177,7 @@ class VerdictRule(SpecTable, frozen=True):
 
     Attributes:
         violation_rule: The name of the rule that the broken variant violates, such as "duplicate_charge".
-        min_violations: The broken variant must have at least this many. Fewer means the incident was not reproduced.
+        min_violations: The fewest violations with which a run of the broken variant counts as reproducing the incident.
         max_violations: The most violations that a passing run may have.
     """
 
@@ -316,9 +317,9 @@ def check_spec(text: str, file: str) -> SpecCheck:
 
 
 def _repair_and_validate(document: dict[str, Any], errors: list[str]) -> tuple[IncidentSpec, list[str]]:
-    """Check a document's types, and then validate a copy in which the invalid values are replaced.
+    """Check a document's types, replace its invalid values, and validate the resulting spec.
 
-    Return the repaired spec, and `errors` extended by the errors of both passes.
+    `errors` holds the errors found so far. Return the repaired spec and all errors, including those in `errors`.
     """
     schema = SchemaCheck(without_invalid_numbers(document), IncidentSpec, ERRORS_SHOWN_MAX)
     spec = _with_default_values(msgspec.convert(schema.repaired, IncidentSpec))
@@ -528,7 +529,10 @@ def parse_setting(spec: IncidentSpec, text: str) -> tuple[str, str]:
 
 
 def with_live_setting(spec: IncidentSpec, settings: Mapping[str, str], name: str, value: str) -> dict[str, str]:
-    """Return a running incident's settings with one changed. Raise `UsageError` if it is invalid or not live."""
+    """Return a running incident's settings with `name` set to `value`.
+
+    Raise `UsageError` if the change is invalid, or if the setting cannot be changed during a run.
+    """
     after = resolve_settings(
         spec, "broken", (f"{other}={current}" for other, current in {**settings, name: value}.items())
     )

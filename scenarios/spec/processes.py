@@ -29,8 +29,9 @@ class ProcessSpec(SpecTable, frozen=True):
             growth, rather than a fault, causes the incident.
         client: Whether it is a client. The run ends when all clients have finished.
         editor: Whether the user can send text to it with the `type` command.
-        start_on: A "trace:EVENT@PROCESS" that starts it. By default it starts before the workload.
-        when: A condition, "SETTING=VALUE". The process is started only if it holds.
+        start_on: The trace event that starts the process, as "trace:EVENT@PROCESS". By default, the process starts
+            before the workload.
+        when: A condition, "SETTING=VALUE". The process is started only if the condition holds.
     """
 
     name: str
@@ -55,7 +56,7 @@ class ProcessSpec(SpecTable, frozen=True):
 
 
 def expand_process_counts(procs: Iterable[ProcessSpec]) -> tuple[ProcessSpec, ...]:
-    """Expand each entry with a `count` into individual processes."""
+    """Expand each table that has a `count` into individual processes."""
     return tuple(msgspec.structs.replace(proc, name=name, count=0) for proc in procs for name in proc.names)
 
 
@@ -72,7 +73,7 @@ def resolve_arguments(proc: ProcessSpec, settings: Mapping[str, str], workload: 
 
 
 def process_count_errors(procs: Iterable[ProcessSpec]) -> Iterator[str]:
-    """Yield an error for each process entry whose `count` is out of range."""
+    """Yield an error for each table whose `count` is out of range."""
     for i, proc in enumerate(procs):
         if not 0 <= proc.count <= COUNT_MAX:
             yield f"proc[{i}].count: expected at most {COUNT_MAX}, not {proc.count}"
@@ -94,8 +95,8 @@ def proc_errors(
 
     Args:
         allowed_values: The values of each setting.
-        live_settings: The names of the live settings.
-        has_proxies: Whether the spec has links, whose proxy names are then reserved.
+        live_settings: The names of the settings that can be changed during a run.
+        has_proxies: Whether the spec has `[[link]]` tables. If so, the proxies' names (x1, x2, …) are reserved.
     """
     processes: dict[str, int] = {}  # name -> the first entry that has it
     settings = {f"{name}={value}" for name, values in allowed_values.items() for value in values}

@@ -23,7 +23,7 @@ CAUSES_MAX = 4  # root causes offered, including the right one
 
 
 class Answer(msgspec.Struct, frozen=True):
-    """One option of a multiple-choice question. `right` means correct. `explanation` is shown after the choice."""
+    """One possible answer to a question. `right` means correct. `explanation` is shown after the audience chooses."""
 
     text: str
     right: bool
@@ -36,7 +36,7 @@ class Questions(msgspec.Struct, frozen=True):
     Attributes:
         headline: The `[demo]` table's short introduction to the incident; empty without `[demo]`.
         outcome_question: The `[demo]` question about the outcome; empty without `[demo]`.
-        outcomes: The options for that question.
+        outcomes: The possible answers to `outcome_question`.
         objective: The service's objective.
         alerts: The alerts that the on-call engineer saw.
         causes: The candidate root causes.
@@ -53,12 +53,15 @@ class Questions(msgspec.Struct, frozen=True):
 
 
 def letter_of(index: int) -> str:
-    """Return an option's letter. It is lowercase because users may press it, and `A` restarts the incident."""
+    """Return the key that selects an answer. It is a lowercase letter, because `A` restarts the incident."""
     return "abcdefgh"[index]
 
 
 def build_questions(spec: IncidentSpec) -> Questions:
-    """Build the questions. The fixes are the right one, at most one partial mitigation, and a few harmful actions."""
+    """Build the questions.
+
+    The candidate fixes are the correct fix, at most one partial mitigation, and up to `HARMFUL_MAX` harmful actions.
+    """
     drill = spec.drill
     diagnoses = sorted(drill.diagnoses, key=lambda diagnosis: not diagnosis.right)[:CAUSES_MAX]
     causes = tuple(Answer(diagnosis.text, diagnosis.right, diagnosis.why_not) for diagnosis in diagnoses)

@@ -39,7 +39,8 @@ such as an order. Each column summarizes the records of one source, written `FOL
     bad = "> 200"
     depth = 15                          # how far the y axis extends below zero
 
-`View` describes the layouts other than a table. A strip draws an array, such as a sketch's counters, on one line.
+Instead of a table, a view can use another layout, such as a ring of servers. The `View` docstring lists the layouts.
+A *stage* is one of the states that a column can show. A *strip* is an array of levels that is drawn on one line.
 In the functions below, `line` is one decoded record, and `file` is its file, such as `ledger/payd.jsonl`.
 
 Invariants:
@@ -123,7 +124,7 @@ class Column(_ViewTable, frozen=True):
 
 
 class Strip(msgspec.Struct, frozen=True):
-    """An array, such as a sketch's counters, that a column with `strip = true` draws with one glyph per element.
+    """An array, such as a Count-Min sketch's counters, that a column with `strip = true` draws on one line.
 
     Attributes:
         levels: One digit per element, from 0 (empty) to 9 (full).
@@ -158,18 +159,19 @@ class Curve(_ViewTable, frozen=True, kw_only=True):
 
 
 class View(_ViewTable, frozen=True):
-    """The incident's own dashboard pane. It is a table unless one of the layout keys is set.
+    """The incident's own dashboard pane. It is a table unless `racks`, `ring`, `tiles`, `texts` or `cells` is set.
 
     Attributes:
         rows: The name of the record field that identifies a table row, such as "order".
         workload: The name of the workload field that holds the row IDs, so that rows appear before their first record.
-        racks: Draw the rows, which are servers, rack by rack. The first column gives each server's state.
-        ring: Draw the servers as a ring in this order. The first column says why a server is out of the ring, and the
-            second counts what it received.
+        racks: The servers in each rack, by rack name. If set, each row is drawn as a server in its rack, and the first
+            column gives the server's state.
+        ring: The servers in ring order. If set, each row is drawn as a server on a ring. The first column gives the
+            reason why a server is out of the ring, and the second column counts what the server received.
         tiles: Draw the columns side by side, each as a grid with one glyph per row. Suits a hundred rows or more.
         texts: For a collaborative editing incident, the title of the column that holds each editor's text. The texts
-            are shown in full, with their differences highlighted. A column with `show = "words FIELD"` adds what each
-            user typed.
+            are shown in full, with their differences highlighted. If another column has `show = "words FIELD"`, its
+            value is shown as the user's input.
         cells: Draw each row as one large cell, filled according to its first column. Suits a few dozen rows.
         note: A legend, shown at the bottom if there is room.
         rules: Display names for violation rules, such as `old_maps = "seconds with stale slot maps"`.
@@ -301,8 +303,8 @@ def format_value(value: object) -> str:
 def meets_conditions(column: Column | ColumnStage | Curve, line: dict[str, Any]) -> bool:
     """Return whether a record satisfies every `where` condition, in its own fields or in its payload.
 
-    Both are tried because names can collide: a history record's own `time` is its timestamp, while `time = "first"`
-    refers to the payload.
+    Both places are checked because a record and its payload can have fields with the same name. For example, every
+    history record has a timestamp called `time`, which would otherwise hide a payload field called `time`.
     """
     return all(
         format_value(field(line, name)) == wanted

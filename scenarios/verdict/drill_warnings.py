@@ -1,9 +1,10 @@
 """Finds mistakes in a pack's `[drill]` table that only the records of real runs reveal.
 
-Validation cannot know which kinds of record the processes write, or how much work the fixed variant completes.
+A *pack* is an incident that is not built in, and its `[drill]` table configures the on-call exercise. Validating the
+spec cannot show which kinds of record the processes write, or how much work the fixed variant completes.
 
-A *pack* is an incident outside the installation. A *source* selects records by folder, kind and optionally process,
-as in `ledger/payd:charged`. Alerts, metrics and evidence rules name the sources that they read.
+A *source* selects records by folder, kind and optionally process, as in `ledger/payd:charged`. The drill's alerts,
+metrics and evidence rules name the sources that they read.
 """
 
 from __future__ import annotations
@@ -34,7 +35,8 @@ def unmatched_source_warnings(drill: DrillSpec, outcomes: Iterable[Outcome]) -> 
 def served_warning(drill: DrillSpec, fixed_run: Outcome, share_min: float) -> str:
     """Return a warning if a run of the fixed variant did too little work, or else "".
 
-    The run must reach `share_min`, a fraction, of the amount of work that `[drill.served]` declares.
+    `[drill.served]` declares the expected amount of work. The run must complete at least the fraction `share_min` of
+    that amount.
     """
     if drill.served is None or fixed_run.verdict != "PASS":
         return ""

@@ -1,8 +1,8 @@
 """Computes metrics from the records of an incident run, and decides when the spec's alert rules fire.
 
-An alert rule tests a metric expression, such as `count S - count T`. Each function call in the expression is called a
-term (unrelated to Raft terms). It reads the records of a source, such as `ledger/payd:charged`. `scenarios.spec.alerts`
-defines the syntax.
+An alert rule tests a metric expression (`scenarios.spec.alerts` defines the syntax). An expression consists of *terms*.
+A term, such as `count ledger/payd:charged`, applies a function (`count`) to the records of its *main source*
+(`ledger/payd:charged`). Some functions compare these records with the records of *other sources*.
 
 A `Metric` computes one term, and an `AlertEvaluator` combines the terms of one rule. A finished run is replayed in time
 order, with the rules evaluated ten times per second.
@@ -65,7 +65,7 @@ class Metric:
         raise NotImplementedError
 
     def group_key(self, record: SourceRecord) -> str:
-        """Return the record's group: the values of the term's `by` fields."""
+        """Return the record's group: its values of the fields that the term groups by (`Term.by`)."""
         return " ".join(format_value(field(record.line, name)) for name in self.term.by)
 
 
@@ -129,7 +129,8 @@ class _GroupCounts(Metric):
 class _Disagreements(Metric):
     """Computes `distinct`: the number of groups in which processes disagree on the latest value of a field.
 
-    A value is attributed to the process in the record's `by` field, or else to the process that wrote the record.
+    A record's value belongs to the process that wrote the record, unless the record names another process in a field
+    called "by". That field is unrelated to `Term.by`.
     """
 
     def __init__(self, term: Term, began_ns: int) -> None:
@@ -149,7 +150,8 @@ class _Disagreements(Metric):
 class _OutstandingKeys(Metric):
     """Tracks the keys, such as order IDs, that occur in the main source but not yet in any of the other sources.
 
-    `lacking` counts the keys that have waited at least `after_s`. `oldest` is the longest current wait in seconds.
+    The function `lacking` counts the keys that have been outstanding for at least `Term.after_s`. The function `oldest`
+    returns the age in seconds of the oldest outstanding key.
     """
 
     def __init__(self, term: Term, began_ns: int) -> None:
@@ -231,7 +233,7 @@ class AlertEvaluator:
     Args:
         began_ns: The start of the workload.
         scale: The run's time scale, the factor by which the incident's durations are multiplied.
-        baseline: The metric's value in a healthy run. Only a rule with the key `against` needs it.
+        baseline: The metric's value in a healthy run. It is needed only if the rule has `against = "baseline"`.
     """
 
     def __init__(self, alert: Alert, began_ns: int, scale: float = 1.0, baseline: Value = None) -> None:

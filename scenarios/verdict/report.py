@@ -2,7 +2,7 @@
 
 It also checks whether runs had the expected verdicts:
 - `compare_pair`, for `faultline pair`. A pair is one run each of the broken and fixed variants, with the same seed.
-- `check_case`, for `faultline meta`. A metamorphic case is a modified run with a known expected verdict
+- `check_case`, for `faultline meta`. A metamorphic case reruns an incident with other settings and predicts the verdict
   (`scenarios.metamorphic`).
 
 An incident's original report is the written account on which the incident is based.
@@ -324,7 +324,11 @@ def _report_sections(report: OriginalReport) -> Sections:
 
 
 def _describe_faults(faults: Iterable[Fault]) -> tuple[str, ...]:
-    """Describe each fault in one line. A fault that affects one process after another (`in_turn`) gets one line."""
+    """Return one line for each series of faults.
+
+    A series is usually a single fault. However, the spec parser expands a fault with `in_turn` into one fault per
+    process, and those faults form one series.
+    """
     all_series: list[list[Fault]] = []
     for fault in faults:
         if all_series and _continues_series(all_series[-1][-1], fault):
@@ -344,7 +348,7 @@ def _continues_series(previous: Fault, fault: Fault) -> bool:
 def _describe_fault(fault: Fault, series_end: Fault) -> str:
     """Describe a fault: `pause w1 for 2500 ms, at hit 10 of failpoint:pay.before_charge@w1: REASON`.
 
-    `series_end` is the final fault of an `in_turn` series, or `fault` itself.
+    `fault` and `series_end` are the first and last faults of a series (see `_describe_faults`).
     """
     text = f"{fault_name(fault.do)} {fault.target}" + (
         f" to {series_end.target} in turn" if series_end is not fault else ""
@@ -380,8 +384,11 @@ def incident_list_to_json(
 ) -> list[dict[str, Any]]:
     """Build the JSON form of the incident list.
 
-    Per variant, `last` is null if no run has finished, and `error` is null unless the newest run ended in ERROR.
-    `built` is false if there is no usable spec, and `wrong` holds the error of an invalid one.
+    Each incident's object includes these keys:
+    - `last`: Each variant's latest verdict, or null if no run of the variant has finished.
+    - `error`: Each variant's error message if its newest run ended in ERROR, and otherwise null.
+    - `built`: Whether the incident has a valid spec.
+    - `wrong`: The validation error if the spec is invalid, and otherwise null.
     """
     return [
         {

@@ -1,18 +1,18 @@
 """Computes, stores and verifies the verdict of an incident run, and finds earlier runs by their verdicts.
 
 The incident's oracle checks the run's records for violations. The verdict VACUOUS means that the run is inconclusive.
-The first matching case applies:
-- ERROR: the run failed or its records are damaged.
+The verdict is the first one in this list whose condition holds:
+- ERROR: the run could not be completed, or its records are damaged.
 - VACUOUS: the run did not exercise the failure.
 - FAIL: there are more violations than the spec allows.
-- VACUOUS: there is no evidence that the fix acted, or some work did not finish.
-- PASS.
+- VACUOUS: a fix is enabled but the records do not show it taking effect, or some work did not finish.
+- PASS: none of the above.
 
 Invariants:
-- The verdict comes from the files alone, reread from the start. The runner adds only what no file shows, such as its
-  own failure.
-- `verdict.json` holds the SHA-256 of every record file. This detects a truncated file, which the hash chain inside a
-  ledger cannot.
+- The verdict comes from the files alone, reread from the start. The runner (the process that runs the incident) adds
+  only what no file shows, such as its own failure.
+- `verdict.json` holds the SHA-256 of every record file. The records in a ledger file are also hash-chained, but the
+  chain cannot reveal that the file was truncated.
 """
 
 from __future__ import annotations
@@ -240,9 +240,9 @@ class LatestVerdict(msgspec.Struct, frozen=True):
     """The latest verdict of a variant.
 
     Attributes:
-        verdict: The newest verdict other than ERROR; ERROR only if no run has another.
+        verdict: The verdict of the newest run that did not end in ERROR. It is ERROR if every run did.
         run_dir: The directory of that run.
-        error: The reason, if the newest run ended in ERROR; otherwise empty.
+        error: The error message of the variant's newest run if that run ended in ERROR; otherwise empty.
     """
 
     verdict: str
@@ -286,9 +286,10 @@ def last_good_pair(runs_dir: Path, slug: str) -> tuple[Path, Path] | None:
 
 
 def find_counterpart(run_dir: Path) -> Path | None:
-    """Return the nearest finished run of the other variant with the same seed and time scale, if any.
+    """Return a finished run of the other variant with the same seed and time scale, or None.
 
-    A pair runs the broken variant first, so later runs are preferred for a broken run and earlier ones for a fixed run.
+    `faultline pair` runs the broken variant and then the fixed one. For a broken run, the search therefore starts with
+    the runs that followed it. For a fixed run, it starts with the runs that preceded it.
     """
     outcome = _read_outcome(run_dir)
     if outcome is None:

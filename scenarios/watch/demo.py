@@ -1,11 +1,13 @@
 """Computes what the demo screen shows for a run: the headline number and the current caption.
 
 The headline number is the impact shown in large digits, such as the number of customers charged twice. The spec's
-`[demo]` table defines it, and gives each caption a trigger (see `scenarios.spec.demo`).
+`[demo]` table defines this number and lists the captions. Each caption has a trigger, the event after which the caption
+is shown (see `scenarios.spec.demo`).
 
 Invariants:
-- Both derive from the records so far and from the verdict, never from which variant is running.
-- A caption stays long enough to be read, and later ones queue behind it. When the run ends, the last one is shown.
+- The number and the caption depend on the run's records and verdict, never on which variant is running.
+- A caption stays long enough to be read, and later captions wait. When the run ends, the last triggered caption is
+  shown at once.
 """
 
 from __future__ import annotations
@@ -23,7 +25,10 @@ _NUMBER = re.compile(r"\d+")
 
 
 def headline_number(run: RunView, definition: HeadlineNumber) -> int | None:
-    """Return the headline number, or None if the run was recorded with a spec that lacks its counter or column."""
+    """Return the headline number.
+
+    Return None if the run lacks the counter or column that `definition` names, as a run of an older spec may.
+    """
     found = _counter_total(run, definition) if definition.counter else _column_total(run, definition)
     scale = run.description.scale if run.description is not None and definition.seconds else 1.0
     return None if found is None else int(found / scale)

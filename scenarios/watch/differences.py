@@ -4,12 +4,14 @@ The dashboard shows each run as a table with counters, defined by the spec's `[v
 column's `bad` and `good` tests rank each value as bad, neutral or good. `compare_runs` reduces the two tables to a few
 "broken → fixed" pairs:
 
-1. Keep the decisive columns: those in which some row ranks higher in the fixed run, and no row ranks lower. If such a
-   column must equal another one (`same_as`), show that one too, so that the reader sees the expected value.
+1. Keep the decisive columns: those in which some row ranks higher in the fixed run, and no row ranks lower. If a
+   decisive column is expected to equal another column (`same_as`), keep that column too, because it holds the expected
+   value.
 2. Keep the rows that improved. If some of them are bad in the broken run, keep only those.
-3. Merge similar rows: those whose values have the same ranks and the same counts. Other text may differ.
+3. Merge similar rows. Rows are similar if, in each kept column, their values have the same rank and are either equal or
+   both text. Here, text is any value other than a positive integer or an empty cell.
 
-Two kinds of bad value are not attributed to the settings:
+Two kinds of bad value do not explain the difference between the verdicts:
 - A value that is bad in both runs is attributed to the fault (`bad_in_both_runs`).
 - A value that is bad only in a fixed run that passed is shown as neutral.
 
@@ -26,7 +28,7 @@ from scenarios.spec.view import Column, evaluate_test, format_value, parse_show
 from scenarios.watch.run_view import Cell, RunView
 
 VALUE_CHARS_MAX = 20
-ROWS_MAX = 5  # above this, rows that differ only in their numbers are merged
+ROWS_MAX = 5  # if more rows than this remain, rows that differ only in their numbers are also merged
 
 
 class Value(msgspec.Struct, frozen=True):
@@ -48,7 +50,8 @@ class Row(msgspec.Struct, frozen=True):
 
     Attributes:
         names: The IDs of the rows.
-        changes: One entry per shown column, with the first row's values or the range of all rows' values.
+        changes: One entry per shown column. It holds the values of the group's first row. If rows with different
+            numbers were merged (see `ROWS_MAX`), it holds ranges such as "4 to 12" instead.
     """
 
     names: tuple[str, ...]
@@ -71,7 +74,7 @@ class Differences(msgspec.Struct, frozen=True):
 
     Attributes:
         total_rows: The total number of rows, including those that do not differ.
-        totals: The violation count, then the counters that differ, starting with those whose rank changed.
+        totals: The violation count, followed by the counters that differ. Counters whose rank changed come first.
         settings: The settings that differ, with their values in the two runs.
         rules: The violation counts for each of the oracle's rules, such as "duplicate charge".
         sufficient_settings: The settings that are known to be a sufficient fix.
@@ -129,9 +132,10 @@ def compare_runs(broken: RunView, fixed: RunView, minimal_fix: Sequence[str] = (
 
 
 def _sufficient_settings(settings: Mapping[str, object], fixed: RunView, minimal_fix: Sequence[str]) -> tuple[str, ...]:
-    """Return the settings that explain why the fixed run passed.
+    """Return the names of the settings that explain why the fixed run passed.
 
-    These are the minimal fix if the run applied it, or else the only setting in which the runs differ.
+    If the fixed run applied `minimal_fix`, return the settings in it. Otherwise, if the runs differ in exactly one
+    setting, return that setting. Return () if neither applies, or if the fixed run did not pass.
     """
     if fixed.outcome is None or fixed.outcome.verdict != "PASS":
         return ()

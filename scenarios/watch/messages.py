@@ -3,8 +3,8 @@
 The run sends updates (`RunUpdate`), and a client, such as the UI, sends commands (`CommandRequest`).
 
 Invariants:
-- The run's content is read back from the record files. The only other messages are the run's description, its
-  verdict, the time and command responses. A finished run can therefore be viewed like a live one.
+- Everything that happens in a run is sent as lines of its record files (`RecordLines`), so a finished run can be viewed
+  like a live one. The other updates carry only the description, the time, command responses and the verdict.
 - A UI controls a run only as an attached client, using the operator command grammar.
 """
 
@@ -23,8 +23,8 @@ LINES_MAX = 500  # record lines per message
 GO = "go"  # start a workload that is waiting
 FREEZE = "stand"  # stop all processes and the run's clock
 RESUME = "go on"  # end the freeze
-# A manual run freezes before each planned fault and asks the operator what to inject. These are the answers for the
-# planned fault and for no fault. Run directories store these values.
+# A manual run freezes before each planned fault and asks the operator what to inject. The answer `AS_PLANNED` injects
+# the planned fault, and `NO_FAULT` skips it. Run directories store these values.
 AS_PLANNED = "as it happened"
 NO_FAULT = "nothing"
 
@@ -34,7 +34,8 @@ class ProcessDescription(msgspec.Struct, frozen=True, array_like=True):
 
     Attributes:
         app: The module that it runs.
-        client: Whether it performs the workload. The run ends when all clients have finished.
+        client: Whether it is a workload client (unrelated to attached clients). The run ends when all workload clients
+            have finished.
         starts_on_event: Whether it starts only on a trace event.
         editor: Whether an operator can type into it.
     """
@@ -128,7 +129,7 @@ class RunFinished(msgspec.Struct, frozen=True, array_like=True, tag="judged"):
 
 
 class CommandRequest(msgspec.Struct, frozen=True, array_like=True, tag="ask"):
-    """A command line from a client: an operator command or one of the lines defined above, such as `GO`."""
+    """A command from an attached client. `text` is an operator command or a constant defined above, such as `GO`."""
 
     request: int
     text: str

@@ -5,9 +5,11 @@ Most messages are a `RecordLines` (called `batch` here), which holds new lines o
 - Ledgers, histories and traces update the table, counters and curves that the incident spec's `[view]` defines (see
   `scenarios.spec.view`). They also add marks to the dashboard's timeline, which groups time into fixed-length slots.
 
-A `part` is the definition that matched a record: a column, or one of the stages (states) that a column can show.
+A column of the table either summarizes records, or shows which of several *stages* (states) a row has reached.
+A parameter named `part` is the column or stage whose definition matched the record.
 
-This module does not validate records; computing the verdict does. `run_view` lists the snapshot's invariants.
+This module does not validate records; computing the verdict does. The `run_view` module lists the snapshot's
+invariants.
 """
 
 from __future__ import annotations
@@ -46,7 +48,7 @@ _ENVELOPE_FIELDS = frozenset({"mono_ns", "process", "event"})  # present in ever
 
 
 def apply_updates(run: run_view.RunView, updates: Iterable[RunUpdate]) -> run_view.RunView:
-    """Return the view after applying the messages in order."""
+    """Return the snapshot after applying the messages in order."""
     for update in updates:
         match update:
             case RunDescription():
@@ -101,7 +103,7 @@ def _apply_each_line(
     batch: RecordLines,
     apply_line: Callable[[run_view.RunView, dict[str, Any]], run_view.RunView],
 ) -> run_view.RunView:
-    """Apply `apply_line` to each line that has a timestamp, and advance the view's time. Skip the other lines."""
+    """Apply `apply_line` to each line that has a timestamp, and advance the snapshot's time. Skip other lines."""
     for line in batch.lines:
         if isinstance(line.get("mono_ns"), int):
             run = apply_line(run, line)
@@ -181,7 +183,7 @@ def _update_active_fault(
     identity: tuple[int, str, str],
     update: Callable[[run_view.ObservedFault], run_view.ObservedFault],
 ) -> tuple[run_view.ObservedFault, ...]:
-    """Apply `update` to the newest active fault that matches `identity`: (step index, fault type, target)."""
+    """Apply `update` to the newest active fault that matches `identity`: (index in the plan, type, target)."""
     active = [
         i
         for i, fault in enumerate(faults)
@@ -293,7 +295,10 @@ def _append_value_points(
 
 
 def _append_count_points(points: tuple[run_view.Cell, ...], lines: list[dict[str, Any]]) -> tuple[run_view.Cell, ...]:
-    """Add the records to a curve's counts per timeline slot. Beyond `CURVE_MAX` points, merge the oldest into one."""
+    """Add the records to a curve that counts records, which has one point per timeline slot.
+
+    If the curve then has more than `CURVE_MAX` points, merge the oldest points into one.
+    """
     counts = Counter({cell.at_ns: cell.value for cell in points})
     counts.update(record_time_ns(line) // run_view.TIMELINE_SLOT_NS * run_view.TIMELINE_SLOT_NS for line in lines)
     slots = sorted(counts)
@@ -305,8 +310,9 @@ def _append_count_points(points: tuple[run_view.Cell, ...], lines: list[dict[str
 def _track_request_row(open_requests: dict[int, str], line: dict[str, Any], kind: str, row_field: str) -> str | None:
     """Return the table row of a history line that completes a request, or None for any other line.
 
-    Such a line may hold only an error, so this function stores the row of each `invoke` line in `open_requests` until
-    the outcome arrives. `row_field` is the name of the record field that identifies a row.
+    A history has an `invoke` line for each request and a later line for its outcome. The outcome line may not name the
+    row, so this function keeps the row of the `invoke` line in `open_requests` until the outcome arrives. `row_field`
+    is the name of the record field that identifies a row.
     """
     index = line.get("index")
     if not isinstance(index, int):

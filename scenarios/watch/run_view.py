@@ -3,8 +3,10 @@
 `reducer` builds the snapshot, and the dashboard draws it. The incident spec defines its table, counters and curves, and
 the vulnerable window: the period in which a fault causes violations (see `scenarios.spec.view`).
 
+A *planned fault* comes from the spec, and a *manual fault* comes from an operator's command.
+
 Invariants:
-- The same record lines produce the same view, however the files are interleaved.
+- The same record lines produce the same snapshot, however the files are interleaved.
 - Every collection is bounded. Omitted rows are counted.
 - Cells and counters come from the records. The verdict comes only from `RunFinished` and is never predicted.
 """
@@ -82,13 +84,13 @@ class ObservedFault(msgspec.Struct, frozen=True):
     """A fault that was injected.
 
     Attributes:
-        step: Its step in the fault plan, or -1 for a manual fault.
+        step: Its index among the planned faults, or -1 for a manual fault.
         fault_type: The fault type, such as "pause".
         trigger: A failpoint or trace event as in the spec, "time", or "hand" for a manual fault.
         started_ns: When it took effect.
         ended_ns: 0 while the fault is active.
         hits: For a fault that applies repeatedly, such as dropping responses, how often it has applied so far.
-        affected: The affected processes, if `target` is a role.
+        affected: The affected processes, if `target` is a role such as `kv.leader`.
     """
 
     step: int
@@ -114,7 +116,8 @@ class TraceEvent(msgspec.Struct, frozen=True):
 class PendingFault(msgspec.Struct, frozen=True):
     """A planned fault that awaits the operator's decision, decoded from `phases.jsonl`.
 
-    Only a *manual run* has these: it freezes before each planned fault and asks the operator what to inject.
+    Pending faults occur only in a *manual run*, which freezes before each planned fault and asks the operator what to
+    inject.
     """
 
     fault_type: str = msgspec.field(name="do")
@@ -148,8 +151,8 @@ class RunView(msgspec.Struct, frozen=True):
         record_counts: The number of records.
         first_record_ns: The time of the first record.
         timeline_slots: The times of the records that the timeline marks, in units of `TIMELINE_SLOT_NS`.
-        previous_values: The row and text of the previous record for each key and column, such as
-            "trace/w1.jsonl:lock.acquired.0". Used to detect changes.
+        previous_values: The row and text of the latest record, which the reducer uses to detect changes. The keys have
+            the form "FILE:KIND.INDEX" for a column and "FILE:KIND+INDEX" for a counter.
         window_opens_ns, window_closes_ns: The times at which the vulnerable window opened and closed. A fault causes
             violations only inside this window.
         last_response: The response to the latest command.
@@ -157,7 +160,8 @@ class RunView(msgspec.Struct, frozen=True):
         pending_faults: The faults that a frozen manual run is asking the operator about.
         answers: The operator's answers to earlier prompts.
         frozen_ns: How long the current freeze has lasted.
-        bad_in_both: The cells (row, column) and counters ("", index) that are bad in both variants.
+        bad_in_both: The cells (row, column) and counters ("", index) that meet their `bad` test in the runs of both the
+            broken and the fixed variant.
     """
 
     description: RunDescription | None = None
@@ -254,7 +258,10 @@ class WindowPosition(msgspec.Struct, frozen=True):
 
 
 def window_position(run: RunView, fault: ObservedFault) -> WindowPosition | None:
-    """Locate a fault relative to the window. Return None without a window, or for a fault on another process."""
+    """Return when a fault was injected relative to the vulnerable window.
+
+    Return None if the spec defines no window, or if the fault's target is not the process that the window applies to.
+    """
     window = run.description.window if run.description is not None else None
     if window is None or fault.target != window.process:
         return None

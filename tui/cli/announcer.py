@@ -6,7 +6,7 @@ keeps changing is announced after `MAX_DELAY_US`.
 
 Invariants:
 - A brief period with no leader or several leaders is reported once, after it has passed.
-- A change in a counter alone is not announced.
+- The status is not announced again if only a counter in it has changed.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ OUTCOME_LABELS: dict[str, str] = {
 
 
 def describe_command_results(batch: Iterable[Event], client_name: str) -> list[str]:
-    """Describe the results of the commands that client `client_name` sent, and of other clients' `tune` commands."""
+    """Describe the results of the commands that `client_name` sent, and other clients' changes to gossip settings."""
     lines = []
     for event in batch:
         if isinstance(event, CommandDone) and event.client_name == client_name:
@@ -97,7 +97,7 @@ class Announcer:
         return [spell_out_symbols(line) for line in [*lines, *self._announce_settled_status(view, at_us)]]
 
     def mark_announced(self, view: ClusterView) -> None:
-        """Record that the user has requested the current status, so that it is not announced again."""
+        """Mark the current status as announced. Call this after printing the status at the user's request."""
         self._announced = _identify_state(view)
         self._pending = None
 

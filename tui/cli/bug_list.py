@@ -14,7 +14,7 @@ LIST_BUGS_VALUE = "?"
 
 
 def format_bug_list(live: bool) -> str:
-    """Format each bug with its effect. With `live`, add how to trigger it; the simulator needs no such steps."""
+    """Format each bug with its effect. If `live` (the list is for a real cluster), add the commands that trigger it."""
     lines = []
     for name, bug in sorted(INJECTED_BUGS.items()):
         trigger = ", then ".join(bug.trigger_commands) or f"faultline sim --break {name}"

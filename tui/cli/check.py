@@ -218,7 +218,7 @@ def _build_json_report(report: RegisterReport | WorkloadReport) -> dict[str, Any
 
 
 def _print_report(source: str, report: RegisterReport | WorkloadReport, *, is_one_of_several: bool) -> None:
-    """Print the report. The verdict of a register history comes before its witness is built, which can be slow."""
+    """Print the report. For a `RegisterReport`, print the verdict first, because building a witness can be slow."""
     if isinstance(report, WorkloadReport):
         lines = report.format_lines(source, _report_width())
     else:
@@ -236,9 +236,9 @@ class _CommandLineObserver(ProgressPrinter):
 
     @contextmanager
     def loading(self) -> Iterator[None]:
-        """Disable garbage collection while a history loads, then exclude all existing objects from it.
+        """Disable garbage collection while a history loads, then freeze the loaded objects (`gc.freeze`).
 
-        The loaded records all stay live, and scanning them would cost 10% of the time.
+        None of the loaded records becomes garbage, and scanning them would take 10% of the run time.
         """
         was_enabled = gc.isenabled()
         gc.disable()

@@ -47,8 +47,8 @@ if TYPE_CHECKING:
     from tui.shell.mode import Mode
     from tui.web.settings import ShareSettings
 
-# Textual paints changes on its next tick and reads the tick rate at import. Frames are rare, so a high rate is cheap;
-# it makes the average wait half of an 8 ms tick.
+# Textual paints a change on its next tick. At 120 ticks per second, the average wait is 4 ms. The high rate is cheap,
+# because most ticks have nothing to paint. Textual reads this variable when it is imported.
 os.environ.setdefault("TEXTUAL_FPS", "120")
 # Input and output have their own threads. With Python's default switch interval, each would wait 5 ms for a busy main
 # thread.
@@ -239,7 +239,7 @@ async def _show_user_supplied_lab(
 
 
 def _collect_trace(app: FaultlineApp) -> None:
-    """Start collecting the nodes' messages now, so that the timeline tab has a history when the user opens it."""
+    """Start collecting the nodes' messages now, so that the timeline tab is not empty when the user opens it."""
     from tui.modes.debugger.mode import DebuggerMode
 
     app.context.controller(DebuggerMode).collect_trace()

@@ -2,8 +2,11 @@
 
 SEED is the seed of a simulated run, REPRO a failing run saved by `sim`, and RECORDING a file from `live --record`.
 
-Exit codes: 0 all commands succeeded; 1 they succeeded, and the run has a known invariant violation; 2 invalid command;
-3 a target is not in this run, or the run differs from the recorded one.
+Exit codes:
+- 0: All debugger commands succeeded, and no invariant violation was found.
+- 1: All debugger commands succeeded, and the run violates an invariant.
+- 2: A command is invalid.
+- 3: The run does not contain a requested step, message or event, or a repro's replay differs from its stored run.
 """
 
 from __future__ import annotations
@@ -267,7 +270,7 @@ def _is_recording(path: str) -> bool:
 
 
 def _open_recording(recording: Recording, path: str) -> ReadOnlyDebugger[Any]:
-    """Load a recording into a debugger and close it. Raise `UsageError` if it has no messages."""
+    """Load a recording into a debugger, then close the recording. Raise `UsageError` if it has no messages."""
     from cluster.causes.debugger import ReadOnlyDebugger
     from cluster.session.recorded_trace import load_observed_run, load_recorded_run
     from cluster.telemetry.events import LabOpened
@@ -315,7 +318,7 @@ def _open_repro(path: str, *, rerun: bool) -> tuple[ReadOnlyDebugger[Any], str]:
 
 
 def _reject_options(ctx: click.Context, reason: str, allowed: tuple[str, ...] = ()) -> None:
-    """Raise `UsageError` if the command line has run setup options other than `allowed`."""
+    """Raise `UsageError` if the user gave an option that configures a new run, unless it is in `allowed`."""
     given = [
         next(name for name in parameter.opts if name.startswith("--"))
         for parameter in ctx.command.params

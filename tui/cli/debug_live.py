@@ -1,6 +1,6 @@
-"""`faultline debug --live` without the full-screen UI: runs commands against a lab that is frozen between them.
+"""Runs debugger commands against a lab (a real cluster), for `faultline debug --live` without the full-screen UI.
 
-The lab is always shut down and cleaned up when the command exits.
+The lab is frozen between debugger commands. It is always shut down and cleaned up when faultline exits.
 """
 
 from __future__ import annotations
@@ -95,7 +95,7 @@ class _BlockingDebugger:
         return self._run_on_lab_thread(self._debugger.execute(text))
 
     def run_final_checks(self) -> None:
-        """Heal the lab, so that the final checks run before the verdict is reported."""
+        """Heal all faults, so that the final checks run before the verdict is reported."""
         self._run_on_lab_thread(self._debugger.heal())
 
     def _run_on_lab_thread(self, coroutine: Coroutine[Any, Any, T]) -> T:

@@ -30,9 +30,10 @@ def supports_full_screen() -> bool:
 def show_debugger(
     debugger: ReadOnlyDebugger[Any], source: str, divergence_warning: str, share: ShareSettings | None = None
 ) -> int:
-    """Show the debugger until the user quits, and return the same exit code as `--do` would.
+    """Show the debugger until the user quits, and return the exit code.
 
-    `divergence_warning` is a warning that the run differs from the recorded one, or "".
+    `divergence_warning` is a warning that the run differs from the recorded one, or "". The exit code is 3 if there is
+    such a warning. Otherwise it is 1 if the run violates an invariant, and 0 if it does not.
     """
     from cluster.causes.own.run import ObservedRun
     from cluster.sim.debugger import Debugger

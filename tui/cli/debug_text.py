@@ -1,8 +1,8 @@
 """Runs debugger commands without the full-screen UI, from `--do`, standard input or an interactive prompt.
 
 Invariants:
-- Commands run in order and print to standard output. The first failure is reported on standard error and ends the run,
-  except at the interactive prompt.
+- Commands run in order and print to standard output. If a command fails, the error goes to standard error and the
+  remaining commands are skipped. Only the interactive prompt continues after an error.
 - Each line from a pipe is executed on arrival, so the writer can choose the next command from the output.
 """
 
@@ -79,8 +79,8 @@ def run_and_report(
         do_values: The `--do` values: commands, or "-" for standard input.
         source: The seed or file being debugged, for the JSON report.
         help_text: The text that the interactive prompt prints for `help`.
-        divergence_warning: Set if a repro replayed differently from its stored run. Unless a command fails, it is
-            printed last and the exit code is 3 (unknown).
+        divergence_warning: A warning that the replay of a saved run differs from the original, or "". If there is a
+            warning and no command fails, the warning is printed last and the exit code is 3 (unknown).
     """
     commands: Iterable[str] = chain.from_iterable(map(expand_commands, do_values))
     is_multi_command = "-" in do_values and _is_stdin_pipe()
@@ -188,7 +188,7 @@ def _answer_to_json(answer: Answer) -> dict[str, object]:
 
 
 def expand_commands(do_value: str) -> Iterable[str]:
-    """Expand one `--do` value into commands. "-" reads standard input, unless that is a terminal."""
+    """Expand one `--do` value into commands. For "-", read them from standard input unless it is a terminal."""
     if do_value != "-":
         return [do_value]
     if sys.stdin.isatty():

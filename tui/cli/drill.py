@@ -304,7 +304,7 @@ def _run_and_report(
 
 
 def _finish_and_get_exit_code(sink: ResultSink, *, interrupted: bool, as_json: bool) -> int:
-    """Return the exit code. With `as_json`, also print an empty result if no drill was completed."""
+    """Return the exit code. With `as_json`, also print an empty result if the trainee quit before finishing a drill."""
     if interrupted:
         return INTERRUPTED
     if sink.latest is None and as_json:  # the trainee quit: print a document that `drills` accepts
@@ -449,7 +449,7 @@ def _exit_code(sink: ResultSink) -> int:
 
 
 def _run_full_screen_drill(options: DrillOptions) -> bool:
-    """Run drills in the full-screen console until the user quits. Return whether it was interrupted instead."""
+    """Run drills in the full-screen console. Return True if a signal or a lost terminal ended the console."""
     from tui.cli.dashboard import require_terminal
     from tui.modes.drill.run import DrillRun
     from tui.modes.drill.state import CONSOLE_SCREEN

@@ -1,6 +1,7 @@
-"""Formats the comparison that `faultline drills FILES` prints, as text tables and as CSV.
+"""Formats a comparison of trainees' on-call drill results, as text tables or CSV, for `faultline drills FILES`.
 
-An *exercise* is a combination of incident, seed, level and version of the scoring rules. Each gets its own table.
+An *exercise* is a combination of incident, seed, level and version of the scoring rules. The text output has one table
+per exercise.
 """
 
 from __future__ import annotations
@@ -70,7 +71,7 @@ def format_comparison(result_set: ResultSet) -> str:
 
 
 def list_notes(result_set: ResultSet) -> Iterator[str]:
-    """Yield what a reader must know to interpret the averages."""
+    """Yield the notes on the averages: mixed versions of the scoring rules, excluded drills and ignored duplicates."""
     if len({result.drill.log.rules for result in result_set.results}) > 1:
         yield (
             "Averages are computed separately for each scoring rules version, because scores are not comparable "
@@ -197,7 +198,7 @@ def _format_deductions(summary: Summary) -> str:
 
 
 def format_csv(result_set: ResultSet) -> str:
-    """Format one table with a row for each drill, each person and the team. The `row` column says which it is."""
+    """Format one table with a row for each drill, each person and the team. The `row` column gives the row type."""
     rows = [_build_drill_csv_row(result) for result in result_set.results]
     for comparison in compare(result_set.results):
         rows += [_build_summary_csv_row("person", comparison.rules, person) for person in comparison.people]

@@ -3,9 +3,10 @@
 Part of the bloom-skips-urls incident, in which a web crawler skips new pages because its Bloom filter is saturated.
 
 In a crawler's history, "offer" is a Bloom filter lookup, which classifies each URL as "fresh" (certainly new) or "seen"
-(a positive). "confirm" is a lookup in the exact set.
+(possibly known). "confirm" is a lookup in the exact set of crawled URLs, which has no false positives.
 
-The mapping `is_high_value_by_url` has one entry for each new page of the workload.
+A new page is one that was not crawled before the run. The mapping `is_high_value_by_url` has one entry for each new
+page. A high-value page is a new page that the site's sitemap lists.
 
 Violations: a high-value page is never fetched, more than 1% of the new pages are skipped, or a known page is fetched
 again.
@@ -108,9 +109,9 @@ def _find_repeated_fetches(access_log: list[Line], is_high_value_by_url: dict[st
 
 
 def _was_preloaded(records: Records, responses: list[Line], is_high_value_by_url: dict[str, bool]) -> bool:
-    """Return whether the filter was preloaded before the first lookup that found a new page.
+    """Return whether the filter was preloaded before it first classified a new page as "fresh".
 
-    Every inserted URL counts towards `PRELOADED_PAGES`, even one that set no new bit.
+    At least `PRELOADED_PAGES` URLs must have been inserted. A URL counts even if all of its bits were already set.
     """
     loaded = records.trace("filter", "filter.loaded")
     lookup_times_ns = [
@@ -128,9 +129,9 @@ def _was_preloaded(records: Records, responses: list[Line], is_high_value_by_url
 def _alarmed_in_time(records: Records) -> bool:
     """Return whether the false positive alarm behaved correctly.
 
-    If a sample exceeded `FALSE_POSITIVE_ALARM_THRESHOLD`, the alarm must have fired exactly once, no later than the
-    first such sample.
-    Otherwise it must not have fired.
+    The filter periodically reports its estimated false positive rate. If any report exceeded
+    `FALSE_POSITIVE_ALARM_THRESHOLD`, the alarm must have fired exactly once, no later than the first such report. If
+    none did, the alarm must not have fired.
     """
     entries_over_threshold = [
         line["entries"]

@@ -7,7 +7,8 @@ Broken variant: the filter is sized for 4,000 URLs and is unmonitored. Fixed var
 alarm fires when the estimated false positive rate exceeds 2%.
 
 The RPC method `offer` looks up a URL and adds it in one atomic step, so a URL is new to only one crawler. The filter
-can estimate its false positive rate (`error` in trace events) but cannot identify individual false positives.
+cannot identify individual false positives. It can only estimate their rate, which it reports in the `error` field of
+its trace events.
 
 Process args:
     expected_n, error_rate: The capacity and false positive rate that the filter is sized for.
@@ -68,7 +69,11 @@ class UrlFilter:
         return OK, {"fresh": fresh, "seen": [url for url in args["urls"] if url not in fresh_set]}
 
     def _add(self, url: str) -> bool:
-        """Add a URL and return whether it was new. Trace the fill level and raise the alarm when they are due."""
+        """Add a URL and return whether it was new.
+
+        Trace the fill level after every `TRACE_EVERY_ENTRIES` new URLs. With `fpr_monitor=on`, raise the alarm once,
+        when the estimated false positive rate exceeds the threshold.
+        """
         if not self._filter.add(url):
             return False
         self._entries += 1

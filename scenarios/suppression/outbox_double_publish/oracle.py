@@ -104,7 +104,10 @@ def _order_ids(order_by_event: dict[str, Line]) -> list[str]:
 
 
 def _interrupted_batch_size(last_relay_event: Line | None) -> int:
-    """Return the size of the batch that the relay was killed in, between publishing and marking, or 0."""
+    """Return the size of the batch that the relay's crash interrupted between publishing and marking.
+
+    `last_relay_event` is the relay's last trace record before the crash. Return 0 if the relay was at another step.
+    """
     return (
         len(set(last_relay_event["events"]))
         if last_relay_event is not None and last_relay_event["event"] == "outbox.between_publish_and_mark"

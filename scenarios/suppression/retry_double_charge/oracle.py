@@ -3,13 +3,17 @@
 Part of the retry-double-charge incident, in which payments that are retried without an idempotency key are charged
 twice.
 
+The incident injects two faults. It drops the responses to ten payments, and it delays five payments inside payd until
+the client times out.
+
 Violations: a payment is charged twice, confirmed without a charge, rejected, or abandoned with an unknown outcome, or a
 charge matches no payment.
 
 Coverage (required for a conclusive run): ten responses were dropped after the charge, and five retries overlapped their
-first attempt. With the `crash` setting, payd must instead have crashed between a charge and its response.
+first attempt. If the `crash` setting is not "off", payd must instead have crashed between a charge and its response.
 
-The fix counts as effective only if 15 responses were replays of stored results.
+With the full fix enabled, a run passes only if payd answered at least 15 retries from its stored results. That is one
+retry for each dropped response and for each delayed payment.
 """
 
 from __future__ import annotations
@@ -73,7 +77,7 @@ def _check_coverage(records: Records, params: RunParams, ledger: list[Line], his
 
 
 def _has_full_fix(params: RunParams) -> bool:
-    """Return whether the settings enable every part of the fix, in a run in which payd does not crash."""
+    """Return whether the settings enable every part of the fix and do not make payd crash."""
     required = {"client_key": "per_payment", "server_idem": "on", "concurrent": "lock", "retries": "3", "crash": "off"}
     return required.items() <= params.settings.items()
 
@@ -120,7 +124,7 @@ def _find_violations(payments: list[str], charges: list[Line], outcomes: IntentO
 
 
 def _fault_times_by_payment(records: Records, fault_kind: str) -> dict[str, int]:
-    """Map each payment affected by a fault to the time at which it was affected."""
+    """Map each payment that a fault of the type `fault_kind` affected to the time of that fault."""
     return {
         line["value"]: line["mono_ns"]
         for line in records.fault_log()

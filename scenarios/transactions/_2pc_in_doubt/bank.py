@@ -3,12 +3,14 @@
 Runs as the processes `banka` and `bankb` in the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator
 crashes and leaves bank accounts locked.
 
-This process is the same in both variants; they differ in the coordinator. `txn` is the ID of a transfer. A transfer is
-in doubt from the bank's yes vote (it is then prepared) until the coordinator's decision arrives.
+This process is the same in the broken and fixed variants. `txn` is the ID of a transfer.
+
+In 2PC, the bank prepares a transfer by locking the account and voting yes. The transfer is then in doubt until the
+coordinator's decision arrives. In a saga, the debit and the credit are separate steps, and each commits at once.
 
 Invariants:
-- After voting yes, the bank neither commits nor aborts until the coordinator decides. Other requests wait for the
-  locked account for up to `lock_wait_ms` and then fail. `heuristic=abort` deliberately breaks this rule.
+- After voting yes, the bank neither commits nor aborts until the coordinator decides, unless `heuristic` is "abort".
+- A request for a locked account waits for up to `lock_wait_ms` and then fails.
 - Every entry of the database log is copied to the ledger, in order, before the response is sent. Entries that a crash
   kept out of the ledger are copied at the next start.
 
@@ -16,7 +18,7 @@ Process args:
     accounts, cents: The number of accounts and the initial balance of each.
     lock_scope: "row" or "table".
     lock_wait_ms: The lock wait timeout.
-    heuristic, heuristic_ms: With "abort", a prepared transfer is aborted after this long without a decision.
+    heuristic, heuristic_ms: If `heuristic` is "abort", the bank aborts a transfer after `heuristic_ms` in doubt.
 """
 
 from __future__ import annotations
@@ -126,7 +128,7 @@ class Bank:
         return (OK if self._database.was_step_applied(part.id, args["step"]) else CONFLICT), {}
 
     async def abort_heuristically(self, timeout_s: float) -> None:
-        """Keep aborting transfers that stay in doubt for `timeout_s`, regardless of the other bank's outcome."""
+        """Run forever, and abort each transfer that stays in doubt for `timeout_s`. The other bank may still commit."""
         in_doubt_since_s: dict[str, float] = {}
         while True:
             now = asyncio.get_running_loop().time()
@@ -143,9 +145,10 @@ class Bank:
             await self._append_to_ledger(entry)
 
     async def _wait_until_unlocked(self, *accounts: str) -> str | None:
-        """Wait until the accounts are unlocked and return None, or return the lock holder on timeout.
+        """Wait until the accounts are unlocked and return None. On timeout, return the transfer that holds the lock.
 
-        No other task runs between the return and the caller's next `await`, so the accounts stay unlocked until then.
+        This method takes no lock. The caller must use the accounts before its next `await`, at which another task could
+        lock them.
         """
         try:
             async with asyncio.timeout(self._lock_wait_s):

@@ -5,6 +5,9 @@ locked.
 
 `txn` is the ID of a transfer. A transfer between two banks has one part at each: the debit or the credit.
 
+In 2PC, a bank prepares its part by locking the account and voting yes. It later resolves the part with the
+coordinator's decision, commit or abort. In a saga, each part is a separate step that commits at once.
+
 Invariants:
 - A prepared transfer and its lock are durable before the vote is sent, and survive a restart.
 - A transfer's first outcome is final, even if it arrives before the prepare request.
@@ -56,8 +59,8 @@ class BankDatabase:
     `accounts` gives the initial balances in cents for a new database. With `one_lock`, a transfer locks the whole bank
     instead of one account.
 
-    Every change returns its log entry, or None if nothing changed. No method waits for a lock: callers check
-    `lock_holder` first.
+    Each method that writes to the database returns the log entry that it added, or None if it had nothing to write. No
+    method waits for a lock: callers check `lock_holder` first.
     """
 
     def __init__(self, path: str, accounts: Mapping[str, int], *, one_lock: bool = False) -> None:
@@ -91,7 +94,8 @@ class BankDatabase:
     def resolve(self, txn: str, outcome: Outcome, by: str) -> Entry | None:
         """Commit or abort a transfer, and release its lock. `by` names the process or rule that decided.
 
-        An unknown transfer is recorded as aborted. Return None if the transfer already has an outcome.
+        A transfer that this bank has never seen is recorded as aborted, whatever `outcome` is. Return None if the
+        transfer already has an outcome.
         """
         with transaction(self._db):
             if (state := self.transfer_state(txn)) not in ("", "prepared"):

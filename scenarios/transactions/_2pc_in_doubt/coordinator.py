@@ -4,15 +4,16 @@ Runs as the processes `c1` and `c2` in the 2pc-in-doubt incident, in which a two
 and leaves bank accounts locked.
 
 In 2PC, each bank locks its account and votes, and the coordinator then decides to commit or abort. A transfer is in
-doubt at a bank that has voted yes but has not received the decision.
+doubt at a bank that has voted yes but has not received the decision. With `protocol=saga`, a transfer instead runs as a
+saga: a debit and then a credit, without locks or votes.
 
 Broken variant: a single coordinator keeps its decisions in a local file, so transfers stay in doubt while it is down.
 Fixed variant: decisions are stored in Raft, and a standby takes over when the leader's lease expires.
 
 Invariants:
 - A coordinator accepts transfers only while it leads, but always completes those that it has started.
-- The leader periodically finishes the transfers that a crashed coordinator left open, including its own from before a
-  restart. This recovery pass is called a sweep.
+- The leader periodically completes the transfers that a coordinator crash left unfinished, even if the crash was its
+  own. This recovery pass is called a sweep.
 - A request to the Raft store times out after `lease_ms`, because a paused Raft node would otherwise delay every
   decision. Such requests are safe to retry.
 
@@ -20,7 +21,7 @@ Process args:
     banks: The names of the bank processes.
     protocol: "two-phase" (see `two_phase.py`) or "saga" (see `transfer_saga.py`).
     coordinator: "single", or "raft" for leader election with a standby.
-    coord_log: Where decisions or open sagas are logged: in a file ("local") or in the Raft store ("replicated").
+    coord_log: Where decisions or unfinished sagas are logged: in a file ("local") or in the Raft store ("replicated").
     lease_ms, sweep_ms: The duration of the leader's lease and the interval between sweeps.
 """
 
@@ -38,8 +39,8 @@ from scenarios.transactions._2pc_in_doubt.leadership import Leadership, LeaseLea
 from scenarios.transactions._2pc_in_doubt.transfer_saga import LocalSagaLog, ReplicatedSagaLog, TransferSaga
 from scenarios.transactions._2pc_in_doubt.two_phase import TwoPhaseCommit
 
-ABORTED = 409  # an RPC status, like `NOT_LEADER`
-NOT_LEADER = 421
+ABORTED = 409  # the RPC status of an aborted transfer
+NOT_LEADER = 421  # the RPC status that a standby responds with
 
 
 async def main(process: Process) -> None:
@@ -90,7 +91,7 @@ class Coordinator:
         return (OK if await self._protocol.transfer(args["txn"], args["parts"]) else ABORTED), {}
 
     async def recover_periodically(self, interval_s: float) -> None:
-        """Recover open transfers every `interval_s`, whenever this coordinator is the leader."""
+        """Run a sweep every `interval_s` while this coordinator is the leader."""
         while True:
             if self._leadership.held:
                 await self._protocol.sweep()

@@ -6,9 +6,9 @@ locked.
 Invariants:
 - The leader keeps rewriting the key. A standby that sees the key unchanged for a full lease period (`lease_ms`), by its
   own clock, takes over with compare-and-set. Clocks are never compared, and the server keeps no TTL.
-- A leader that cannot renew for a full lease steps down on its own.
-- Leadership only avoids duplicate work. Two coordinators may briefly both act as leader, so decisions are protected by
-  their own compare-and-set.
+- A leader that cannot rewrite the key for a full lease period steps down on its own.
+- Leadership only avoids duplicate work. Two coordinators may briefly both act as leader, so each commit or abort
+  decision is also written with compare-and-set.
 
 Source: the lease lock in the Kubernetes client library.
 """
@@ -67,7 +67,7 @@ class LeaseLeadership:
             await asyncio.sleep(self._lease_ns / 8e9)
 
     async def try_acquire_or_renew(self) -> None:
-        """Read the lease once, and renew it or take it over if it is free or expired."""
+        """Read the lease once. Renew it if this process holds it, or acquire it if it is free or has expired."""
         start_ns = self._clock_ns()
         try:
             entry = await self._kv.get(self._key)

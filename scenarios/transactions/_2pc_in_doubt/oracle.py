@@ -3,15 +3,16 @@
 Part of the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and leaves bank accounts
 locked.
 
-A two-phase transfer is open from its prepare until its commit or abort. With `protocol=saga`, a transfer is open from
-its debit (the step "take") until its next step. In the ledgers, "stepped" is an applied saga step and "moved" is a
-transfer within one bank.
+A transfer between the banks has two parts: the debit at one bank and the credit at the other. In 2PC, a part is open
+from its prepare until its commit or abort, and a transfer is open while either part is. With `protocol=saga`, a
+transfer is open from its debit until the credit or the reversal of the debit. In the ledgers, "stepped" is an applied
+saga step and "moved" is a transfer within one bank.
 
 Violations, by their stored rule names:
 - in_doubt: a prepared transfer has no outcome after two seconds (at time scale 1).
 - torn: a transfer is committed at one bank but not at the other.
-- sum: the total balance differs from the initial one at a time when no transfer is open. The total is also checked at
-  the end of the run, unless a transfer has been open for less than two seconds.
+- sum: the total balance differs from the initial total while no transfer is open, or at the end of the run. The check
+  at the end is skipped if a transfer that was opened after `cutoff_ns` (see below) is still open.
 - word: the outcome reported to a customer differs from the ledgers.
 - strange: a change matches no request, or was applied twice.
 
@@ -62,7 +63,7 @@ class _PartRecords:
 
 
 PartsByTransfer = dict[str, _PartRecords]  # transfer ID -> its records at one bank
-# (transfer ID, bank's ledger file) -> when that part was opened, in nanoseconds. A saga has one part, with the file "".
+# (transfer ID, bank's ledger file) -> when that part was opened, in nanoseconds. For a saga, the file is "".
 OpenParts = dict[tuple[str, str], int]
 
 
@@ -134,10 +135,9 @@ def _crash_and_restart_times(records: Records) -> tuple[int | None, int | None]:
 
 
 def _transfers_open_at(parts_by_bank: dict[str, PartsByTransfer], time_ns: int | None) -> set[str]:
-    """Return the transfers that were open at `time_ns`.
+    """Return the transfers that were open at `time_ns`, for the coverage check.
 
-    A two-phase transfer counts if both banks had prepared it and at least one had not resolved it. A saga counts if its
-    debit had been applied, but neither its credit nor its reversal.
+    A 2PC transfer is left out if only one of the banks had prepared it by then.
     """
 
     def happened_before(line: Line | None) -> bool:

@@ -3,11 +3,13 @@
 Part of the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and leaves bank accounts
 locked.
 
+A transfer is in doubt at a bank that has voted yes but has not received the decision. An in-doubt transfer is orphaned
+if this coordinator is not currently running it, for example because the transfer began before a crash.
+
 Invariants:
-- The decision is durable before any bank receives it. The logged decision is sent, even if another was proposed.
+- The decision is durable before any bank receives it. The first logged decision for a transfer is final.
 - A decision is retried until every bank has acknowledged it.
-- A transfer is in doubt at a bank that has voted yes but has not received the decision. If this coordinator is not
-  running that transfer, it is orphaned: `sweep` proposes abort for it and sends whichever decision the log returns.
+- `sweep` aborts an orphaned transfer only if the log has no decision for it. Otherwise it sends the logged decision.
 
 Source: Gray and Lamport, "Consensus on Transaction Commit" (2006), §2, for the protocol and where it blocks.
 """

@@ -6,7 +6,7 @@ refunded.
 Invariants:
 - A booking's outcome, its place and its ledger entry commit in one transaction.
 - With `book(once=True)`, a repeated request gets the existing outcome, and a cancelled booking stays cancelled.
-  Otherwise, each request books another place.
+  With `once=False`, a repeated request books another place.
 - A place stays assigned until it is cancelled. A new booking gets the lowest free number.
 """
 

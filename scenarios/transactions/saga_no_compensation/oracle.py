@@ -205,17 +205,14 @@ def _requested_bookings(records: Records) -> set[str]:
 
 
 def _all_while_down(records: Records, process: str, lines: list[Line]) -> bool:
-    """Return whether all records fall between the process's first kill and its restart.
-
-    A record's timestamp is the time at which it was written, which is after its effect.
-    """
+    """Return whether every record in `lines` was written between the first kill of `process` and its restart."""
     kills_ns = records.exit_times_ns(process, killed=True)
     starts_ns = records.start_times_ns(process)
     return bool(kills_ns) and len(starts_ns) > 1 and all(kills_ns[0] < line["mono_ns"] < starts_ns[1] for line in lines)
 
 
 def _crashed_before_compensation(records: Records, bookings: dict[str, BookingRecords]) -> bool:
-    """Return whether `coord` crashed after the last rejection that it saw and before that booking's refund."""
+    """Return whether `coord` crashed while the last rejected booking that it had seen was not yet refunded."""
     kills_ns = records.exit_times_ns("coord", killed=True)
     rejections_seen = [
         line
@@ -230,7 +227,7 @@ def _crashed_before_compensation(records: Records, bookings: dict[str, BookingRe
 
 
 def _seconds_after_last_fault(records: Records) -> float:
-    """Return the seconds from the end of the last fault to the next process exit."""
+    """Return how long the sagas had to finish: the seconds from the end of the last fault to the next process exit."""
     healed_ns = [line["mono_ns"] for line in records.fault_log() if line.get("phase") == "ended"]
     exits_ns = [
         line["mono_ns"]

@@ -4,7 +4,7 @@ Part of the saga-no-compensation incident, in which a travel booking fails at th
 refunded.
 
 A plan is the saga's list of steps, and a compensation is the action that undoes a step. A saga starts in the phase
-"forward" and ends in "done". If a step is rejected, it moves to "undoing" and ends in "undone" or "stuck".
+"forward" and ends in "done". If a step is rejected, the saga moves to "undoing" and ends in "undone" or "stuck".
 
 Invariants:
 - The next action depends only on the plan and the saga's state, so any orchestrator can resume from the log.
@@ -36,8 +36,8 @@ class Saga(msgspec.Struct, frozen=True):
 
     Attributes:
         args: The arguments that are passed to every step.
-        completed_steps: The position in the plan. It rises with each confirmed step. While undoing, it falls past each
-            step that was compensated or has no compensation.
+        completed_steps: The position in the plan. In the phase "forward", it is the number of confirmed steps. In the
+            phase "undoing", it counts down, and the step to compensate next is `plan[completed_steps - 1]`.
     """
 
     id: str
@@ -78,7 +78,10 @@ def abandon(saga: Saga) -> Saga:
 
 
 def _skip_to_next_compensation(plan: Plan, saga: Saga, completed_steps: int) -> Saga:
-    """Return the state in which the latest completed step that has a compensation is undone next, if there is one."""
+    """Move back from `completed_steps` to the nearest step that has a compensation, and return the new state.
+
+    If no such step remains, the saga ends in the phase "undone".
+    """
     while completed_steps and not plan[completed_steps - 1].undo:
         completed_steps -= 1
     return _transition(saga, completed_steps, "undoing" if completed_steps else "undone")

@@ -4,7 +4,8 @@ Part of the saga-no-compensation incident, in which a travel booking fails at th
 refunded.
 
 Invariants:
-- A state only replaces its previous version. Of two competing orchestrators, one gets `SagaConflict` and stops.
+- A saga's state is written only if the store still holds the preceding version. If two orchestrators advance the same
+  saga, one of them therefore gets `SagaConflict` and stops.
 - A write with an unknown outcome is retried or read back before the saga continues.
 """
 
@@ -45,7 +46,10 @@ class SagaLog:
         return True
 
     async def write(self, saga: Saga) -> None:
-        """Write the saga's next state, retrying until it is durable. Raise `SagaConflict` if the version is taken."""
+        """Write the saga's next state, retrying until it is durable.
+
+        Raise `SagaConflict` if another orchestrator has advanced the saga first.
+        """
         key = self._prefix + saga.id
         text = msgspec.json.encode(saga).decode()
         version_matches = Compare(key, "version", "=", saga.version)
