@@ -2,8 +2,9 @@
 
 A *mode* is one feature of the dashboard, such as the lab or the debugger. The *shell* is the part common to all modes.
 
-UI state holds what the user has selected, never facts about the cluster. The shell owns the fields of `UiState`. Each
-mode keeps its own fields in a *record*, an instance of its `ModeState` subclass, in `UiState.records`.
+UI state holds what the user has selected, never facts about the cluster. The fields of `UiState` belong to the shell.
+Each mode keeps its own UI state in a *record*, which is an instance of its `ModeState` subclass. The records are stored
+in `UiState.records`.
 """
 
 from __future__ import annotations
@@ -42,9 +43,9 @@ def hints(*texts: str) -> tuple[PreviewLine, ...]:
 
 
 class StatusText(msgspec.Struct, frozen=True):
-    """A message in the status row, which is falsy if empty.
+    """A message for the status row. An empty message is falsy.
 
-    `short` replaces `text` in a narrow terminal, and `failed` highlights it.
+    `short` replaces `text` in a narrow terminal. If `failed` is set, the message is highlighted as a failure.
     """
 
     text: str = ""
@@ -67,7 +68,8 @@ class Prompt(msgspec.Struct, frozen=True):
     """An input prompt at the bottom of the screen, such as the command line or the duration of a pause.
 
     Attributes:
-        kind: Selects the handler in `Controller.prompts`. "/" and kinds that end in ":" take a line of text.
+        kind: Selects the handler in `Controller.prompts`. If the kind is "/" or ends in ":", the prompt takes a line of
+            text. Any other prompt takes a single key.
         preview: The effect of the current input, or its possible completions.
         caret_index: The caret's index in `value`, or -1 for the end.
         history_offset: How many entries back in the history the line came from, or 0 for a new line.
@@ -119,9 +121,9 @@ class UiState(msgspec.Struct, frozen=True):
 
     Attributes:
         screen: The name of the current screen, which also determines the current mode.
-        pane: The focused pane, from 1.
-        scroll: The scroll offset of the focused pane, in lines. A log counts it from its end, and other panes count it
-            from their top.
+        pane: The number of the focused pane, counted from 1.
+        scroll: The scroll offset of the focused pane, in lines. It is counted from the end in a log, and from the top
+            in other panes.
         zoom: Whether the focused pane is enlarged to replace the other panes.
         follow: Whether logs follow their newest line.
         armed: Whether keys may inject faults.
@@ -135,7 +137,7 @@ class UiState(msgspec.Struct, frozen=True):
         waiting: A short label for background work that waits for the user, or "". Title bars show it as a badge.
         is_new_user: Whether the user has never sent a command.
         history: The command history, oldest first.
-        records: The modes' states. Use `of`, `updated` and `changed` to access them.
+        records: The modes' records. Use `of`, `updated` and `changed` to access them.
     """
 
     screen: str = HOME_SCREEN

@@ -30,7 +30,7 @@ from tui.state import COMMAND_HISTORY_MAX
 CONFIG_FILE_NAME = "config.toml"
 CHOICES_FILE_NAME = "choices.json"
 WARNINGS_MAX = 20
-OSC52 = "osc52"
+OSC52 = "osc52"  # the clipboard setting that copies through the terminal instead of a command
 AUTO = "auto"
 # Keys in the choices file: whether the user has ever sent a command, and the command history, oldest first.
 SENT_COMMAND_KEY = "begun"
@@ -131,8 +131,8 @@ def load_config(
 ) -> Config:
     """Load the settings in `names` from all sources.
 
-    `options` holds command-line values, or "" for those not given; the caller validates them. `state_dir` is the
-    directory of the choices file.
+    `options` maps setting names to their command-line values, which the caller has validated. An option that was not
+    given has the value "". `file` is the path of `config.toml`, and `state_dir` is the directory of `choices.json`.
     """
     names = [_resolve_alias(name) for name in names]
     options = {_resolve_alias(name): text for name, text in options.items()}
@@ -177,7 +177,10 @@ def _parse_or_empty(setting: Setting, value: object) -> str:
 
 
 def _read_settings_file(path: Path, names: Collection[str]) -> tuple[dict[str, SettingValue], list[str]]:
-    """Return the valid values of `names`, keyed as they are spelled in the file, and the warnings."""
+    """Read the settings in `names` from `config.toml`. Return their valid values, and the warnings.
+
+    A setting that the file lists under an alias is returned under that alias.
+    """
     try:
         if not path.is_file():  # reading a FIFO could block forever
             return {}, [f"{path} is not a regular file; ignoring it"] if path.exists() else []

@@ -1,7 +1,7 @@
 """`Controller`, which handles a mode's input and background work, and `Context`, its access to the dashboard.
 
-`tui.shell.mode` describes the parts of a mode. Every method of `Controller` has a default, so a mode overrides only
-what it needs.
+A *mode* is one feature of the dashboard, such as the lab or the debugger (see `tui.shell.mode`). The *shell* is the
+code that all modes share. Every method of `Controller` has a default, so a mode overrides only what it needs.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class QuitOption(NamedTuple):
     Attributes:
         name: The button's id.
         label: The button's text, or `short_label` in a small terminal.
-        hint: Completes "Press k to …".
+        hint: The end of the sentence "Press <key> to …".
         explanation: A sentence in the dialog.
         begin: Called when the user chooses the option.
         is_done: Polled after every change. The dashboard quits once it returns true.
@@ -104,7 +104,10 @@ class Controller:
         self._store.dispatch(r.Scrolled(end=True))
 
     def back(self) -> bool:
-        """Handle escape. Return false to let the shell exit zoom, clear the filter or scroll to the end."""
+        """Handle the escape key, and return whether it was consumed.
+
+        If it was not, the shell exits zoom, clears the filter or scrolls to the end.
+        """
         return False
 
     def dismiss_dialog(self) -> bool:
@@ -118,7 +121,7 @@ class Controller:
         """Handle a click. The shell has already focused the pane."""
 
     def step_overlay(self, by: int) -> None:
-        """Show the item that is `by` places further in the open overlay."""
+        """Switch the open overlay, such as a node's details, to the next item (`by` is 1) or the previous one (-1)."""
 
     def open_command_line(self, text: str = "") -> None:
         """Open the command line with `text`, for a command that was selected in the help."""
@@ -148,7 +151,10 @@ class Controller:
         """Start timers. Called once, as soon as both the controller and the screen exist."""
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
-        """Correct selections in `ui` that no longer exist. Called after every change; return `ui` if it is valid."""
+        """Return `ui`, corrected if it selects something that no longer exists.
+
+        Called after every change. `before` is the UI state before the change, and `ui` is the state after it.
+        """
         return ui
 
     def before_key(self) -> None:

@@ -22,9 +22,10 @@ class Dashboard(Protocol):
         """Send a command. Its response arrives later as an event."""
 
     def confirm(self, text: str, sentence: str, typed: str, on_confirm: Callable[[], None]) -> None:
-        """Show the warning `sentence` about the command `text`, and call `on_confirm` if the user confirms.
+        """Ask the user to confirm a command, and call `on_confirm` if the user does.
 
-        If `typed` is not empty, the user confirms by typing that word.
+        `text` is the command, and `sentence` is the warning to show. `typed` is a word that the user must type to
+        confirm, or "" if none is required.
         """
 
     def show_toast(self, text: str, *, bad: bool = False) -> None:
@@ -33,12 +34,13 @@ class Dashboard(Protocol):
     def bell(self) -> None: ...
 
     def run_in_background(self, work: Coroutine[Any, Any, None], name: str, /) -> None:
-        """Run `work` in the background, and show a `FaultlineError` from it as a toast."""
+        """Run `work` in the background. If it raises `FaultlineError`, show the error as a toast."""
 
     def open(self, what: str, *arguments: object) -> None:
-        """Open "help", "palette", "themes" or a mode's overlay, whose constructor receives `arguments`.
+        """Open the overlay called `what`: "help", "palette", "themes", or one that a mode declares.
 
-        The name "shell" suspends the dashboard and returns to the user's shell.
+        The constructor of a mode's overlay receives `arguments`. The special name "shell" opens no overlay: it suspends
+        the dashboard and returns to the user's shell.
         """
 
     def set_interval(self, interval: float, callback: Callable[[], None], /) -> object:
@@ -60,4 +62,4 @@ class Dashboard(Protocol):
         """Return the name of the focused pane."""
 
     def row_panes(self, name: str) -> Sequence[PaneSize]:
-        """Return the pane called `name` if it is visible, otherwise an empty sequence."""
+        """Return the visible panes that are called `name`. There is at most one."""

@@ -1,8 +1,10 @@
-"""The bottom rows of every screen: the key row (the list of available keys), the recently pressed keys, and prompts.
+"""Lays out the bottom rows of every screen: the key row, the recently pressed keys, and prompts.
+
+The *key row* lists the available keys. A *preview* is the text below a prompt that describes the effect of the input.
 
 Invariants:
-- A key that is temporarily disabled, such as a fault key while the keyboard is disarmed, is drawn grey. A key that the
-  user's role cannot use at all, such as a fault key for a read-only observer, is not listed.
+- A temporarily disabled key, such as a fault key while the user has turned fault injection off, is drawn grey.
+- A key that the user's role can never use, such as a fault key for a read-only observer, is not listed.
 - The key row never wraps: the least important keys are left out.
 """
 
@@ -20,7 +22,7 @@ from tui.widgets.drawing.spans import clip, width_of
 
 LAST_COMMAND_LABEL = "   last "
 
-# Labels are shortened until all keys up to this priority fit.
+# If the keys with this priority number or a lower one do not all fit, the row uses shorter labels.
 MUST_FIT_PRIORITY = 2
 
 
@@ -158,8 +160,9 @@ def _split_at_caret(prompt: Prompt, max_width: int) -> tuple[str, str, str]:
 def _preview_rows(lines: Sequence[PreviewLine], width: int, height: int) -> list[Row]:
     """Lay out the preview of a command's effect in at most `height` rows.
 
-    If the first line is a warning, later lines are dropped so that the warning can wrap. Otherwise the lines that do
-    not fit are joined in the last row, because a partition's preview has one line per side and should list them all.
+    If the first line is a warning, it gets the rows that it needs, and later lines that do not fit are dropped. In any
+    other preview, the lines that do not fit are joined in the last row. This keeps all sides of a network partition
+    visible, since each side has its own line.
     """
     if lines and lines[0].tone == "warning":
         lines = lines[: max(1, height + 1 - len(wrap(lines[0].text, max(8, width - 1))))]

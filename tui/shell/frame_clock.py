@@ -21,7 +21,7 @@ FPS_REDUCED_MOTION = 4.0  # with motion = "reduced"
 FPS_AFTER_INPUT = 60.0
 # Key presses at most this far apart are auto-repeat, which is painted at the normal rate.
 AUTO_REPEAT_GAP_S = 0.06
-# Process and fault events within this time of a key press count as its result.
+# An event, such as the start of a fault, counts as the result of a key press if it follows within this time.
 KEY_RESULT_WINDOW_S = 1.0
 
 
@@ -76,7 +76,8 @@ class FrameClock:
     def request_for_response(self, *, urgent: bool = False) -> None:
         """Schedule a frame for a cluster event that may be the result of a key press, such as the start of a fault.
 
-        The frame is painted as quickly as after a key press if a key was pressed recently, or if `urgent` is set.
+        The rate is `FPS_AFTER_INPUT` if `urgent` is set or a key was pressed in the last `KEY_RESULT_WINDOW_S` seconds.
+        Otherwise the normal rate applies.
         """
         if urgent or self._timers.time() - self._last_key_s <= KEY_RESULT_WINDOW_S:
             self._schedule_frame(1.0 / FPS_AFTER_INPUT)

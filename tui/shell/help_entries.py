@@ -1,4 +1,7 @@
-"""The entries of the help screen: the keys of the current screen by topic, and the search over keys and commands."""
+"""Builds and searches the entries of the help screen.
+
+An entry describes either an *action* (a key binding) or a typed command (a `Verb`) that has no key.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ from tui.shell.mode_set import ModeSet
 from tui.state import UiState
 
 COMMANDS_TOPIC = "Commands"
-# Appended to an action's help text, by its danger level.
+# The warning that is appended to the help text of a destructive action, by danger level (see `Verb.danger`).
 _WARNING_BY_DANGER = {"residue": " In-memory state is lost.", "data": " This can lose data."}
 
 
@@ -19,7 +22,7 @@ class HelpEntry(NamedTuple):
     """One entry of the help screen.
 
     Attributes:
-        action: The name of an action (a key binding), or for a command without a key, a colon and its name.
+        action: The name of the action. For a typed command, it is the command's name with the prefix ":".
         text: The help text.
         allowed: Whether the user may use the key or command now.
         keywords: Words that the search matches, but that are not shown.
@@ -68,7 +71,10 @@ def _entry_for_verb(verb: Verb, ui: UiState) -> HelpEntry:
 
 
 def _rank_match(entry: HelpEntry, query: str, words: list[str]) -> int | None:
-    """Return the rank of a match (lower is better), or None. A matching key is best, then a label, then other text."""
+    """Rank how well `entry` matches the query (lower is better). Return None if it does not match.
+
+    A match of the key ranks first, then a match of the label, then a match of any other text.
+    """
     if query in entry.keys.split():
         return 0
     searched = ""

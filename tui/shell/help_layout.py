@@ -21,7 +21,7 @@ SYMBOL_WIDTH = 6
 TWO_COLUMNS_MIN_WIDTH = 105
 LEGEND_WIDTH = 42
 DIVIDER = " │ "
-_LINES_PER_ENTRY_MAX = 20  # no entry comes close
+_LINES_PER_ENTRY_MAX = 20  # the limit for wrapping, set so high that no entry is truncated
 
 
 class Entry(Protocol):
@@ -76,9 +76,9 @@ def _matching_symbol_rows(legend: Legend, ui: UiState, query: str, width: int) -
 def key_rows(
     entries: Sequence[Entry], selected: int, legend: Legend, ui: UiState, query: str, width: int
 ) -> tuple[list[Row], range]:
-    """Lay out the keys under their topics. Return the rows, and the lines to keep in view for the selected entry.
+    """Lay out the keys under their topics. Return all rows, and the range of rows that show the selected entry.
 
-    Without room for a second column, the symbols that match a search follow the keys.
+    If `width` is too narrow for a legend column, the symbols that match `query` are listed below the keys.
     """
     column = _key_list_width(width)
     rows: list[Row] = []
@@ -103,7 +103,8 @@ def key_rows(
 def with_legend(rows: list[Row], legend: Legend, ui: UiState, query: str, width: int, visible: range) -> list[Row]:
     """Add the legend as a second column, if `width` allows it.
 
-    `rows` is the key list, and `visible` is the range of its rows that is on screen. The legend is put beside these.
+    `rows` is the whole key list, and `visible` is the range of rows that is on screen. The legend is placed beside the
+    visible rows, so it does not scroll.
     """
     column = _key_list_width(width)
     if column == width:

@@ -22,7 +22,7 @@ QUERY_CHARS_MAX = 60
 class HelpScreen(Overlay):
     """The help overlay. Typing searches, and tab switches between keys and legend.
 
-    It is dismissed with the selected entry's action, or with "".
+    The overlay's result is the action of the entry that the user chose, or "" if the user chose none.
     """
 
     def __init__(self, sheet: ThemeStyles, painter: Painter, modes: ModeSet, ui: Callable[[], UiState]) -> None:
@@ -97,7 +97,10 @@ class HelpScreen(Overlay):
         self.post_message(self.Turned())
 
     def _search(self, query: str) -> None:
-        """Set the query. A / typed first out of habit is dropped as soon as a word follows it."""
+        """Set the search query.
+
+        Users often start a search with "/", so a leading "/" is removed. A lone "/" is kept and searches for that key.
+        """
         self._query = (query.removeprefix("/") if len(query) > 1 else query).lstrip()[:QUERY_CHARS_MAX]
         self._selected = self._top = 0
         self._follows_selection = True

@@ -1,6 +1,8 @@
 """Dispatches key presses: to the open prompt if there is one, otherwise to the action that the key is bound to.
 
-`Keyboard.do` is the only entry point for actions, whether they come from a key, a click, the palette or the help.
+An *action* is a named operation that a key can trigger. The *shell's* actions, such as help and quit, are shared by all
+modes (dashboard features). `Keyboard.do` is the only entry point for actions, whether they come from a key, a click,
+the command palette or the help.
 """
 
 from __future__ import annotations
@@ -46,7 +48,7 @@ class Keyboard:
         return action is not None
 
     def do(self, name: str, key: str = "") -> None:
-        """Run an action, or report why the user may not."""
+        """Run the action called `name`. If the user is not allowed to run it, show the reason instead."""
         action = self._modes.by_name[name]
         owner = self._modes.action_owner(action)
         if not action.is_allowed(self._store.ui):
@@ -61,7 +63,7 @@ class Keyboard:
         self._context.current.scroll(lines)
 
     def run_help_entry(self, action: str | None) -> None:
-        """Run the action selected in the help, or open the command line with the selected verb."""
+        """Run the action selected in the help. If the entry is a typed command, open the command line with it."""
         if action and action.startswith(":"):
             self._context.current.open_command_line(f"{action[1:]} ")
         elif action:

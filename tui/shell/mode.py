@@ -7,8 +7,10 @@ A mode has four parts:
 - A `ModeState` record holds what the user has selected.
 - Optionally, a `ModeView` holds the data that its screens show. Without one, they show the cluster view.
 
-Every registered `Mode` is imported before the first frame. It therefore refers to screens and panes by import path, and
-imports its controller and legend inside the methods that return them.
+The *shell* is the code that all modes share.
+
+Every registered `Mode` is imported before the first frame, so its imports delay startup. To keep them small, a `Mode`
+refers to screens and panes by import path, and imports its controller and legend inside the methods that return them.
 """
 
 from __future__ import annotations
@@ -33,7 +35,9 @@ ControllerT_co = TypeVar("ControllerT_co", bound="Controller", covariant=True)
 
 
 class Footer(NamedTuple):
-    """The key row of a mode. The shell omits the actions that are out of scope or unavailable to the user's role.
+    """The row of keys at the bottom of a mode's screens.
+
+    The shell omits an action if its scope is not active (see `Mode.scopes`) or the user's role cannot use it.
 
     Attributes:
         groups: Groups of keys from left to right, each mapping action names to priorities. In a narrow terminal, the
@@ -80,10 +84,12 @@ class Mode(Generic[ControllerT_co]):
             second.
         matrix_panes: Panes with a cell for each pair of nodes. In a large cluster, they are repainted twice a second.
         stylesheet: A Textual CSS file with the layout of the screens. The stylesheets of base classes are loaded too.
-        actions: The mode's keys. The shell passes them to its `Controller.do`, whichever mode is current.
+        actions: The mode's key bindings. They are handled by this mode's controller, even while another mode is
+            current.
         topics: Help headings by `Action.group`, in display order.
         for_audience: Whether the screens are always shown to an audience. Toasts then stay longer and omit paths, the
-            terminal title has no details, and the mode's keys close the help.
+            terminal title has no details, and pressing a bound key in the help closes the help instead of starting a
+            search.
     """
 
     name: ClassVar[str]
@@ -111,7 +117,7 @@ class Mode(Generic[ControllerT_co]):
         return SHELL_SCOPES | {self.name}
 
     def footer(self, ui: UiState) -> Footer:
-        """Return the key row. The keys of a mode without screens are appended to the row of every other mode."""
+        """Return the mode's footer. If the mode has no screens, its keys are appended to every other mode's footer."""
         return Footer((GENERAL_KEYS,))
 
     def help(self, ui: UiState) -> ModeHelp:

@@ -1,6 +1,7 @@
 """`ModeSet`: the modes of one dashboard, with lookups of keys, screens and panes across all of them.
 
-A *mode* is one feature of the dashboard, such as the lab or the debugger (see `tui.shell.mode`).
+A *mode* is one feature of the dashboard, such as the lab or the debugger (see `tui.shell.mode`). The *shell* is the
+code that all modes share. An *action* is a key binding, which either a mode or the shell declares.
 """
 
 from __future__ import annotations
@@ -23,9 +24,9 @@ _T = TypeVar("_T")
 class ModeSet:
     """An immutable collection of modes.
 
-    A mode replaces an earlier one of the same name. If two active actions share a key, the one declared later wins,
-    and every mode wins over the shell. Raises `ValueError` if two actions, screens, overlays or panes have the same
-    name.
+    A mode replaces an earlier mode of the same name. If two active actions share a key, the one declared later takes
+    precedence. The shell's actions count as declared first. The constructor raises `ValueError` if two actions,
+    screens, overlays or panes have the same name.
 
     If `allowed` is given, the set contains only the actions with those names. The others have no key, no footer entry
     and no help entry.

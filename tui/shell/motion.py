@@ -3,11 +3,12 @@
 A *view* is an immutable snapshot of the data that panes show. A *throttled* pane keeps being painted from the same view
 until its update period has passed.
 
-- `Motion`, the default, throttles only the *matrices* (panes with a cell for each pair of nodes) of large clusters.
+- `Motion`, the default, throttles only the *matrices* (panes with an entry for each pair of nodes) of large clusters.
 - `ReducedMotion`, selected by the setting `motion = "reduced"`, throttles all panes.
 
 Invariants:
-- With reduced motion, a cell changes at most four times a second, which is two flashes (WCAG 2.3.1 allows three).
+- With reduced motion, a pane is updated at most four times a second. A flash takes two updates (on and off), so the
+  rate stays below the WCAG 2.3.1 limit of three flashes a second.
 - A throttled update is delayed, never dropped. `Motion.has_delayed_update` signals that another frame is needed.
 - A change to the set of nodes, or a lab that freezes or stops, is shown immediately, because it affects what keys do.
 """

@@ -35,7 +35,8 @@ ROWS_MAX = 400  # the longest scrollable text
 class Overlay(CompleteFrames, ModalScreen[str]):
     """A scrollable pane over the current screen. Subclasses implement `text`.
 
-    With `LETS_KEYS_THROUGH`, a key that the overlay does not use closes it and goes to the screen below.
+    If `LETS_KEYS_THROUGH` is set, a key that the overlay does not use closes the overlay and is forwarded to the screen
+    below. An overlay can show one *item* of a list, such as one node's details, and offer keys that switch items.
     """
 
     AUTO_FOCUS = None
@@ -43,7 +44,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
     LETS_KEYS_THROUGH = False
 
     class Turned(Message):
-        """The overlay needs repainting. A nonzero `by` requests another item: 1 the next, -1 the previous."""
+        """A request to repaint the overlay. `by` is 1 for the next item, -1 for the previous, or 0 for the same."""
 
         def __init__(self, by: int = 0) -> None:
             super().__init__()
@@ -147,7 +148,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         return ()
 
     def item_keys(self) -> dict[str, int]:
-        """Return the keys that switch to another item, each with its offset."""
+        """Return the keys that switch items. Each maps to 1 for the next item or -1 for the previous one."""
         return {}
 
     def on_row_pane_wheeled(self, message: RowPane.Wheeled) -> None:
@@ -169,9 +170,10 @@ def redirect_to_overlay(top: Screen[Any], pressed: ModeScreen.Pressed) -> bool:
 
 
 class ConfirmScreen(ModalScreen[bool]):
-    """Shows the warning `sentence` about the command `text`, and asks for confirmation.
+    """Asks the user to confirm a command.
 
-    If `typed` is not empty, the user confirms by typing that word.
+    `text` is the command, and `sentence` is the warning to show. `typed` is a word that the user must type to confirm,
+    or "" if none is required.
     """
 
     AUTO_FOCUS = None

@@ -1,6 +1,7 @@
 """The prompts that several modes share: the command line, the filter and the pause duration.
 
-The mode supplies the completions and acts on the result. Editing works the same in every mode.
+A *mode* is one feature of the dashboard, such as the lab or the debugger. The mode that opens a prompt supplies the
+completions and acts on the entered text. Editing works the same in every mode.
 """
 
 from __future__ import annotations
@@ -20,14 +21,14 @@ PromptHandler = Callable[[Prompt, str, str], None]
 
 FILTER_HINT = "Filter events and nodes by text. Press enter to apply or esc to clear."
 
-# Commands that the shell runs itself, in every mode.
+# The commands that are available in every mode. `CommandLine` runs them itself instead of passing them to the mode.
 SHELL_COMMANDS = ("copy row", "copy pane", "copy screen", "theme", "help", "quit")
 
 
 class CommandLine:
     """A command prompt with completion, a live preview and history.
 
-    The mode supplies the arguments:
+    The mode supplies these constructor arguments:
 
     - `prompt_kind` is the prompt's `Prompt.kind`, and `label()` returns its label.
     - `complete(text)` returns the complete lines that start with `text`.
@@ -73,7 +74,7 @@ class CommandLine:
         self._store.dispatch(r.PromptOpened(replace(prompt, label=self._label(), preview=self._preview(prompt.value))))
 
     def _execute_line(self, line: str) -> None:
-        """Run a shell command such as `quit` or `help`, or pass the line to the mode."""
+        """Run the line if it is one of `SHELL_COMMANDS` or an alias of one. Otherwise pass it to the mode."""
         if line in ("q", "quit", "exit"):
             self._dashboard.request_quit()
         elif line in ("help", "?", "h"):

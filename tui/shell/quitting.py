@@ -1,6 +1,8 @@
-"""Quitting the dashboard: immediately if nothing would stop, otherwise after a dialog that says what would.
+"""Handles requests to quit the dashboard.
 
-A `QuitOption` is a button of that dialog that postpones quitting until some work has finished.
+If quitting would stop running work, such as a lab, a dialog describes that work and asks for confirmation. Otherwise
+the dashboard quits immediately. A `QuitOption` is a button in the dialog that postpones quitting until some work has
+finished.
 
 Invariant: after a `QuitOption` was chosen, the dashboard quits only once the option reports that it is done.
 """

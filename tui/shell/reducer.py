@@ -22,14 +22,17 @@ SCROLL_MAX = 1_000_000
 
 
 class ScreenChosen(msgspec.Struct, frozen=True):
-    """Switches to `screen`. If that is already shown, focuses its next pane. `pane_count` is its number of panes."""
+    """Switches to `screen`, which has `pane_count` panes. If it is already shown, focuses the next pane instead."""
 
     screen: str
     pane_count: int
 
 
 class PaneChosen(msgspec.Struct, frozen=True):
-    """Moves the focus forward by `by` panes, wrapping at `pane_count`. A nonzero `to` selects that pane instead."""
+    """Focuses the pane with the number `to`, counted from 1.
+
+    If `to` is 0, the focus moves forward by `by` panes instead, and wraps around after `pane_count` panes.
+    """
 
     pane_count: int
     by: int = 0

@@ -3,10 +3,13 @@
 From top to bottom, a screen has a title bar, a summary bar (the "pulse" widget), its panes, the narration (sentences
 that explain the current state), a status row and the key row. Everything except the panes is called a *bar*.
 
+The *item count* is the number of items that the panes are sized for, usually the number of nodes. *Secondary panes*
+fill the space that the focused pane leaves free in a small terminal.
+
 Invariants:
 - The bars have the same arrangement on every screen and at every size. Only the panes differ.
-- A small terminal shows the focused pane, with secondary panes if there is room, and tab moves the focus. Below the
-  minimum size, a notice is shown.
+- A small terminal shows only the focused pane and its secondary panes. The tab key moves the focus.
+- Below the minimum terminal size, only a notice is shown.
 - A screen receives its data through `repaint` and reports input as messages. It never accesses the cluster.
 """
 
@@ -35,7 +38,7 @@ MIN_SIZE = (60, 18)  # below this size, only the "terminal too small" notice is 
 MULTI_PANE_SIZE = (100, 30)  # below this size, only the focused pane and its secondary panes are shown
 WIDE_SIZE = (160, 45)  # from this size, the `WIDE_ONLY` panes are shown too
 
-PREVIEW_LINES_DEFAULT = 2  # the height of #narrator in the stylesheet
+PREVIEW_LINES_DEFAULT = 2  # a prompt's preview replaces the narration, which has this height in the stylesheet
 HEADING_MARGIN_WIDTH = 6  # the cells of a frame's top border that the heading cannot use
 
 # The keys that Textual handles itself: unconditional quit, and the command palette.

@@ -1,7 +1,7 @@
 """`Store`: holds the data that the dashboard displays, and notifies listeners when it changes.
 
-It holds the cluster view, the UI state (what the user has selected), and the view of each mode (dashboard feature) that
-has data of its own.
+The store holds the cluster view and the UI state (what the user has selected). A *mode* (a feature of the dashboard)
+that has data of its own keeps its view in the store too.
 
 A *view* is an immutable snapshot of the data that screens show. A *reconciler* is a function that corrects the UI state
 after a change, for example when the selected node no longer exists.
@@ -9,8 +9,8 @@ after a change, for example when the selected node no longer exists.
 Invariants:
 - The cluster view changes only through `feed` and `jump`. A mode's view changes only through `publish`.
 - Reconcilers run after every `dispatch` and every change of a view, so that painting never has to repair a selection.
-- Listeners are called once per change and read what they need.
-- `feed` returns only the responses to this client's commands. Other clients' commands appear only in the view.
+- Listeners are called once per change, without arguments. They read the new state from the store.
+- Several clients can share a lab. `feed` applies all events, but returns only the responses to this client's commands.
 """
 
 from __future__ import annotations
@@ -111,7 +111,7 @@ class Store:
             self._notify_listeners()
 
     def feed(self, batch: tuple[Event, ...]) -> list[CommandResponse]:
-        """Apply a batch of events to the view. Return the responses in it to this client's commands."""
+        """Apply a batch of events to the cluster view. Return the batch's responses to this client's commands."""
         self.view = fold_all(self.view, batch)
         for listener in self._event_listeners:
             listener(batch)

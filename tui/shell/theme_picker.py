@@ -13,9 +13,9 @@ from textual.widgets.option_list import Option
 
 
 class ThemesScreen(ModalScreen[str]):
-    """The picker. `apply` activates a theme.
+    """Lets the user choose one of the themes in `names`. `apply` activates a theme.
 
-    It is dismissed with the selected theme, or with "" after it has restored the previous one.
+    The screen's result is the chosen theme. If the user cancels, `current` is restored and the result is "".
     """
 
     AUTO_FOCUS = "OptionList"

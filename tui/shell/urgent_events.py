@@ -26,15 +26,16 @@ from cluster.telemetry.events import (
 
 # The events that a lab emits as the direct result of a key press.
 KEY_RESULT_EVENTS = (CommandDone, FaultBegan, FaultEnded, FreezeChanged, PlanChanged, ProcessChanged)
-# Events that a healthy cluster emits constantly. Role changes, suspicions and violations have their own events.
+# The routine counter updates, which a healthy cluster emits constantly. Delaying them does not delay role changes,
+# suspicions or violations, because other event types report those.
 COUNTER_EVENTS = (NodeState, DigestReported, LeaderCommit, OpsCounted, AckedCounted, Heartbeat)
 
 
 def is_key_result(event: Event) -> bool:
     """Return whether `event` may be the result of a key press.
 
-    The start of a rumour (a test value that is spread by gossip) counts as such, but its arrival at other nodes does
-    not.
+    For a rumour (a test value that is spread by gossip), this is true at the node that starts it, and false at the
+    nodes that receive it later.
     """
     return (
         isinstance(event, KEY_RESULT_EVENTS)

@@ -1,4 +1,4 @@
-"""Finds the verb (the first word) of a typed command.
+"""Finds the definition (`Verb`) of a typed command.
 
 A *dialect* defines the commands that one kind of lab accepts: the built-in lab, or a lab of user-supplied nodes.
 """
@@ -11,9 +11,10 @@ from cluster.core.errors import UsageError
 
 
 def find_verb(text: str, dialect: Dialect) -> Verb | None:
-    """Return the verb that a complete or partly typed command starts with, if the dialect has it.
+    """Return the definition of a complete or partly typed command, or None if the dialect has no such command.
 
-    For user-supplied nodes, `delay` and `dup` apply to a link or to one message, depending on their arguments.
+    The first word usually determines the result. In a lab of user-supplied nodes, `delay` and `dup` each have two
+    definitions, one for a network link and one for a single message, and the arguments determine which applies.
     """
     if not dialect.is_own:
         return verb_at(text)

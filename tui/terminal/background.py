@@ -22,7 +22,11 @@ _PARTIAL_REPLY = re.compile(r"\x1b\](?:1(?:1(?:;[^\x07\x1b]{0,50}\x1b?)?)?)?\Z")
 
 
 class BackgroundReplyParser(XTermParser):
-    """Textual's input parser, with OSC 11 replies filtered out. Each calls `on_reply(light)` in the input thread."""
+    """Textual's input parser, extended to remove OSC 11 replies from the input.
+
+    For each reply with a colour, it calls `on_reply` in the input thread. The argument is true if the background is
+    light.
+    """
 
     def __init__(self, on_reply: Callable[[bool], object], debug: bool = False) -> None:
         super().__init__(debug)

@@ -1,8 +1,8 @@
 """A Textual driver that tolerates the terminal closing at any moment.
 
 Invariants:
-- A closed terminal never blocks the app. Textual's writer thread exits at the first error, and later writes would
-  block forever, leaving the app hung and the lab running unattended.
+- A closed terminal never blocks the app, because write errors are kept from Textual's writer thread. An error would end
+  that thread, and later writes would then block forever while the lab keeps running.
 - The first write error makes the app exit.
 """
 

@@ -1,7 +1,7 @@
 """A stylesheet that is parsed once per set of theme colours.
 
-Textual reparses all CSS whenever a theme is applied, including at startup. There, parsing accounts for a tenth of the
-time until the first frame.
+Textual reparses all CSS whenever a theme is applied, including at startup. Parsing accounts for a tenth of the time
+from launch to the first frame.
 """
 
 from __future__ import annotations

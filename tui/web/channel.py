@@ -2,8 +2,8 @@
 
 Invariants:
 - A frame is rendered and encoded once, however many viewers there are. Without a viewer, nothing is rendered.
-- Broadcasting never waits. A viewer that has not received the previous frame skips frames, and then gets the whole
-  screen, as a new viewer does.
+- Broadcasting never waits. A viewer is *congested* while an earlier message to it is still unsent, and it skips the
+  frames of that period. Once the congestion ends, the viewer receives the whole screen.
 """
 
 from __future__ import annotations
@@ -47,8 +47,8 @@ class RenderBudget:
 class Channel:
     """Broadcasts the frames that `render` returns. Call `invalidate` whenever the screen may have changed.
 
-    `render` returns None if there is no frame yet. The event loop logs its exceptions, and the previous frame stays.
-    With a `budget`, frames are delayed to stay within it.
+    `render` returns None if there is no frame yet. If `render` raises an exception, the event loop logs it and viewers
+    keep the previous frame. If a `budget` is given, frames are delayed so that rendering stays within that budget.
 
     Attributes:
         skipped_frames: The number of updates that were not sent to a congested viewer, summed over all viewers.

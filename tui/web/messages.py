@@ -1,4 +1,6 @@
-"""The JSON messages between the page and the server, except frames (see `tui.web.frames`), and the close codes.
+"""Defines the JSON messages and the close codes of the WebSocket between the sharing server and its web page.
+
+The messages that carry screen content are defined in `tui.web.frames`.
 
 Invariant: a decoded message is within its limits, and its text has no control characters, except for the tabs and line
 breaks of a paste.
@@ -111,13 +113,13 @@ def decode_message(data: str) -> PageMessage:
 
 
 class Page(_Message, frozen=True):
-    """The parts of the page around the screen. The server also enforces them as the viewer's permissions.
+    """Configures the web page around the shared screen, for one viewer (browser tab).
 
     Attributes:
         title: The title of the browser tab, which is repeated in the page's status bar.
         banner: A line of text in the status bar.
-        accepts_input: Whether the viewer may send an `Input`.
-        downloads: The names in `Link.downloads` that get a button. `Link.downloads` itself decides on access.
+        accepts_input: Whether the viewer may send an `Input`. The server enforces this.
+        downloads: The names of the files that get a download button. This grants no access; `Link.downloads` does.
     """
 
     title: str = "faultline"

@@ -1,7 +1,10 @@
-"""The sharing server: serves the page, its WebSocket and authenticated downloads.
+"""The HTTP server for sharing a screen with browsers: serves one web page, its WebSocket, and file downloads.
+
+A browser authenticates with the secret *token* of a *link* (a sharing URL).
 
 Invariants:
-- Every request has an allowed `Host`. A request with an `Origin`, and every WebSocket, comes from the server's page.
+- A request is rejected unless its `Host` header names this server.
+- A request is rejected if its `Origin` header names another site. A WebSocket request must have this header.
 - Without a token, only the page's static files are available. No request path is used as a file name.
 - Requests are not logged.
 """

@@ -1,6 +1,8 @@
-"""`Viewer`, one authenticated browser tab, and `Handler`, the base class of the code that serves it.
+"""`Viewer`, one authenticated browser tab, and `Handler`, the base class of the code that handles its input.
 
-Invariant: a viewer is read-only until its `Page` says otherwise. Input that the page does not permit never reaches the
+A `Channel` broadcasts one screen to viewers. A `Page` holds a viewer's title, banner, buttons and permissions.
+
+Invariant: a viewer is read-only unless `Page.accepts_input` is set. A read-only viewer's input never reaches the
 handler.
 """
 
@@ -43,7 +45,7 @@ class Handler:
         """Scroll up by `lines`, or down if it is negative."""
 
     def on_resize(self, columns: int, rows: int) -> None:
-        """Handle the size that fits the window. The page sends it when input is enabled, and after every change."""
+        """Handle the screen size that fits the window, which the browser sends when input is enabled and on resize."""
 
     def on_disconnect(self) -> None:
         """Release the viewer's resources. Called exactly once."""
@@ -80,7 +82,7 @@ class Viewer:
             self._connection.send(msgspec.json.encode(page))
 
     def bell(self) -> None:
-        """Flash the page, and mark its title until the tab is visible."""
+        """Flash the browser tab's content, and mark its title until the tab is visible."""
         if not self._connection.is_congested:
             self._connection.send(msgspec.json.encode(Bell()))
 
@@ -93,7 +95,7 @@ class Viewer:
         self._connection.close(code)
 
     def dispatch(self, message: Input, handler: Handler) -> None:
-        """Pass a message to `handler` if the page permits it. Disconnect a read-only viewer that sends input."""
+        """Pass a message to `handler` if the viewer may send input. Disconnect a read-only viewer that sends input."""
         if self.is_closed:
             return
         if self.page.accepts_input:

@@ -1,11 +1,12 @@
 """The replay bar: the timeline of a recording, and a summary of the current chapter.
 
-A *chapter* begins at a fault or another key event of the recording.
+A *chapter* is a section of the recording that begins at a fault or another significant event. The timeline shows it as
+a one-cell *mark*.
 
 Invariants:
-- A period without a leader always gets at least one cell.
-- A chapter is described by a list of short statements. Its summary shows as many complete ones as fit.
-- During a search, matches replace the chapter marks. Invariant violations stay visible.
+- A period without a leader occupies at least one cell of the timeline, however short it is.
+- A chapter has one short statement for each of its events. The summary shows as many complete statements as fit.
+- While the user searches with the filter, marks for the matches replace the chapter marks. Violations stay marked.
 """
 
 from __future__ import annotations
@@ -131,7 +132,7 @@ def _describe_match_count(hits: SearchMatches | None) -> str:
 
 
 def _join_fitting(statements: Sequence[str], max_width: int) -> str:
-    """Join as many of a chapter's descriptions (`statements`) as fit in `max_width` cells, starting with the first."""
+    """Join as many `statements` as fit in `max_width` cells, starting with the first."""
     fits = [
         text for number in range(1, len(statements) + 1) if len(text := "; ".join(statements[:number])) <= max_width
     ]

@@ -1,13 +1,16 @@
 """`RowPane`: the widget that displays rows of styled text and repaints only those that changed.
 
-A *strip* (`Strip`) is Textual's type for one rendered line.
+A *row* is a sequence of (text, style name) pairs. It is displayed on one *line* of the pane. A *strip* (`Strip`) is
+Textual's type for one rendered line.
 
 Invariants:
-- Rendered lines are cached by row content, so a row that moves is not rendered again. All changes share one refresh.
+- Rendered lines are cached by row content, so a row that moves is not rendered again.
+- Replacing the rows requests at most one refresh from Textual, however many lines have changed.
 - Styles are resolved once per theme and name. Nothing is parsed while painting.
 - The pane knows nothing about clusters. It reports the clicked row and column, and the app interprets them.
 - Control characters in a row never reach the terminal.
-- A pane uses none of Textual's borders, padding or opacity, so its lines can be written unchanged.
+- The pane draws its own border, and uses none of Textual's borders, padding or opacity. Its lines can therefore be
+  written to the terminal without further processing.
 """
 
 from __future__ import annotations

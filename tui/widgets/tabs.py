@@ -23,5 +23,5 @@ def tab_spans(ui: UiState, width: int = 0) -> list[Span]:
 
 
 def waiting_badge(ui: UiState) -> list[Span]:
-    """Return the badge that names the background task that awaits user input, such as `03 WAITING`."""
+    """Return the badge for a background task that is waiting for the user: the task's label, then "WAITING"."""
     return [(f"{ui.waiting} WAITING", "badge.warn")]

@@ -1,10 +1,10 @@
 """The colour themes, and the mapping from style names to styles. No other module defines colours for panes.
 
 Invariants:
-- Rows contain style names, never colours. An unknown name gets the base style, and a test detects it.
+- Rows contain style names, never colours. An unknown name is drawn in the theme's default colours.
 - Hues come from the Okabe-Ito palette, which is colour-blind safe. State is shown by shape and letter as well.
-- The failure detector's suspicion levels (φ) use the cividis colour map. Contrast rises with each level, so the levels
-  are readable without hue and in 256 colours.
+- The failure detector's suspicion levels (φ) use the cividis colour map. Each level contrasts more with the background
+  than the one below, so the levels can be told apart in greyscale and on a 256-colour terminal.
 - Text and glyphs have a contrast of at least `MIN_CONTRAST`, also in the selected row and on badges. A colour with less
   contrast is adjusted just enough to reach it. Borders, separators and disabled keys have lower minimums.
 """

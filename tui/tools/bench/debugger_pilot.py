@@ -24,7 +24,8 @@ UP = "\x1b[A"
 HOME = "\x1b[H"
 END = "\x1b[F"
 ENTER = "\r"
-KEY_HELD_LABEL = "4 time, ↓ held"  # the report's label for the phase in which an arrow key is held down
+# The report's label for the phase in which an arrow key is held down. "4 time" is the timeline's tab.
+KEY_HELD_LABEL = "4 time, ↓ held"
 _SELECTED_MESSAGE = re.compile(r"message (m\d+)")
 
 
@@ -112,6 +113,9 @@ def _selection_differs_from(previous_selection: tuple[str, str]) -> ScreenCondit
 
 
 def _read_selection(screen: Screen) -> tuple[str, str]:
-    """Return the cursor's row and the selected message. Several messages can share a row."""
+    """Return the cursor's row (its number and text) and the ID of the selected message.
+
+    The row alone does not identify the selection, because several messages can share a row.
+    """
     chosen = _SELECTED_MESSAGE.search("\n".join(screen.rows))
     return next((f"{y} {row}" for y, row in enumerate(screen.rows) if "▸" in row), ""), chosen[1] if chosen else ""

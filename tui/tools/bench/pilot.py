@@ -88,8 +88,8 @@ def time_key_press(terminal: Terminal, keys: str, condition: ScreenCondition) ->
 
     An escape sequence counts as one key. Return None if the effect does not appear within `EFFECT_TIMEOUT_S`.
 
-    The last key is typed only once `condition` is false, because the effect could not be timed otherwise. Raise
-    `EnvironmentFailed` if that does not happen within `START_TIMEOUT_S`.
+    An effect that is already on the screen cannot be timed, so the last key is delayed while `condition` is true. Raise
+    `EnvironmentFailed` if `condition` is still true after `START_TIMEOUT_S`.
     """
     *first, last = [keys] if keys.startswith("\x1b") else list(keys)
     for key in first:

@@ -1,7 +1,8 @@
-"""Measures the cost of the server proxy: the example etcd cluster with and without proxies between its members.
+"""Measures the overhead of the fault-injection proxies that a lab puts between the members of an etcd cluster.
 
-Both labs run at the same time, and receive the load in alternating rounds. Each figure is the median over the rounds,
-and the comparison is made within each round, so that other load on the machine affects both labs alike.
+Two labs run the example etcd cluster at the same time: a *proxied* one, and a *direct* one without proxies. A *round*
+applies the same load to one lab and then to the other. The labs are compared within each round, so that other load on
+the machine affects both alike. Each reported figure is the median over the rounds.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ class Round(NamedTuple):
 
 
 class Overhead(msgspec.Struct, frozen=True):
-    """Median put latency and throughput of both labs. `throughput_ratio` is proxied over direct."""
+    """Median put latency and throughput of both labs. `throughput_ratio` is proxied divided by direct throughput."""
 
     direct_latency_ms: float
     proxied_latency_ms: float
@@ -55,7 +56,7 @@ class Overhead(msgspec.Struct, frozen=True):
 
 
 async def measure_overhead(for_us: Micros) -> Overhead:
-    """Measure the latency and the throughput of both labs. Each of these four measurements lasts `for_us`.
+    """Measure each lab's latency for a total of `for_us`, and then each lab's throughput for the same time.
 
     Raise `EnvironmentFailed` if etcd fails.
     """

@@ -1,4 +1,8 @@
-"""Simulated browsers for `bench share`: viewers that receive every frame, and one that has stopped reading."""
+"""Simulates the browsers (*viewers*) that watch a shared dashboard in `bench share`.
+
+A normal viewer reads every frame. A *stalled* viewer connects but never reads. `url` is always the dashboard's sharing
+URL, including its secret token.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +36,7 @@ class Reception:
 
 @asynccontextmanager
 async def connect_viewers(url: str, count: int) -> AsyncIterator[list[Reception]]:
-    """Keep `count` viewers connected to a link during the block. Yield their counters."""
+    """Keep `count` viewers connected to `url` during the block. Yield their counters."""
     base, _, token = url.partition("#")
     receptions = [Reception() for _ in range(count)]
     async with AsyncExitStack() as stack:
@@ -68,9 +72,9 @@ async def _receive(websocket: aiohttp.ClientWebSocketResponse, reception: Recept
 
 
 def connect_stalled_viewer(url: str) -> socket.socket:
-    """Authenticate at a link on IPv4 loopback without TLS, and return the socket without reading any message.
+    """Connect and authenticate a stalled viewer, and return its socket. `url` must be plain HTTP on IPv4 loopback.
 
-    This call blocks. A WebSocket library would keep reading in the background.
+    This call blocks. It uses a plain socket, because a WebSocket library would keep reading in the background.
     """
     link = urlsplit(url)
     request = (

@@ -1,8 +1,8 @@
 """The team drill part of `bench share`: measures key-to-screen latency with eight responders (simulated trainees).
 
-It runs `faultline drill --share` on real processes. Each simulated responder searches the logs, scrolls and opens
-dialogs without a break. A key's latency ends when a frame that shows its effect has arrived over loopback, so it
-excludes the browser's own drawing.
+The *host* is the process that runs `faultline drill --share`. Each responder connects to it over loopback, and
+continuously searches the logs, scrolls and opens dialogs. A key's latency is the time until a frame that shows its
+effect arrives. It excludes the time that a browser would need to draw the frame.
 
 A drill runs its workload repeatedly, in *batches*. A batch is *voided* (not scored) if its result is unusable, usually
 because the machine was overloaded. The benchmark also counts these batches.
@@ -40,7 +40,7 @@ SCROLLED_LINES = 4
 KEY_TIMEOUT_S = 5.0
 START_TIMEOUT_S = 120.0
 BATCH_TIMEOUT_S = 120.0
-# Every responder searches for a different spelling, so that none benefits from another's cached result.
+# The search phrase of each responder. They differ in case, so that no responder benefits from another's cached result.
 PHRASES = ("info", "infO", "inFo", "inFO", "iNfo", "iNfO", "iNFo", "iNFO")
 LATENCY_P99_MS = 200.0  # the performance target
 _SELECTED_LINE = re.compile(r"log: \d[\d ]*\d lines.* e pin (\S+)")  # in a log of at least ten lines
@@ -50,8 +50,8 @@ class TeamResults(NamedTuple):
     """The measurements of one team drill.
 
     Attributes:
-        runs: The number of batch runs, including reruns.
-        voided: The number of batch runs that were voided.
+        runs: The number of batches that were run. A batch that was repeated is counted each time.
+        voided: How many of those batches were voided.
         host_cpu_percent: The CPU use of the `faultline drill` process, in percent of a core. It excludes the processes
             of the service under test.
     """

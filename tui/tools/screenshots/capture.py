@@ -1,7 +1,7 @@
 """Renders the dashboard for a fixed cluster view, without a terminal, as SVG and as text.
 
-It runs the real app with a session that produces no events. The footer shows the keys of an operator, and the clock
-shows the view's time.
+It runs the real app with a session that produces no events. The footer shows the keys of a user who may inject faults,
+and the clock shows the time of the cluster view.
 """
 
 from __future__ import annotations
@@ -83,7 +83,7 @@ async def capture_dashboard(
 async def wait_until_painted(app: FaultlineApp, pilot: Pilot[None]) -> None:
     """Wait until all messages are handled, no frame is due, and any resized widget is laid out and painted.
 
-    `pilot.pause()` alone returns when the process uses little CPU time, which also happens on a busy machine.
+    `pilot.pause()` is not sufficient. It treats low CPU use as idleness, so it can return too early on a busy machine.
     """
     idle = 0
     while idle < _IDLE_ITERATIONS and app.return_code is None:  # a crashed app never finishes its work

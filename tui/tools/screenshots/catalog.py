@@ -2,8 +2,8 @@
 
 Every `size` is a terminal size in (columns, rows), and `keys` are pressed before the capture.
 
-The scripts of the runs have the syntax of `faultline live --script`. They select voters by role, because the leader
-differs between runs, and non-voters by name.
+The scripts of the runs have the syntax of `faultline live --script`. They refer to Raft voters by role, because the
+leader differs between runs. They refer to other nodes by name.
 """
 
 from __future__ import annotations
@@ -98,7 +98,10 @@ SHOTS = (
 
 
 class IncidentShot(NamedTuple):
-    """Both variants of the incident named `slug`, run with the same seed and captured once they have verdicts."""
+    """A screenshot of the incident named `slug`.
+
+    The incident's buggy and fixed variants run with the same seed. The screen is captured once both have a verdict.
+    """
 
     name: str
     slug: str
@@ -114,8 +117,8 @@ INCIDENT_SHOTS = (IncidentShot("incident", "stale-lock-holder", MEDIUM, 7),)
 class DrillShot(NamedTuple):
     """A real on-call drill, captured after its first alert.
 
-    A drill runs the workload repeatedly, and each run is a *batch*. The capture waits for the end of the batch that
-    fired the alert. `slug` is the incident's name, and `level` the difficulty, from 1 to 3.
+    A drill repeats its workload in *batches*. The capture waits for the end of the batch that fired the alert. `slug`
+    is the incident's name, and `level` is the difficulty, from 1 to 3.
     """
 
     name: str

@@ -25,7 +25,8 @@ from cluster.text.escaping import escape_line
 FONT = "DejaVu Sans Mono"
 PNG_WIDTH = 2_000
 CELL_WIDTH_MIN = 12  # minimum cell width in pixels; narrower glyphs run together
-# Rich spaces lines 1.22 × 20 units apart. A DejaVu Sans Mono cell is 1.164 em high and 0.602 em wide.
+# Rich's SVG export assumes a font size of 20 units and a line height of 1.22 times that size. A DejaVu Sans Mono cell
+# is 1.164 em high and 0.602 em wide, so the font is scaled to fill that line height exactly.
 _LINE_HEIGHT = 20 * 1.22
 _FONT_SIZE = _LINE_HEIGHT / 1.164
 _CELL_ASPECT = 0.602 * _FONT_SIZE / 20

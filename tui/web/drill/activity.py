@@ -1,7 +1,10 @@
-"""Builds the activity list of a team drill, and the ground truth that only its instructor sees.
+"""Builds the activity list and the ground truth of a team drill.
 
-Invariant: the activity list is built from the drill's records, never from its announcements, which can name the
-incident or a host path. It contains an instructor's notes and faults only if it is built for the instructor.
+The *activity list* shows what has happened so far. The *ground truth* lists the facts about the incident, such as its
+root cause. Only the instructor sees the ground truth.
+
+Invariant: the activity list is built only from `DrillLog`. The drill's progress messages are not used, because they can
+reveal the incident's name or a file path on the host.
 """
 
 from __future__ import annotations
@@ -18,7 +21,11 @@ from tui.web.drill.view import Activity, Fact
 
 
 def list_activity(log: DrillLog, *, is_for_instructor: bool) -> list[Activity]:
-    """Return the pages, the responders' actions, the instructor's remarks and pauses, and batch results, unsorted."""
+    """Return the activity list, unsorted.
+
+    It has the alerts, the responders' actions, and the instructor's hints and pauses. The instructor's list also has
+    the instructor's notes and injected faults, and the result of each workload batch.
+    """
     events = [_describe_alert(alert, log) for alert in log.alerts]
     events += [
         Activity(record.at_s, record.actor or "", replace(record, actor=UNSET).description) for record in log.actions

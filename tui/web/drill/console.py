@@ -1,10 +1,10 @@
-"""`BrowserConsole`: one participant's console on a team drill, with its own focus, selection, search and dialogs.
+"""`BrowserConsole`: one member's console in a team drill, with its own focus, selection, search and dialogs.
 
-It reuses the `Store`, the `Keyboard` and the drill's controller from the terminal dashboard, and implements the
-`Dashboard` protocol for them. It knows nothing about connections: its owner passes input to it and asks it for frames.
+The console reuses the `Store`, the `Keyboard` and the drill's controller from the terminal dashboard, and implements
+the `Dashboard` protocol for them. It handles no network connections: the caller passes input to it and requests frames.
 
 Invariants:
-- The keyboard knows only the actions in the role's allow-list.
+- Keys can trigger only the actions that the member's role allows (see `tui.web.drill.permissions`).
 - The console has no code that quits, suspends, copies, or reads or writes a file.
 - A console reads the drill's state only when it receives input or is drawn, so an unused one costs no CPU time.
 """
@@ -47,7 +47,7 @@ class BrowserConsole:
 
     Attributes:
         size: The columns and rows of the screen, at least 80 by 24.
-        on_change: Called when the screen has changed for a reason of this console's own, such as a key or a toast.
+        on_change: Called after a change that affects only this console, such as a key press or a toast.
         on_bell: Called when an alert needs the user's attention.
     """
 
@@ -79,13 +79,14 @@ class BrowserConsole:
     # ---- state ------------------------------------------------------------------------------------------------------
 
     def sync(self) -> None:
-        """Catch up with the drill and the team."""
+        """Update the console from the shared state of the drill and the team, if that state has changed."""
         if self._synced_revision != self._shared.revision:
             self._synced_revision = self._shared.revision
             self.store.publish(self._shared.team_view(self.member))
             self._handle.refresh()
 
     def leave_waiting_room(self) -> None:
+        """Replace the introduction with the role's first screen, because the drill has started."""
         self.sync()
         self._controller.leave_waiting_room()
 

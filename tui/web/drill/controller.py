@@ -1,7 +1,7 @@
-"""The mode and the controller of a browser console: the drill mode with the team's pages and the instructor's keys.
+"""Extends the dashboard's drill mode and its controller for a team drill in a browser.
 
-A *page* is a full-screen text that covers the console, such as the help. The *debrief* is the screen that shows the
-results after the drill.
+The *console* is the screen on which a member of the team works. This module adds the instructor's keys, and *pages*:
+full-screen texts that cover the console, such as the help. The *debrief* shows the results after the drill.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ _TEXT_PAGES = ("guide", "help", "team")
 
 
 class TeamMode(DrillMode):
-    """The drill mode of one participant in a team drill."""
+    """The drill mode of one member in a team drill."""
 
     actions = (*DrillMode.actions, *keys.ACTIONS)
     topics = keys.TOPICS
@@ -149,8 +149,8 @@ class TeamController(DrillController):
     def _execute_typed_line(self, line: str) -> None:
         """Execute a typed command.
 
-        A command can open a pane or a dialog only if it is in `ALLOWED_QUERIES` or the member's role permits it. Any
-        other command goes directly to the drill, which rejects it.
+        The base class handles the commands in `ALLOWED_QUERIES` and those that the member's role permits. Any other
+        command bypasses the base class, which could open a pane or a dialog for it, and is rejected by the drill.
         """
         verb, _ = split_command(line)
         if verb in ALLOWED_QUERIES or self._member.may_perform(verb):

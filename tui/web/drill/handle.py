@@ -18,10 +18,11 @@ class MemberHandle(DrillHandle):
     """Performs commands in the name of `member`. It can neither start a drill nor write a file.
 
     Attributes:
-        on_loaded: Called after a search or the loading of a batch, which change only this console's view.
+        on_loaded: Called when `search` or `load_batch` has finished. Their results appear only in this console.
     """
 
-    SEARCH_DELAY_S = 0.3  # the consoles share one search thread
+    # A search waits this long for further typing. This avoids needless work in the search thread, which consoles share.
+    SEARCH_DELAY_S = 0.3
 
     def __init__(self, shared: SharedDrill, member: Member) -> None:
         self.shared = shared

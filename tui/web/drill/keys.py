@@ -1,4 +1,4 @@
-"""The keys and the footer that a team drill adds to those of the drill mode."""
+"""Declares the keys that a team drill adds to a single-user drill, and builds the footer that lists the keys."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The bars, panes and page texts that a team drill adds to the on-call console. All functions are pure."""
+"""Renders what a team drill adds to the on-call console: the team bar, the team's panes and the full-screen texts.
+
+All functions are pure.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""The allow-lists of a browser console: the key actions and the typed queries that each role may use.
+"""The allow-lists of a browser console: the actions (key bindings) of each role, and the read-only typed commands.
 
 A console is built from the listed actions only, so a key that is added to the dashboard later does nothing in a browser
-until it is listed here. `scenarios.drill.team` checks every command that changes the drill a second time.
+until it is listed here. In addition, `scenarios.drill.team` checks the role for every command that changes the drill.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import Final
 
 from scenarios.drill.team import Role
 
-# These change only the user's own console.
+# The actions that affect only the user's own console, not the drill.
 _READING: Final = frozenset(
     {
         "up",

@@ -49,7 +49,7 @@ _TITLES = {
     "roster": "PARTICIPANTS",
     "activity": "TEAM ACTIVITY",
 }
-# For each pane that cannot be focused, the key that opens it.
+# These panes cannot be focused. The bottom border of each shows the key that opens its full content.
 _OPENING_KEYS = {"pins": "p", "service": "o", "activity": "t"}
 
 
@@ -69,7 +69,7 @@ class Screen:
         return arrange(view, ui, size, size[1] - TOP_ROWS - _count_message_rows(ui, size) - 1)
 
     def draw(self, view: TeamView, ui: UiState, size: tuple[int, int], toast: Row) -> list[Row]:
-        """Return the whole screen. `toast` is a message of one span, or empty."""
+        """Return the whole screen. `toast` is a temporary message as a row of one span, or an empty row for none."""
         width = size[0]
         rows = [self._bar(name, view, ui, width) for name in ("drill_title", "team_bar", "batches")]
         if not view.has_started:  # the clock and the batches mean nothing yet

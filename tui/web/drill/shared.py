@@ -1,4 +1,6 @@
-"""`SharedDrill`: the state of a team drill that all consoles share, and the only way in which they change it.
+"""`SharedDrill`: holds the state of a team drill and executes all commands that change it.
+
+A *member* takes part through a console in a browser. The *host* is the user who runs the drill's process.
 
 Invariants:
 - No view that this module provides contains a file path of the host's machine.
@@ -24,7 +26,7 @@ from tui.shell.privacy import redact_paths
 from tui.web.drill.activity import list_activity, list_ground_truth
 from tui.web.drill.view import OBSERVER, Activity, Participant, TeamView
 
-# Replaces the cause of a failure, which can name the incident or a host path.
+# Shown instead of the error message if the drill fails. That message can reveal the incident or a path on the host.
 FAILURE_NOTICE = "see the host's terminal for details"
 
 
@@ -32,7 +34,7 @@ class SharedDrill:
     """One drill and its team.
 
     Attributes:
-        view: The drill as every participant may see it.
+        view: The drill as every member may see it.
         revision: Increases with every change of the drill or the team.
         listeners: Called after every such change.
     """
@@ -64,7 +66,10 @@ class SharedDrill:
         await self.run.run()
 
     def start(self, member: Member | None = None) -> None:
-        """Start the drill for `member`, or for the host if it is None. Raise `UsageError` if that is not possible."""
+        """Start the drill at the request of `member`. None stands for the host.
+
+        Raise `UsageError` if the member's role may not start the drill, or if it has already started.
+        """
         if member is not None and member.role not in (Role.COMMANDER, Role.INSTRUCTOR):
             raise NotPermitted("only the incident commander, the instructor or the host can start the drill")
         if self._start_requested.is_set():
@@ -93,9 +98,10 @@ class SharedDrill:
         return self.run.execute(line, member)
 
     def instruct(self, member: Member, line: str, on_result: Callable[[str], None]) -> str:
-        """Execute an instructor's command and return the response. The result of `inject` goes to `on_result` later.
+        """Execute an instructor's command and return the immediate response.
 
-        Raise `UsageError` if the command is rejected.
+        The `inject` command completes later, and then calls `on_result` with its result. Raise `UsageError` if the
+        command is rejected.
         """
         self._require_running()
         if member not in self._instructors:
@@ -111,7 +117,7 @@ class SharedDrill:
         return response
 
     def resume(self) -> None:
-        """Resume a paused drill for the host. Raise `UsageError` if it is not paused."""
+        """Resume a paused drill at the host's request. Raise `UsageError` if it is not paused."""
         self._require_running()
         if not self.view.is_held:
             raise UsageError("the drill is not paused")

@@ -1,10 +1,12 @@
 """`DrillSite`: creates the links of a team drill and connects each browser tab to a console.
 
+A *link* is a secret URL for one member of the team. A *console* is the screen on which that member works.
+
 Invariants:
-- A link determines the member. Nothing that a browser sends can change its name or role.
+- The link alone identifies the member. No message from a browser can change the member's name or role.
 - Each member other than an observer has one console, which is kept when the member's tabs close. Observers are
   anonymous and read-only, and each of their tabs has its own console.
-- The drill's changes reach the consoles one at a time, so that a key press never waits for all of them to be drawn.
+- After a change of the drill, consoles are redrawn one at a time, so that a key press never waits for all redraws.
 """
 
 from __future__ import annotations
@@ -79,13 +81,14 @@ class _Tab(Handler):
 
 
 class DrillSite:
-    """Serves `shared` through `table`, with a link for each member of its team and one for all observers.
+    """Serves the drill `shared`. It adds a link to `table` for each member of the team, and one for all observers.
 
-    `spawn` runs a coroutine in the background. The owner also runs `redraw_on_change`.
+    `spawn` runs a coroutine in the background. The caller must run `redraw_on_change` as a task.
 
     Attributes:
         links: The link of each member. Observers share the link of `OBSERVER`.
-        last_input: An object that is replaced whenever input or a toast changes a console.
+        last_input: A marker for detecting idle periods. It is replaced with a new object whenever input or a toast
+            changes a console.
         on_presence: Called with a member and True when the member's first tab connects, and False when the last closes.
     """
 

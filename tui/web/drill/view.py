@@ -13,8 +13,10 @@ from scenarios.drill.team import Member, Role
 from tui.modes.drill.view import NO_DRILL, DrillView
 from tui.state import ModeState, ModeView
 
-# "guide" introduces the user's role, and is shown until the drill starts. Only the instructor can open "overview",
-# which reveals the facts about the incident (the ground truth), and "watch", which shows a responder's screen.
+# - "guide" introduces the user's role, and is shown until the drill starts.
+# - "team" lists the members and their activity.
+# - "overview" (instructor only) shows the *ground truth*: the facts about the incident, such as its root cause.
+# - "watch" (instructor only) shows a responder's screen.
 Page = Literal["", "guide", "help", "team", "overview", "watch"]
 OBSERVER = Member("observer", Role.OBSERVER)
 
@@ -44,10 +46,11 @@ class Fact(msgspec.Struct, frozen=True):
 
 
 class TeamView(ModeView, frozen=True):
-    """What one participant may know about the team and the drill.
+    """What one member may know about the team and the drill.
 
     Attributes:
-        member: The participant for whom the view was built.
+        member: The member for whom the view was built.
+        participants: The named members, each with its connection status. Observers are anonymous and not listed.
         observers: The number of connected observers.
         activity: The events, oldest first.
         ground_truth: The facts about the incident. Empty unless `member` is the instructor.

@@ -1,4 +1,6 @@
-"""`LinksDialog`: shows the mirror's link and its viewer count, and lets the host copy, revoke and renew the link.
+"""`LinksDialog`: shows the link of a shared dashboard, and lets the user copy, revoke and renew it.
+
+The *link* is a URL with a secret token. Browsers that open it see a read-only mirror of the dashboard.
 
 Invariant: a token leaves this dialog only through the clipboard. The dialog is never mirrored, and a copied link is
 neither saved to a file nor quoted in a toast.
@@ -26,7 +28,7 @@ _BORDER_LINES = 2
 
 
 class LinksDialog(Overlay, PrivateScreen):
-    """The link's dialog. Revoking or renewing a valid link takes a second press of the same key."""
+    """Shows the link and its viewer count. To revoke or renew a valid link, the user must press the key twice."""
 
     TITLE_TEXT = "Browser links"
 

@@ -1,4 +1,7 @@
-"""The dashboard mode of a presenter who uses `--share`. It has a key and a dialog, but no screen."""
+"""Adds `--share` to the dashboard, as a mode (a dashboard feature) with one key and one dialog but no screen.
+
+The dialog shows the *link*: a secret URL at which browsers see a read-only mirror of the dashboard.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +58,7 @@ class ShareController(Controller):
 
 
 class MirrorMode(Mode[ShareController]):
-    """Adds a link to `links` that shows a read-only mirror of the dashboard. A dialog shows the link at startup."""
+    """Creates the mirror's link in `links`, and opens the dialog at startup."""
 
     name = "share"
     screens = {}

@@ -5,7 +5,7 @@ A pane labels each piece of text with a *style name*, such as "warn". `tui.widge
 Invariants:
 - Every glyph is one cell wide in every terminal, so `len` gives the width. Glyphs that some fonts draw wide
   (⚠ ⏸ ⏱ ✂) are not used.
-- A pane uses style names, never colours: the keys of `STYLES`, and the computed names in the comment on `STYLES`.
+- A pane uses style names, never colours. `STYLES` and the comment above it list the valid names.
 
 Two names can be combined, as in `leader+cursor`. The second is layered over the first.
 """
@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from tui.widgets.drawing.node_glyphs import NODE_GLYPHS
 
-# Maps each style name to its purpose. These computed names are valid too:
+# Maps each style name to its purpose. The following names are valid too:
 # - side.a … side.d: the sides of a network partition.
 # - term.0 … term.5: Raft terms, modulo six.
 # - phi.0 … phi.9: suspicion levels. phi.<upper>/<lower> gives the levels of a cell's upper and lower half.

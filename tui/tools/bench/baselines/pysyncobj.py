@@ -1,7 +1,9 @@
-"""The PySyncObj baseline, a Raft library for Python.
+"""Runs a cluster of PySyncObj, a Raft library for Python, as a baseline for `bench raft`.
 
-PySyncObj has no network client, so the load runs inside the leader, which works in its favour. Its log is in memory,
-with no fsync. It is measured with its defaults, and with 1 ms ticks, which are faster at low concurrency.
+PySyncObj has two advantages in this comparison. It has no network client, so the load is generated inside the leader's
+process. Its log is in memory, with no fsync.
+
+Two configurations are measured: the defaults, and one with 1 ms timer intervals, which is faster at low concurrency.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Evaluates many failure detector settings on one recording of heartbeat arrivals.
 
-A *silence* is the period between two heartbeats of a peer, as one observer sees it. The detector *convicts* (suspects)
-the peer if the silence exceeds a limit. The *arrival window* holds the recent heartbeat intervals, and a *policy* is
-one combination of detector settings.
+A *silence* is the period between two heartbeats of a peer, as seen by the *observer*, the node that monitors the peer.
+The detector *convicts* (suspects) the peer if the silence exceeds a limit. The *arrival window* holds the recent
+heartbeat intervals, and a *policy* is one combination of detector settings.
 
 A detector's verdict depends only on the length of a silence and on the statistics of the arrival window, and the window
 does not depend on the detector or its threshold. Each silence is therefore recorded once, with those statistics.
@@ -20,7 +20,7 @@ from cluster.core.types import Micros, NodeId
 
 
 class Silence(NamedTuple):
-    """A period in which an observer received no heartbeat of a peer, and the window's statistics during it."""
+    """The length of a silence, and the mean and standard deviation of the arrival window during that silence."""
 
     length_us: Micros
     mean_us: Micros
@@ -39,8 +39,8 @@ class SilenceRecorder:
     def record_heartbeat(self, peer: NodeId, now_us: Micros) -> Silence | None:
         """Record a heartbeat, and return the silence that it ends, or None for the peer's first heartbeat.
 
-        An observer does not convict for a short time after its own pause. If the heartbeat arrives in that time, the
-        silence is measured only up to the end of the pause.
+        After the observer itself was paused, it convicts no peer for a short grace period. If the heartbeat arrives in
+        that period, the silence is measured only up to the moment at which the observer resumed.
         """
         silence = None
         if peer in self._windows:
@@ -61,7 +61,10 @@ class SilenceRecorder:
         self._resumed_us = resumed_us
 
     def silence_at(self, peer: NodeId, at_us: Micros) -> Silence:
-        """Return the silence from the last heartbeat until `at_us`. It is negative if the heartbeat arrived later."""
+        """Return the silence from the peer's latest heartbeat until `at_us`.
+
+        Its length is negative if that heartbeat arrived after `at_us`.
+        """
         window = self._windows[peer]
         return Silence(at_us - self._arrivals_us[peer], window.mean_us, window.std_us)
 

@@ -26,8 +26,9 @@ class SettingResult(msgspec.Struct, frozen=True):
     """The result for one detector and one value of its main setting.
 
     Attributes:
-        field: The `tune` field that varies for this detector: "timeout" for the fixed timeout, otherwise "threshold".
-        value: The value of that field, as `tune` accepts it.
+        field: The name of the setting in the lab's `tune` command: "timeout" for the fixed-timeout detector, and
+            "threshold" for the φ detectors.
+        value: The value of the setting, in the syntax of that command.
         is_current: Whether a lab with the same options starts with this detector and value.
         false_positives: How often a node that had not crashed was suspected, summed over all observing nodes.
     """
@@ -49,7 +50,10 @@ def sweep_settings(
     thresholds: Iterable[float],
     timeouts_us: Iterable[Micros],
 ) -> list[SettingResult]:
-    """Evaluate each φ detector at each threshold and the fixed timeout at each timeout, including the current ones."""
+    """Evaluate the φ detectors with each of `thresholds`, and the fixed-timeout detector with each of `timeouts_us`.
+
+    The threshold and the timeout of `current`, the policy that a lab starts with, are evaluated too.
+    """
     thresholds = sorted({*thresholds, current.threshold})
     timeouts_us = sorted({*timeouts_us, current.timeout_us})
     results = []

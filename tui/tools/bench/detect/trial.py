@@ -27,8 +27,8 @@ from tui.tools.bench.gossip_cluster import GossipCluster
 WARM_UP_ROUNDS: Final = 40
 # Nodes crash one at a time until there are this many detection times. Each crash yields one per surviving node.
 DETECTION_SAMPLES: Final = 200
-# The rounds for which a crashed node stays down. This is long enough for its last heartbeat to reach every node. It is
-# also long enough that the detectors leave the gap out of their statistics, so it does not affect later crashes.
+# The number of rounds for which a crashed node stays down. In this time, its last heartbeat reaches every node. The
+# detectors exclude such a long gap from their statistics, so one crash does not affect the detection of the next.
 _DOWN_ROUNDS: Final = 2 * MAX_INTERVAL_FACTOR
 _RECOVERY_ROUNDS: Final = 10  # the wait after a crashed node is revived
 # One node is paused at a time, with this many rounds between the pauses.

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-# A trial that takes this many times the expected rounds is stopped, and recorded as that limit.
+# A trial is stopped after this multiple of the expected rounds, and is recorded with the rounds that it has run.
 _LIMIT_FACTOR: Final = 10
 _LIMIT_ROUNDS_MIN: Final = 20
 
@@ -27,10 +27,11 @@ class Case(NamedTuple):
     def expected_rounds(self) -> float:
         """Return the mean rounds for a rumor to reach every node, by the simple epidemic model.
 
-        Each node starts `fanout` exchanges per round, at independent times. An exchange pulls the rumor if two messages
-        arrive (SYN, ACK), and pushes it if three do (SYN, ACK, ACK2). Let r be a node's successful pulls plus pushes
-        per round. While i of N nodes have the rumor, it reaches another at the rate r · i · (N − i) / (N − 1). The
-        result is the sum of the mean waiting times.
+        Each node starts `fanout` exchanges per round, at independent times. An exchange consists of three messages. It
+        can pull the rumor from the peer if the first two arrive, and push the rumor to the peer if all three arrive.
+
+        Let r be the expected number of such pulls and pushes per node and round. While i of N nodes have the rumor, the
+        mean wait for the next node is (N − 1) / (r · i · (N − i)) rounds. The result is the sum over i = 1 … N − 1.
         """
         delivery = 1 - self.loss
         rate = min(self.fanout, self.nodes - 1) * (delivery**2 + delivery**3)

@@ -69,7 +69,7 @@ PARAMETERS: list[click.Parameter] = [
 OVERLAPPING_OPERATIONS = 150  # the number of operations in the history in which all operations overlap
 OVERLAPPING_TARGET_MS = 50.0  # the performance target for the median time to check that history
 LONG_HISTORY_CLIENTS = 8  # the number of clients in the history of `--long`
-# The other types of history to generate.
+# The types of history that are checked in addition to the overlapping one.
 HISTORY_SPECS = (
     HistorySpec(
         "register, 10k ops, 5 clients a key, 100 keys", 10_000, 5, 100, REGISTER_OPERATIONS, unknown_probability=0.01
@@ -137,7 +137,11 @@ class _CheckReport(msgspec.Struct, frozen=True):
 
 
 def measure(report_progress: Progress, *, rounds: int, long: int = 0, transactions: int = 0) -> Report:
-    """Check `rounds` histories of each type, and long histories of the sizes `long` and `transactions` if set."""
+    """Check `rounds` histories of each type.
+
+    If `long` is nonzero, also check a single-key history with that many operations. If `transactions` is nonzero, also
+    check transaction histories with that many transactions.
+    """
     histories_by_type = {
         f"register, {OVERLAPPING_OPERATIONS} operations at once": [
             generate_concurrent_history(OVERLAPPING_OPERATIONS, seed) for seed in range(rounds)
@@ -179,7 +183,7 @@ def measure(report_progress: Progress, *, rounds: int, long: int = 0, transactio
 
 
 def _measure_transactions(report_progress: Progress, transaction_count: int) -> Report:
-    """Time `faultline check` once on each of `TRANSACTION_LOADS`, at a tenth of the size and at the full size."""
+    """Time `faultline check` on each of `TRANSACTION_LOADS`, with a tenth of `transaction_count` and with all of it."""
     sizes = (max(1, transaction_count // 10), transaction_count)
     rows: dict[str, list[dict[str, Any]]] = {}
     with TemporaryDirectory() as folder:

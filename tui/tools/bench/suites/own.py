@@ -76,7 +76,7 @@ async def _run(mode: str, nodes: int, rate: float, for_us: Micros) -> _Run:
 
 
 def _measure_load(run: _Run) -> tuple[float, float]:
-    """Return the messages per second, and the router's CPU microseconds per message."""
+    """Return the throughput in messages per second, and the router's CPU time per message in microseconds."""
     if len(run.samples) < 2 or run.samples[-1].messages == run.samples[0].messages:
         raise EnvironmentFailed("the run was too short to measure on this machine; increase --for")
     first = run.samples[0]
@@ -93,7 +93,7 @@ def measure(tell: Progress, for_us: Micros) -> Report:
 
 
 def measure_proxy(tell: Progress, for_us: Micros) -> Report:
-    """Compare etcd with and without the proxy, or report that etcd is not installed."""
+    """Compare etcd with and without fault-injection proxies between its members, or report that etcd is missing."""
     if shutil.which("etcd") is None:
         skipped = "  Proxy overhead skipped: etcd is not on PATH (apt install etcd-server, or brew install etcd)"
         return Report({"etcd": None}, (skipped, ""))

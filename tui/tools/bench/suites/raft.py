@@ -25,7 +25,7 @@ from tui.tools.bench.baselines.pysyncobj import CONFIGURATIONS, PySyncObj
 from tui.tools.bench.parameters import PositiveIntegers
 from tui.tools.bench.report import Progress, Report, Target, table
 
-# The configurations of each system that `--against` accepts. Such a system is called a *baseline*.
+# A *baseline* is a system that `--against` accepts. This maps each baseline to the names of its configurations.
 BASELINES = {"etcd": ("etcd",), "pysyncobj": tuple(CONFIGURATIONS)}
 FAULTLINE = Faultline.name
 
@@ -51,7 +51,8 @@ PARAMETERS: list[click.Parameter] = [
     click.Option(["--rounds"], type=click.IntRange(1, 100), default=3, show_default=True, help="Number of rounds."),
 ]
 
-# Targets: (baseline, puts in flight, minimum throughput ratio, maximum ratio of CPU per operation or 0 for none).
+# Performance targets: (baseline, puts in flight, minimum throughput ratio, maximum ratio of CPU time per put).
+# Each ratio is faultline's value divided by the baseline's. A maximum of 0 means that there is no CPU target.
 TARGETS = (
     ("etcd", 1, 1.5, 1 / 3),
     ("etcd", 64, 3.0, 1 / 3),
@@ -131,7 +132,7 @@ def _compute_metrics(result: LoadResult) -> dict[str, float]:
 
 
 def _ratios_to_baseline(results: Results, baseline: str, concurrency: int) -> tuple[float, float]:
-    """Return faultline's throughput and CPU time per operation, each as a ratio to the baseline system's.
+    """Return faultline's throughput and CPU time per put, each as a ratio to the baseline system's.
 
     Each round is compared with the baseline's fastest configuration in that round. The results are the median ratios.
     """

@@ -84,7 +84,7 @@ class Cost(NamedTuple):
 
 
 class Delivery(NamedTuple):
-    """The data that the viewers received, without the one that never reads.
+    """The data that the viewers received. The viewer that never reads is not counted.
 
     The rates are those of the viewer that received the least. `disconnected` counts the viewers that lost their
     connection.
@@ -210,7 +210,7 @@ async def _measure_with_viewers(terminal: Terminal, url: str, viewers: int, for_
 
 @asynccontextmanager
 async def _reading(terminal: Terminal) -> AsyncIterator[None]:
-    """Read the terminal's output during the block, because a full terminal buffer would block the server."""
+    """Keep reading the dashboard's terminal output, because a full terminal buffer would block the UI process."""
     loop = asyncio.get_running_loop()
 
     timer: asyncio.TimerHandle
