@@ -2,7 +2,7 @@
 
 Three small Python nodes pass messages around a ring, serve echo requests, or flood a slow reader. The latencies are
 those of a client of a node that takes no part in the flood. If etcd is installed, it is then measured with and
-without the proxy of server files.
+without faultline's proxies between its members.
 """
 
 from __future__ import annotations
@@ -85,19 +85,19 @@ def _measure_load(run: _Run) -> tuple[float, float]:
     return messages * SECOND / (last.at_us - first.at_us), (last.cpu_us - first.cpu_us) / messages
 
 
-def measure(tell: Progress, for_us: Micros) -> Report:
+def measure(report_progress: Progress, for_us: Micros) -> Report:
     for_us = max(for_us, _RUN_MIN_US)
-    router = _measure_router(tell, for_us)
-    proxy = measure_proxy(tell, for_us)
+    router = _measure_router(report_progress, for_us)
+    proxy = measure_proxy(report_progress, for_us)
     return Report(router.document | proxy.document, router.lines + proxy.lines, router.targets + proxy.targets)
 
 
-def measure_proxy(tell: Progress, for_us: Micros) -> Report:
+def measure_proxy(report_progress: Progress, for_us: Micros) -> Report:
     """Compare etcd with and without fault-injection proxies between its members, or report that etcd is missing."""
     if shutil.which("etcd") is None:
         skipped = "  Proxy overhead skipped: etcd is not on PATH (apt install etcd-server, or brew install etcd)"
         return Report({"etcd": None}, (skipped, ""))
-    tell("etcd with and without the proxy")
+    report_progress("etcd with and without the proxy")
     overhead = asyncio.run(measure_overhead(for_us))
     rows = [
         ("Median put latency (ms)", f"{overhead.direct_latency_ms:.2f}", f"{overhead.proxied_latency_ms:.2f}"),
@@ -117,14 +117,14 @@ def measure_proxy(tell: Progress, for_us: Micros) -> Report:
     )
 
 
-def _measure_router(tell: Progress, for_us: Micros) -> Report:
-    tell("throughput")
+def _measure_router(report_progress: Progress, for_us: Micros) -> Report:
+    report_progress("throughput")
     messages_per_s, cpu_us = _measure_load(asyncio.run(_run("ring", 3, 0, for_us)))
-    tell("client round trip")
+    report_progress("client round trip")
     idle = asyncio.run(_run("idle", 3, _CLIENT_RATE, for_us))
-    tell("flood")
+    report_progress("flood")
     flood = asyncio.run(_run("flood", 3, _CLIENT_RATE, for_us))
-    tell("startup")
+    report_progress("startup")
     started = asyncio.run(_run("idle", 5, 0, 1)).view
     assert started.lab is not None, "a finished run has opened its lab"
     figures = {
