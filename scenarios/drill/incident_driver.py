@@ -327,7 +327,7 @@ class IncidentDriver:
         if is_live and self._session is not None:
             self._session.submit(f"set {name} {value}")
             return APPLIED_IMMEDIATELY
-        return f"{APPLIES_NEXT_BATCH} (the service is idle)" if is_live else APPLIES_NEXT_BATCH
+        return f"{APPLIES_NEXT_BATCH}, because no batch is running" if is_live else APPLIES_NEXT_BATCH
 
     def _reject_hidden_conflict(self, change: str, settings: Mapping[str, str]) -> None:
         """Raise `UsageError` if `settings` has a forbidden combination that involves a hidden setting.

@@ -17,6 +17,7 @@ from scenarios.spec.parts import duration_ms
 
 INTERRUPTING_FAULTS = ("pause", "kill", "term", "restart")  # the values of `Fault.do` that interrupt a process
 _SIMULTANEOUS_MS = 100  # faults on several processes that start within this time are described as simultaneous
+_JITTER_MS = 200
 _NAMES_SHOWN_MAX = 8
 
 
@@ -96,8 +97,9 @@ def _describe_period(period: FaultPeriod, processes_text: str, params: RunParams
     settings = params.settings
     scale = params.scale
     fault = period.fault
-    duration = _format_ms(duration_ms(fault.ms, settings, scale))
-    lasting = " until the end of the batch" if period.until_ns is None else f" for {duration}"
+    planned_ms = duration_ms(fault.ms, settings, scale)
+    duration = _format_ms(planned_ms)
+    lasting = _describe_duration(period, planned_ms)
     link = _describe_link(fault.target)
     responses = f"{period.hits} response{'' if period.hits == 1 else 's'}"
     descriptions = {
@@ -118,6 +120,15 @@ def _describe_period(period: FaultPeriod, processes_text: str, params: RunParams
         "hold_response": f"{responses} delayed by {duration} for requests {link}",
     }
     return descriptions[fault.do]
+
+
+def _describe_duration(period: FaultPeriod, planned_ms: float) -> str:
+    """Describe how long a fault lasted. It ends earlier than planned if the workload completes first."""
+    if period.until_ns is None:
+        return " until the end of the batch"
+    measured_ms = (period.until_ns - period.from_ns) / 1e6
+    # Within timer jitter, use the planned duration, so that equal faults get the same description.
+    return f" for {_format_ms(planned_ms if abs(measured_ms - planned_ms) <= _JITTER_MS else measured_ms)}"
 
 
 def _describe_link(target: str) -> str:

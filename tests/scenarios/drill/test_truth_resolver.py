@@ -202,6 +202,13 @@ def test_faults_are_described_in_order_with_repeats_merged(tmp_path):
     assert truth.details == ("payd | w1", "payd | w2", "w2 > fraud")
 
 
+def test_fault_that_ends_early_is_described_with_its_real_duration(tmp_path):
+    spec = replace(SPEC, faults=(Fault(do="pause", target="w1", ms=8_000),), drill=DrillSpec())
+    log = [fault_line(0, "landed", 4, who=["w1"]), fault_line(0, "ended", 10.9)]
+    truth = find_ground_truth(spec, write_run(tmp_path, faults=log))
+    assert truth.faults == (InjectedFault(3.0, "w1 paused for 6.9 s"),)
+
+
 @pytest.mark.parametrize(
     ("answer", "details", "expected"),
     [
