@@ -1,12 +1,10 @@
-"""Turns changes of cluster state into sentences for screen readers and braille displays (the `--lines` option).
+"""Describes what happens in a cluster as sentences, for screen readers and braille displays (the `--lines` option).
 
-Faults and command results are announced at once. The *status*, a sentence that summarizes the cluster's state, is
-announced only after that state has *settled* (lasted for `SETTLED_US`), so that the user is not flooded. A state that
-keeps changing is announced after `MAX_DELAY_US`.
+Faults and command results are announced at once, as in "Fault 1: crash n3."
 
-Invariants:
-- A brief period with no leader or several leaders is reported once, after it has passed.
-- The status is not announced again if only a counter in it has changed.
+The *status* is a sentence that summarizes the cluster's state, such as which node leads. To avoid flooding the user, a
+new status is delayed until the state has *settled*, that is, stayed the same for a short time. If the cluster briefly
+had no leader or several leaders, this is announced once, afterward.
 """
 
 from __future__ import annotations
@@ -24,8 +22,8 @@ from tui.modes.lab.panes.narrator import sentence_and_hint, sentence_for_screen_
 from tui.modes.lab.panes.plain_text import spell_out_symbols, with_full_stop
 from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 
-SETTLED_US: Micros = 300 * MS  # a state is announced once it has lasted this long
-MAX_DELAY_US: Micros = 2 * SECOND  # if the state keeps changing, the current one is announced after this delay
+SETTLED_US: Micros = 300 * MS  # a state has settled once it has lasted this long
+MAX_DELAY_US: Micros = 2 * SECOND  # the status is announced after this delay even if the state has not settled
 OUTCOME_LABELS: dict[str, str] = {
     CommandOutcome.MISSED: "Missed",
     CommandOutcome.FAILED: "Failed",
@@ -34,7 +32,10 @@ OUTCOME_LABELS: dict[str, str] = {
 
 
 def describe_command_results(batch: Iterable[Event], client_name: str) -> list[str]:
-    """Describe the results of the commands that `client_name` sent, and other clients' changes to gossip settings."""
+    """Describe the results of the commands that the client `client_name` sent.
+
+    Also describe any changes that other clients made to the gossip settings.
+    """
     lines = []
     for event in batch:
         if isinstance(event, CommandDone) and event.client_name == client_name:
@@ -46,13 +47,14 @@ def describe_command_results(batch: Iterable[Event], client_name: str) -> list[s
 
 
 def _describe_result(done: CommandDone) -> str:
-    """Describe the result of a command. Return "" for a new fault, which the `Announcer` reports."""
+    """Describe the result of a command."""
     verb = verb_at(done.text)
     command = display_command(done.text)
     if done.outcome in OUTCOME_LABELS:
         return f"{OUTCOME_LABELS[done.outcome]}: {command}: {done.answer}."
     if not done.ok:
         return f"Rejected: {done.answer or command}."
+    # The command started a fault, which the `Announcer` reports.
     if verb is not None and verb.lasts:
         return ""
     return f"Done: {command}: {done.answer}." if done.answer else f"Done: {command}."
@@ -65,15 +67,14 @@ def _describe_fault_end(past: PastFault) -> str:
 
 
 def _identify_state(view: ClusterView) -> Hashable:
-    """Return a value that changes with the cluster's state, but not with its counters."""
+    """Return a key for detecting state changes. It ignores counters, so that counting alone causes no announcement."""
     return own_plain_text.identify_state(view) if view.is_own else situation_key(view)
 
 
 class Announcer:
-    """Produces announcements from successive cluster views.
+    """Produces announcements from successive snapshots of the cluster. Call `poll` after every change.
 
-    Call `poll` after every change, with a time from any monotonic clock. Set `suggest_commands` if the user can run
-    commands: announcements then include a suggested one.
+    With `suggest_commands`, the status may end with a command that the user could run next.
     """
 
     def __init__(self, *, suggest_commands: bool = False) -> None:
@@ -88,7 +89,7 @@ class Announcer:
         self._new_fault_ids: list[int] = []  # ids of the faults announced since the last sentence
 
     def poll(self, view: ClusterView, at_us: Micros) -> list[str]:
-        """Return the sentences that are due at `at_us`: fault starts and ends, leader changes, and the status."""
+        """Return the sentences that are due now. `at_us` is the current time on any monotonic clock."""
         lines = self._announce_fault_changes(view)
         if (past := describe_recent_leader_change(view)) and past != self._last_just_now:
             lines.append(f"Just now: {past}.")

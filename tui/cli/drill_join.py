@@ -1,7 +1,10 @@
 """`faultline drill --join`: join a drill from another terminal, invite a trainee, or resume a drill.
 
-The *trainee* is the user who is on call in the drill. Other users join as its *instructor* or as an *observer*. An
-instructor can also publish an *invitation*: the seed, level and length of a drill, which starts when a trainee joins.
+A *drill* is an on-call exercise in which a user, the *trainee*, handles an incident. A second user can follow it as an
+instructor or an observer, for example with `faultline drill --join observer`.
+
+An instructor can also start first and choose the incident. The instructor's process then publishes an *invitation*, and
+the drill begins when a trainee accepts it with `faultline drill --join`.
 """
 
 from __future__ import annotations
@@ -33,9 +36,9 @@ POLL_INTERVAL_S = 0.3
 
 
 def join_drill(role: Role, seed: int | None) -> int:
-    """Join the drill with `seed`, or the newest one, until it ends or the user types `leave`.
+    """Follow a running drill until it ends or the user types `leave`. Return the exit code.
 
-    Raise `UsageError` if no such drill is running.
+    `seed` selects the drill, and None selects the newest. Raise `UsageError` if no such drill is running.
     """
     drills = list_running_drills()
     if not drills:
@@ -61,11 +64,12 @@ def _describe_terminal(pid: int) -> str:
 
 
 def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
-    """Invite a trainee to a drill of the incident `slug`, wait for the drill to start, and join as the instructor.
+    """Invite a trainee to a drill of the incident named `slug`, wait for it to start, and join as the instructor.
 
-    A drill's seed determines its incident, so the invitation holds only a seed and keeps the name hidden. Seeds are
-    tried from `first_seed` upward until one gives `slug`. `batches` is the drill's length in workload runs, or 0 for
-    the default of the difficulty `level`.
+    Args:
+        first_seed: The lowest random seed that the drill may use.
+        level: The difficulty level.
+        batches: How many times the drill runs its workload, or 0 for the level's default.
     """
     if pack_directory(slug) is not None:  # no seed selects it
         raise UsageError(
@@ -73,6 +77,8 @@ def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
             f"{command_argument(slug)}`, then use `faultline drill --join instructor`"
         )
     load_incident(slug)
+    # A drill's seed determines its incident. The invitation holds a seed that selects `slug`, so that the trainee does
+    # not see the name.
     seed = find_seed(slug, load_specs(), first_seed)
     options = f" --level {level}" * (level != DEFAULT_LEVEL) + f" --batches {batches}" * bool(batches)
     remote_hint = f"To run the same drill on another machine:\n  faultline drill --seed {seed}{options}"
@@ -93,9 +99,9 @@ def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
 
 
 def find_drill_for_trainee(seed: int | None, *, interactive: bool) -> Invitation | ClaimedCheckpoint:
-    """Return a waiting instructor's invitation, or else a disconnected drill to resume.
+    """Return an instructor's invitation if there is one, or else the checkpoint of a disconnected drill to resume.
 
-    Only an `interactive` trainee can resume a drill. Raise `UsageError` if there is nothing to join.
+    A drill is resumed only if `interactive` is true. Raise `UsageError` if there is nothing to join.
     """
     if waiting := [invitation for invitation in list_invitations() if seed in (None, invitation.seed)]:
         return waiting[-1]

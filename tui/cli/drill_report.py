@@ -1,11 +1,11 @@
 """Formats the result of a finished on-call drill as text and as JSON, for `faultline drill` and `faultline drills`.
 
-A drill runs the service's workload repeatedly, and each run is a *batch*. A *change* is a mitigation: a new value for
-one of the service's settings.
+In a drill, a trainee mitigates an incident by changing the service's settings, for example by raising a timeout. The
+report shows the score and lists these *changes*.
 
-`faultline matrix --save` measures an incident's *effects*: how much each possible change helps on its own. If these
-measurements are available, the report rates each change that the trainee made. It also shows the *minimal fix*, which
-is the smallest set of changes that fixes the incident.
+If `faultline matrix --save` has measured the incident's *effects* (how much each possible change helps on its own), the
+report also rates the trainee's changes. It then shows the *minimal fix*, the smallest set of changes that fixes the
+incident.
 """
 
 from __future__ import annotations
@@ -94,7 +94,7 @@ def _format_score_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[str]:
 
 
 def _list_incident_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str, str]]:
-    """Yield a label and a text for the participants, the level, the batches, the impact and the response times."""
+    """Yield the report's (label, text) rows for the participants, the level, the impact and the response times."""
     log = drill.log
     times = drill.score.times
     if drill.trainee:
@@ -152,7 +152,7 @@ def _list_change_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple
 
 
 def build_drill_json(drill: SavedDrill) -> dict[str, Any]:
-    """Build the JSON report: the saved drill, the effect of each change, and the minimal fix if it was measured."""
+    """Build the JSON report: the saved drill, the outcome of each change, and the minimal fix if it is known."""
     effects = with_effects(drill).effects
     changed = []
     for change in measure_effects(drill.log):
@@ -175,7 +175,7 @@ def build_drill_json(drill: SavedDrill) -> dict[str, Any]:
 
 
 def with_effects(drill: SavedDrill) -> SavedDrill:
-    """Return the drill with `effects` filled in from the measurements on this machine, unless it already has them."""
+    """Return the drill with its incident's effects. If it has none, load any that were measured on this machine."""
     slug = drill.log.plan.slug
     if drill.effects is not None or slug == LAB or find_spec(replace(drill, spec=None)) is None:
         return drill
@@ -188,6 +188,7 @@ def _warn_once(text: str) -> None:
 
 
 def _batch_glyph(is_invalid: bool, is_clean: bool) -> str:
+    """Return the glyph for a batch (one run of the service's workload): `?` invalid, `✓` clean, `✖` impacted."""
     if is_invalid:
         return "?"
     return "✓" if is_clean else "✖"

@@ -1,10 +1,11 @@
-"""Options and helpers shared by the incident commands.
+"""Defines the options, output and exit codes that the incident commands share.
 
-A *slug* is an incident's name, such as "stale-lock-holder". A *backend* is a server that an incident uses, such as
-Redis. The *time scale* (`--scale`) multiplies all of an incident's durations.
+For example, in `faultline run stale-lock-holder --scale 2 --backend redis=URL`:
+- `stale-lock-holder` is the *slug*, the incident's name.
+- 2 is the *time scale*, which multiplies all of the incident's durations.
+- `redis` is a *backend*, a server that the incident uses.
 
-Verdicts map to exit codes: PASS 0, FAIL 1, VACUOUS (the run proved nothing) 3, ERROR 4. For several runs, the most
-severe verdict applies.
+A run's verdict determines the exit code: PASS 0, FAIL 1, VACUOUS (the run proved nothing) 3, ERROR 4.
 """
 
 from __future__ import annotations
@@ -131,11 +132,11 @@ def parse_backends(option_values: Iterable[str], spec: IncidentSpec) -> dict[str
 def probe_backends(
     option_values: Iterable[str], spec: IncidentSpec, settings_per_run: Iterable[Mapping[str, str]], scale: float | None
 ) -> tuple[dict[str, tuple[str, ...]], float]:
-    """Parse `--backend` values and probe the servers that runs with these settings will use.
+    """Parse the `--backend` values and probe those servers. Return the URLs by backend, and the time scale to use.
 
-    Return the URLs by backend, and the time scale to use. The time scale is `scale` or, if that is None, a value that
-    suits this machine's load. Either value is increased if the incident's leases would otherwise be shorter than the
-    minimum TTL of an external etcd.
+    Args:
+        settings_per_run: The incident's settings in each planned run. They determine which servers are needed.
+        scale: The requested time scale, or None to choose one that suits this machine's load.
     """
     from scenarios.run.external_servers import probe_external_servers
 
@@ -144,6 +145,7 @@ def probe_backends(
         scale = float(measure_scale(spec.scenario.core_share))
         if scale > 1:
             print_progress(f"{spec.slug}: {scale_notice(scale)}")
+    # The probe increases the scale if the incident's leases would be shorter than an external etcd's minimum TTL.
     usable = probe_external_servers(spec, checked, settings_per_run, scale) if checked else scale
     if usable != scale:
         print_progress(
@@ -172,7 +174,10 @@ def exit_code(verdict: str) -> int:
 
 
 def comparison_exit_code(outcomes: Iterable[Any]) -> int:
-    """Return the exit code for runs that are only compared: ERROR and VACUOUS are failures, PASS and FAIL are not."""
+    """Return the exit code for a comparison of runs, in which both PASS and FAIL are valid results.
+
+    The code is 4 if any run ended in ERROR, else 3 if any was VACUOUS, else 0.
+    """
     verdicts = {outcome.verdict for outcome in outcomes}
     if "ERROR" in verdicts:
         return ENVIRONMENT

@@ -1,12 +1,9 @@
-"""The metrics of a drill: what the on-call console shows a trainee, and nothing else.
+"""Exports the state of an on-call drill as Prometheus metrics, such as `faultline_drill_error_ratio`.
 
-A batch is one run of the service's workload. The metrics are built from the trainee's observations, and never from the
-drill's plan, the incident's description or a batch's ground truth. The one exception is the customer impact of
-completed batches, which the console also shows.
+In a drill, a trainee diagnoses an unknown incident in a service. The service runs its workload repeatedly, and each run
+is a *batch*. In a *lab drill*, the service is the built-in Raft cluster.
 
-A *lab drill* is a drill whose service is the built-in Raft cluster.
-
-Invariants:
+The metrics must not give away the diagnosis, so they contain only what the trainee's console also shows:
 - No metric reveals the incident's name, its root cause, an injected fault, or the seed, which selects the incident.
 - No metric says whether the incident has started, or names an alert that has not fired.
 """
@@ -57,16 +54,17 @@ NODE_DISK = Metric("faultline_drill_disk_latency_seconds", "Median disk latency 
 NODE_RTT = Metric("faultline_drill_peer_rtt_seconds", "Median round-trip time to peers in the latest batch.", _PROCESS)
 NODE_LAG = Metric("faultline_drill_replication_lag_entries", "Median replication lag in the latest batch.", _PROCESS)
 
-# The metric for each of the console's measurements, and the divisor that converts it to base units.
+# Console measurement -> (metric, divisor). The divisor converts milliseconds to seconds, and percent to a ratio.
 _SIGNALS = {TRAFFIC: (REQUEST_RATE, 1), ERRORS: (ERROR_RATIO, 100), LATENCY: (LATENCY_P99, 1_000)}
 _NODE_MEASUREMENTS = {DISK_LATENCY: (NODE_DISK, 1_000), PEER_RTT: (NODE_RTT, 1_000), REPLICATION_LAG: (NODE_LAG, 1)}
 
 
 def sample_drill(session: DrillSession, drill: DrillSpec, epoch: Hashable = None) -> Iterator[Sample]:
-    """Yield the current samples of a drill.
+    """Yield the current value of each metric of a drill session.
 
-    `drill` supplies the unit of customer impact. `epoch` must differ for each session, because the counters of a new
-    session restart from zero.
+    Args:
+        drill: Supplies the unit of customer impact.
+        epoch: A value that is unique to the session. A new value signals that the counters have restarted from zero.
     """
     batches = observed_batches(session)
     states = Counter(batch.state for batch in batches)
@@ -74,6 +72,8 @@ def sample_drill(session: DrillSession, drill: DrillSpec, epoch: Hashable = None
     yield PAUSED.sample(session.is_held)
     for state in (BatchState.CLEAN, BatchState.IMPACTED, BatchState.UNSCORED):
         yield BATCHES.sample(states[state], state.value, epoch=epoch)
+    # The customer impact of completed batches is the only metric built from ground truth, and the console shows it too.
+    # All others come from the trainee's observations, never from the drill's plan or the incident's description.
     meter = ImpactMeter.for_drill(session.log(), drill)
     yield IMPACT.sample(
         meter.count(batch for batch in session.batches if not (batch.invalid or batch.clean)), epoch=epoch
@@ -95,24 +95,22 @@ def _sample_response(session: DrillSession, epoch: Hashable) -> Iterator[Sample]
 
 
 def _sample_events(batches: Sequence[ObservedBatch], epoch: Hashable) -> Iterator[Sample]:
-    """Yield each event's total count over all batches.
-
-    In a lab drill, `observation.counts` also holds measurements such as disk latency. These are not events, so they are
-    skipped.
-    """
+    """Yield how often each process has logged each event, summed over all batches."""
     totals = Counter[str]()
     for batch in batches:
         totals.update(batch.observation.counts)
     for name, count in totals.items():
         process, _, event = name.partition(" ")
+        # In a lab drill, `counts` also holds measurements such as disk latency, which are not events.
         if event not in _NODE_MEASUREMENTS and event != CLIENT_LATENCY:
             yield EVENTS.sample(count, process, event, epoch=epoch)
 
 
 def _sample_latest_batch(batches: Sequence[ObservedBatch]) -> Iterator[Sample]:
-    """Yield the gauges of the newest batch whose workload has started, so that a batch's startup leaves no gap."""
+    """Yield the gauges of the latest batch."""
     if not batches:
         return
+    # Skip a batch whose workload has not started yet, so that its startup leaves no gap in the gauges.
     observation = batches[latest_measured_index(batches)].observation
     for signal in observation.signals:
         if signal.value is None:
@@ -137,15 +135,15 @@ def _sample_latest_batch(batches: Sequence[ObservedBatch]) -> Iterator[Sample]:
 async def export_drill(
     follow: Callable[[Callable[[], Sequence[Sample]]], None], drill: DrillSpec, session: DrillSession
 ) -> AsyncIterator[None]:
-    """Sample a session periodically for the duration of the block.
+    """Sample a drill session periodically for the duration of the block.
 
-    `follow` is called once, with a function that returns the latest samples. That function is safe to call from any
-    thread: the mutable session itself is read only on its own event loop.
+    `follow` is called once, with a thread-safe function that returns the latest samples.
     """
     epoch = object()
     samples: tuple[Sample, ...] = ()
     timer: asyncio.TimerHandle | None = None
 
+    # The session is mutable, so it is read only here, on its own event loop. Other threads read `samples`.
     def refresh() -> None:
         nonlocal samples
         samples = tuple(sample_drill(session, drill, epoch))

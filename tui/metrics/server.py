@@ -1,12 +1,15 @@
-"""Serves `/metrics` on the loopback interface, from background threads.
+"""Serves Prometheus metrics at `http://127.0.0.1:PORT/metrics`, from background threads.
 
-prometheus-client encodes the metrics. Its own HTTP server is not used, because it limits neither the number of
+The values come from a *source*, a function that returns the current sample of each metric. To use the server, enter
+`serve_metrics` and pass a source to `server.collector.follow`.
+
+prometheus-client encodes the metrics. Its own HTTP server is not used, because that server limits neither the number of
 connections nor their duration.
 
 Invariants:
 - The caller's event loop never waits for a scrape: it shares no lock with the server's threads.
 - At most `CONNECTIONS_MAX` connections are open. A connection is closed after about `CONNECTION_S_MAX` seconds.
-- The listener belongs to this process alone, so it closes however the process ends.
+- No other process holds the listening socket, so the port is released even if this process is killed.
 """
 
 from __future__ import annotations
@@ -35,19 +38,19 @@ from tui.metrics.series import Sample, SeriesStore
 ADDRESS: Final = "127.0.0.1"
 CONNECTIONS_MAX: Final = 8
 CONNECTION_S_MAX: Final = 5.0
-# Sampling continues between scrapes, so that a counter includes what a process counted just before it restarted.
+# The source is also sampled between scrapes, so that the counts made just before a process restarts are not lost.
 SAMPLE_INTERVAL_S: Final = 0.25
-_SOURCES_MAX: Final = 16  # limits the queue of replaced sources that await their final sample
+_SOURCES_MAX: Final = 16  # the most sources to keep: the current one, and replaced ones that await a final sample
 _CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
 # The accepted values of the Host header. Rejecting all others protects the metrics against DNS rebinding.
 _LOOPBACK_HOSTS: Final = (ADDRESS, "localhost", "[::1]")
 
-# Returns the present samples. It is called from the server's threads, so it may read only immutable data.
+# A source is called from the server's threads, so it may read only immutable data.
 Source = Callable[[], Iterable[Sample]]
 
 
 class SourceCollector(Collector):
-    """Samples one source at a time, and presents the series to prometheus-client."""
+    """A prometheus-client collector that reads its values from the current source."""
 
     def __init__(self) -> None:
         self._sources = deque[Source](maxlen=_SOURCES_MAX)  # the last one is current
@@ -110,8 +113,9 @@ class MetricsServer(socketserver.ThreadingTCPServer):
         super().shutdown_request(request)
 
     def service_actions(self) -> None:
-        """Sample the source, and disconnect slow clients. A socket timeout would not stop one that trickles bytes."""
+        """Sample the source, and close the connections that have been open too long. `serve_forever` calls this."""
         self.collector.sample()
+        # A socket timeout would not stop a client that trickles bytes.
         self.disconnect_expired(time.monotonic())
 
     def disconnect_expired(self, now_s: float) -> None:

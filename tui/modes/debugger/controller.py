@@ -1,19 +1,20 @@
 """Handles the debugger screen's keys: moves the selection, jumps to causes and effects, and runs commands.
 
-The screen shows a run (a simulation, a recording or a live cluster) in three panes:
-- The sequence diagram. A *step* is one numbered event, and a *fold* is a row of collapsed routine messages.
-- MESSAGE, with the details of the selected row.
-- WHY, with the causes of the selected row. A command's output replaces the causes until it is cleared. The pane's
-  internal name is "reasons", and each entry is a `Reason`.
+For example, the user selects a vote and presses `c` to jump to the vote request that caused it.
 
-A *branch* is an alternative continuation of a simulated run; action names call it a "future". A *notice* is a line of
-feedback below the diagram. The screen's internal name is "time". The *timeline tab* is the same screen inside the
-dashboard of a lab or a replay, where it shows the messages that the nodes report.
+The screen shows a *run*, which is a simulation, a recording or a live cluster. The run's events are numbered as
+*steps*. A simulated run can have *branches*: alternative continuations, such as one in which a message is dropped.
+
+The screen has three panes:
+- The sequence diagram. Routine messages are collapsed into rows called *folds*.
+- MESSAGE shows the details of the selected row.
+- WHY lists the causes of the selected row, or the output of the last command until that output is cleared.
+
+`faultline debug` shows this screen on its own. The dashboard shows it as its *timeline tab*.
 
 Invariants:
 - Every change to a run is submitted as a `faultline debug --do` command. Navigation needs no command.
-- A key that has no effect explains why in a notice. The next key clears it, so notices never pile up or cover the
-  diagram.
+- If a key has no effect, a one-line *notice* below the diagram says why. The next key clears the notice.
 """
 
 from __future__ import annotations
@@ -55,7 +56,10 @@ COMMAND_TASK_NAME = "run a debugger command"  # identifies the background task
 
 
 class CommandDestination(Protocol):
-    """The position to select after a command: a step and a message ID (0 for none), or else the newest row."""
+    """The position to select after a command.
+
+    It is the last row if `is_newest_row` is true. Otherwise, it is `step` and the message ID `message` (0 for none).
+    """
 
     @property
     def step(self) -> int: ...
@@ -101,6 +105,8 @@ class DebuggerController(Controller):
             run_command=lambda line: self.run_command(line, focus_output=True),
         )
         self.prompts = {"debug:": self._line.handle_key, "find:": self._search.handle_key}
+        # In action and screen names, "time" is this screen and a "future" is a branch. In pane names, "reasons" is the
+        # WHY pane.
         self._handlers: dict[str, Callable[[], None]] = {
             "time-back": partial(self._move_by_message, -1),  # previous message
             "time-on": partial(self._move_by_message, 1),  # next message
@@ -167,7 +173,7 @@ class DebuggerController(Controller):
         self._timeline_tab().open()
 
     def collect_trace(self) -> None:
-        """Collect the trace of a lab whose nodes already report their messages, without showing the timeline."""
+        """Start collecting the lab's messages for the timeline tab, without opening the tab. Tracing must be on."""
         self._timeline_tab().collect_trace()
 
     def _timeline_tab(self) -> TimelineTab:
@@ -178,9 +184,9 @@ class DebuggerController(Controller):
         return self._timeline
 
     def _explain_charted_pair(self) -> None:
-        """Open the timeline and run `why PEER suspected by OBSERVER`.
+        """Open the timeline tab and explain why one node suspects another.
 
-        PEER and OBSERVER are the two nodes that are selected in the dashboard's failure detector chart.
+        The two nodes are those selected in the dashboard's failure detector chart.
         """
         from tui.modes.lab.panes.detector.pair import selected_pair
 
@@ -208,7 +214,7 @@ class DebuggerController(Controller):
         return ui
 
     def resync(self) -> None:
-        """Restart the timeline tab's trace, because reports were missed while the dashboard was suspended."""
+        """Discard the timeline tab's history and collect it anew, because a suspended dashboard misses messages."""
         if self._timeline is not None:
             self._timeline.restart_trace()
 
@@ -254,7 +260,7 @@ class DebuggerController(Controller):
         return selection.visible_rows(self._view, self._store.ui)
 
     def _update_selection(self, **fields: object) -> None:
-        """Set `fields` of the `DebuggerState`. Reset `match_number`, `notice` and `step` unless they are given."""
+        """Set `fields` of the `DebuggerState`, and reset the fields that described the previous selection."""
         self._search.cancel_queued_jumps()
         self._store.dispatch(
             r.StateChanged(
@@ -271,9 +277,9 @@ class DebuggerController(Controller):
         return self._state.reason if self._view.command else 0
 
     def go_to(self, step: int, message: int = 0, match_number: int = 0, match_count: int = 0) -> None:
-        """Select a step that has already run. If `message` is not 0, also select the message with that ID.
+        """Select a step that has already run and, unless `message` is 0, the message with that ID.
 
-        For a search result, `match_number` is its position among `match_count` matches.
+        If the step is a search match, `match_number` and `match_count` give its position, as in "2 of 17".
         """
         state = selection.select_step(self._view.branch, self._state, step, message)
         self._store.dispatch(
@@ -378,7 +384,7 @@ class DebuggerController(Controller):
             self._store.dispatch(r.FlagToggled("zoom"))
 
     def _toggle_sort_by_side(self) -> None:
-        """Toggle grouping the node columns by side of a network partition."""
+        """Toggle the order of the node columns: by node number, or grouped by side of a network partition."""
         if shown_nodes.find_partitions(self._view.branch):
             self._store.dispatch(r.StateChanged(replace(self._state, sort_by_side=not self._state.sort_by_side)))
         else:
@@ -398,12 +404,10 @@ class DebuggerController(Controller):
     # ---- causes -------------------------------------------------------------------------------------------------
 
     def _go_to_cause(self) -> None:
-        """Select the direct cause of the selected row, or explain why there is none.
-
-        A fold has no single cause, so select the message inside it that caused a later row.
-        """
+        """Select the direct cause of the selected row, or show a notice if there is none."""
         row = selection.selected_row(self._view, self._store.ui)
         if row is not None and row.kind == FOLD:
+            # A fold has no single cause, so select the message inside it that caused a later row.
             cause = causality.find_cause_inside_fold(self._view, self._store.ui)
             if cause is None:
                 self.show_notice("this row is collapsed: press enter to expand it, select a message, then press c")
@@ -417,7 +421,7 @@ class DebuggerController(Controller):
             self.go_to(older.step, older.message)
 
     def _go_to_effect(self) -> None:
-        """Select the first direct effect of the selected row, or explain why there is none."""
+        """Select the first direct effect of the selected row, or show a notice if there is none."""
         view = self._view
         ui = self._store.ui
         row = selection.selected_row(self._view, self._store.ui)
@@ -432,16 +436,11 @@ class DebuggerController(Controller):
             self.show_notice("no effect found: this event caused no further messages")
 
     def _explain_selection(self) -> None:
-        """Handle the "why" key: fill the WHY pane and focus it. The first case that applies determines its content:
-
-        - Command output is shown, but the pane is not focused: keep the output.
-        - A violation row, or the last step of a run with a violation, is selected: run `why violation`.
-        - Otherwise, show the selected row's causes. If it has none, show a notice and leave the focus unchanged.
-        """
+        """Show the causes of the selected row or violation in the WHY pane, and focus that pane."""
         branch = self._view.branch
         row = selection.selected_row(self._view, self._store.ui)
         if self._view.command and self._dashboard.focused_pane() != "reasons":
-            pass
+            pass  # keep the command output, and only focus it
         elif row is not None and is_violation_row(row):
             self.run_command("why violation", focus_output=True)
             return
@@ -463,20 +462,18 @@ class DebuggerController(Controller):
         return commands.usage_hints(text, is_live=self._view.is_live)
 
     def run_command(self, line: str, *, focus_output: bool = False) -> None:
-        """Run the debugger command `line` at the selected step, in the background.
-
-        `drop` and `delay` default to the selected message.
-        """
+        """Run the debugger command `line` at the selected step, in the background."""
         verb, _, rest = line.partition(" ")
         if rest and self._timeline is not None and self._timeline.is_following_suspended:
             self._handlers["time-end"]()  # a repeated question is about the present, not about the previous answer
         number = selection.selected_message(self._view, self._store.ui)
+        # `drop` and `delay` default to the selected message.
         if command_name(line) in ("drop", "delay") and number and not rest.lstrip().startswith("m"):
             line = f"{verb} m{number} {rest}".strip()
         self._dashboard.run_in_background(self._run_command(line, focus_output=focus_output), COMMAND_TASK_NAME)
 
     async def _run_command(self, line: str, *, focus_output: bool) -> None:
-        """Run a command and select the position that it returns. If it switched branches, simulate the new one."""
+        """Run a command and select its destination. If the command switches to another branch, simulate that branch."""
         previous_branch = self._view.current_name
         answer = self._view.output_lines
         try:

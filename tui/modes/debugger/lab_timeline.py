@@ -1,12 +1,11 @@
 """Supplies the data for the dashboard's timeline tab, which draws the nodes' messages as a sequence diagram.
 
-`LabTimeline` follows the running lab, and `load_recorded_timeline` reads a recording. Data passes through three stages:
-1. While tracing is on, each node sends *reports* of the inputs that it handles and the messages that it sends.
-2. A `RecordedRun` (the *run*) merges the reports into one *trace*: a time-ordered list of events, numbered as steps.
-3. The trace is laid out as diagram rows, which the tab shows as the *timeline*.
+While tracing is on, each node sends *reports* of what it does, such as "received a vote request and sent a vote". The
+reports of all nodes are merged into the *trace*, a time-ordered list of numbered *steps*. The *timeline* is the diagram
+of that trace.
 
-Unlike `faultline debug --live`, the tab never freezes the lab. It passes lab commands, such as faults, to the
-dashboard, which validates them as usual.
+`LabTimeline` builds the timeline of a running lab (a cluster), and `load_recorded_timeline` that of a recording. Unlike
+`faultline debug --live`, the tab never freezes the lab.
 """
 
 from __future__ import annotations
@@ -43,9 +42,9 @@ HIDDEN_LAG_STEPS = 3_000
 _REDRAW_TIME_DIVISOR: Final = 8
 # On a busy machine, one node's reports can arrive this much later than another's.
 _REPORT_DELAY_MAX_US: Final[Micros] = 200 * MS
-# Reports are merged in slices of this length, so that keys are handled in between.
+# Reports that span this much lab time are merged in one go. Key presses are handled between two such slices.
 _MERGE_SLICE_US: Final[Micros] = 100 * MS
-# A running node reports far more often than this while tracing is on.
+# If no report arrives for this long, tracing is considered off. A traced node reports far more often.
 _REPORT_TIMEOUT_US: Final[Micros] = 1_000 * MS
 _BEFORE_TRACE_TEXT: Final = "before the trace"
 
@@ -87,14 +86,13 @@ class LiveTimeline(DebugRun):
 
 
 class LabTimeline(LiveTimeline):
-    """Builds the running lab's trace from the nodes' reports, redraws its diagram, and answers queries about it.
-
-    Pass it data with `add_reports` and `add_events`, and run `advance` as a background task.
+    """The timeline of a running lab. Feed it with `add_reports` and `add_events`.
 
     Args:
-        get_cluster_view: Returns the current cluster view.
+        get_cluster_view: Returns the lab's current state.
         is_shown: Returns whether the timeline is on screen.
-        send_command: Submits a lab command.
+        send_command: Passes a command for the lab, such as `crash n1`, to the dashboard, which validates and submits
+            it.
     """
 
     def __init__(
@@ -114,15 +112,15 @@ class LabTimeline(LiveTimeline):
         self.view = replace(self.view, is_live=True)
 
     def restart(self) -> None:
-        """Start a new trace with the next report. The old trace is kept until then.
+        """Start a new trace when the next report arrives, and keep the old trace until then.
 
-        Call this after the dashboard was suspended, because it missed reports.
+        Call this after the dashboard was suspended, because a suspended dashboard misses reports.
         """
         self._last_report_us = None
 
     @property
     def has_messages(self) -> bool:
-        """Whether a report has arrived since this object was created, or since the last `restart`."""
+        """Whether the trace has started: a report has arrived, and `restart` has not been called since."""
         return self._last_report_us is not None
 
     @property
@@ -132,12 +130,12 @@ class LabTimeline(LiveTimeline):
 
     @property
     def is_receiving(self) -> bool:
-        """Whether a report has arrived within the last `_REPORT_TIMEOUT_US`, which shows that tracing is on."""
+        """Whether a report has arrived recently, which shows that tracing is on."""
         return self._last_report_us is not None and self._lab().now_us - self._last_report_us < _REPORT_TIMEOUT_US
 
     def add_reports(self, reports: TraceBatch | BreakpointReached) -> None:
-        """Queue a batch of one node's reports. The first batch starts the trace. Ignore `BreakpointReached`."""
-        if not isinstance(reports, TraceBatch):
+        """Queue a batch of one node's reports for merging. The first batch starts the trace."""
+        if not isinstance(reports, TraceBatch):  # the tab ignores breakpoints
             return
         missed = reports.missed
         if not self.has_messages:
@@ -153,18 +151,15 @@ class LabTimeline(LiveTimeline):
         self._last_report_us = self._lab().latest_event_us
 
     def add_events(self, events: Iterable[Event]) -> None:
-        """Queue lab events, such as faults, for the trace. Ignore them while `has_messages` is false."""
+        """Queue lab events, such as faults, for merging. Events are ignored until the trace has started."""
         for event in events if self.has_messages else ():
             self._reader.run.add_event(event)
 
     async def refresh(self) -> None:
-        """Merge the queued reports into the trace, and redraw if the timeline is shown or lags far behind.
-
-        While the lab runs, the newest `_REPORT_DELAY_MAX_US` of reports stay queued, because earlier ones may still
-        arrive.
-        """
+        """Merge the queued reports into the trace, and redraw the timeline if it is shown or lags far behind."""
         async with self._debugger_lock:
             view = self._lab()
+            # The newest reports stay queued, because earlier ones from other nodes may still arrive.
             while self.has_messages and self._merged_us < view.latest_event_us - _REPORT_DELAY_MAX_US:
                 self._merged_us = min(self._merged_us + _MERGE_SLICE_US, view.latest_event_us - _REPORT_DELAY_MAX_US)
                 self._reader.run.merge_until(self._merged_us)
@@ -197,10 +192,9 @@ class LabTimeline(LiveTimeline):
         return {"branches": (replace(branch, rows=_without_initial_starts(branch.rows)),)}
 
     async def run_command(self, line: str, step: int) -> Destination | None:
-        """Execute the command `line`, and return the position to select, if any.
+        """Send a lab command or `undo` to the lab, or answer a query such as `why` about the trace at `step`.
 
-        Lab commands and `undo` are submitted to the lab. Any other command is a query about the trace at `step`. Raise
-        `UsageError` for an invalid or unsupported command.
+        Return the position to select, if any. Raise `UsageError` for an invalid or unsupported command.
         """
         if isinstance(debug_commands.parse_command(line, PROTOCOLS), debug_commands.LabCommand | debug_commands.Undo):
             self._send(line)
@@ -209,7 +203,10 @@ class LabTimeline(LiveTimeline):
 
 
 def _create_run(view: ClusterView, start_us: Micros) -> RecordedRun:
-    """Create a run that starts at `start_us`, with the processes, faults and violations that the lab already has."""
+    """Create the `RecordedRun` that holds a new trace from `start_us` on.
+
+    The trace begins with the lab's current process states, faults and violations.
+    """
     assert view.lab is not None, "the timeline opens only after the lab has started"
     run = RecordedRun(replace(view.lab, at_us=start_us, nodes=tuple(view.nodes)), over=False)
     earlier_us = view.lab.at_us
@@ -237,7 +234,8 @@ def _without_initial_starts(rows: tuple[DiagramRow, ...]) -> tuple[DiagramRow, .
 
 
 def load_recorded_timeline(path: str) -> DebugRun:
-    """Read the messages of a recording. The file is opened again, so that this can run in a thread during playback."""
+    """Build the timeline of the recording at `path`. This can run in a thread while the recording is being played."""
+    # Open the file again, so that no file handle is shared with the playback.
     recording = Recording(path)
     try:
         return DebugRun(ReadOnlyDebugger(load_recorded_run(recording), _reject_export), "replay")

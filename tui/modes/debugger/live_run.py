@@ -1,7 +1,9 @@
 """Connects the debugger screen to a live cluster, which stays frozen until the user resumes it.
 
-Commands and their output are those of `faultline debug --live --do`. While the cluster runs, the diagram is rebuilt
-in a thread. The interval between rebuilds grows with their duration, so that input stays responsive.
+For example, `continue` resumes the cluster until the next breakpoint, and the screen's sequence diagram grows in the
+meantime. Commands and their output are the same as with `faultline debug --live --do`.
+
+To keep input responsive, the diagram is rebuilt in a thread, and less often as rebuilding gets slower.
 """
 
 from __future__ import annotations
@@ -62,9 +64,10 @@ class LiveDebugRun:
         )
 
     def _build_branch(self) -> Branch:
-        """Build the `Branch` that the screen draws. Start a new diagram if the run has discarded its oldest steps."""
+        """Build the `Branch`, which holds the diagram rows that the screen draws."""
         with self._drawing:
             run = self._debugger.run
+            # The run replaces its trace when it discards its oldest steps. A new trace needs a new diagram.
             if self._diagram.trace is not run.trace:
                 self._diagram = Diagram(run.trace)
             return build_branch(run, self._debugger.held, self._diagram)
@@ -79,16 +82,15 @@ class LiveDebugRun:
             self._update_view(**CLEARED_OUTPUT_FIELDS)
 
     def cancel_command(self) -> bool:
-        """Freeze the cluster, ending any command that waits for an event. Return whether it was running."""
+        """Freeze the cluster, and return whether it was running. This ends any command that waits for an event."""
         return self._debugger.halt()
 
     async def run_command(self, line: str, step: int) -> Destination | None:
-        """Run a command and return the position to select, if any.
+        """Run the command `line` and return the position to select, if any.
 
-        Queries apply to `step`. Commands that change the cluster apply to its latest step.
-
-        Raise `UsageError` for an invalid command, and `EnvironmentFailed` if a file cannot be written or the lab has
-        stopped.
+        A query is answered as of `step`, the number of the selected event. Other commands act on the cluster as it is
+        now. Raise `UsageError` for an invalid command, and `EnvironmentFailed` if a file cannot be written or the
+        cluster has stopped.
         """
         command = debug_commands.parse_command(line, PROTOCOLS)
         debugger = self._debugger

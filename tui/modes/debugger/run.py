@@ -1,10 +1,12 @@
-"""Connects the debugger screen to a simulation or a recording, and publishes its state as `DebugView`s.
+"""Runs a simulation or reads a recording for the debugger screen, and executes the user's commands on it.
 
-A branch is an alternative continuation of a simulated run, for example with one message dropped.
+The simulation or recording is the *run*, and its events are numbered as *steps*. A command such as `drop m906` creates
+a *branch*: an alternative continuation of a simulated run, here with one message dropped. After every change, the
+screen receives a new `DebugView` with the diagram rows of each branch and the output of the last command.
 
 Invariants:
-- Commands and their output are those of `faultline debug --do`.
-- Output stays until it is replaced or cleared, or until the branch changes.
+- Commands and their output are the same as with `faultline debug --do`.
+- A command's output stays until it is replaced or cleared, or until the user switches branches.
 - The simulation advances in short slices and commands run in a thread, so neither blocks input.
 """
 
@@ -36,7 +38,10 @@ STEPS_BEFORE_FIRST_DRAWING = 1_600
 
 
 class Destination(msgspec.Struct, frozen=True):
-    """The step and message (0 for none) to select after a command. `is_newest_row` selects the last row instead."""
+    """The position to select after a command.
+
+    It is the last row if `is_newest_row` is true. Otherwise, it is `step` and the message ID `message` (0 for none).
+    """
 
     step: int
     message: int = 0
@@ -48,7 +53,7 @@ class DebugRun:
 
     Args:
         source: Description of the run, for the title bar.
-        notice: A message to show as the initial output.
+        notice: Text to show in place of command output until the first command runs.
     """
 
     def __init__(self, debugger: ReadOnlyDebugger[Any], source: str, notice: str = "") -> None:
@@ -119,7 +124,7 @@ class DebugRun:
         return destination
 
     def cancel_command(self) -> bool:
-        """Cancel the `blame` command, the only one that can be canceled. Return whether it was running."""
+        """Cancel a running `blame` command, and return whether there was one. Other commands cannot be canceled."""
         return self._blame.cancel()
 
     def _execute(
@@ -127,7 +132,7 @@ class DebugRun:
     ) -> tuple[Destination | None, dict[str, object]]:
         """Execute a command. Return the position to select and the `DebugView` fields to update.
 
-        For the `blame` command, `blame_answer` is the result that a worker process has already computed.
+        The slow `blame` command runs beforehand in a worker process, and `blame_answer` is its output.
         """
         debugger = self._debugger
         debugger.step = min(step, debugger.run.steps_available)
@@ -160,10 +165,11 @@ class DebugRun:
 
 
 def build_branch(run: DebuggableRun, held_messages: tuple[int, ...] = (), diagram: Diagram | None = None) -> Branch:
-    """Build the view of a branch, as far as it has run.
+    """Build the `Branch` that the screen draws for the steps of `run` so far.
 
-    `held_messages` lists the messages held at a breakpoint. `diagram` is an earlier diagram of the same trace to
-    extend.
+    Args:
+        held_messages: The IDs of the messages held at a breakpoint. Each gets a row at the end.
+        diagram: A diagram built earlier for this run. It is extended, which is faster than building a new one.
     """
     violation = run.violation
     rows = (diagram or Diagram(run.trace)).rows()

@@ -1,9 +1,10 @@
 """Handles the debugger's search keys: `/` enters a pattern, and `n` and `N` jump to the next and previous match.
 
-If no pattern is set, `n` and `N` jump between elections and faults.
+A pattern such as `RequestVote from n4` matches *steps*, the numbered events of the run. Without a pattern, `n` and `N`
+jump between elections and faults.
 
-A jump to a match that the simulation has not reached yet is queued, and made when the match appears. Pressing a key
-other than `n` cancels the queued jumps.
+The simulation may still be running when the user presses `n`. If there is no next match yet, the jump is *queued* until
+one appears. Any other key cancels the queued jumps.
 """
 
 from __future__ import annotations
@@ -66,7 +67,6 @@ class SearchController:
             self.jump_to_match(1, inclusive=True)
 
     def cancel_queued_jumps(self) -> None:
-        """Cancel the queued jumps."""
         self._canceled = self._queued
         self._queued = ()
 
@@ -92,7 +92,7 @@ class SearchController:
                 return
 
     def _try_jump(self, direction: int, *, inclusive: bool = False) -> bool:
-        """Jump to the adjacent match and return True, or show a notice and return False."""
+        """Jump to the next or previous match, and return whether there was one. If not, tell the user why."""
         view = self._store.get(DebugView)
         text = self._store.ui.filter
         state = selection.debugger_state(self._store.ui)

@@ -1,4 +1,8 @@
-"""The UI state of the debugger screen: the selected row of its sequence diagram, and the display options."""
+"""The UI state of the debugger screen: the selected row of its sequence diagram, and the display options.
+
+The diagram shows a run whose events are numbered as *steps*. Routine messages are collapsed into rows called *folds*.
+The screen appears on its own in `faultline debug`, and as the *timeline tab* in the dashboard.
+"""
 
 from __future__ import annotations
 
@@ -13,17 +17,16 @@ class DebuggerState(ModeState, frozen=True):
 
     Attributes:
         row: Index of the selected row among the visible rows.
-        message: ID of the selected message in that row. With 0, the message with the largest effect on its receiver
-            is selected: a role change first, then a log truncation, then any other effect.
-        expanded_folds: The expanded folds (rows of collapsed routine messages), each identified by its first step.
+        message: ID of the selected message in that row. 0 selects the message that affected its receiver most.
+        expanded_folds: The first step of each fold that the user has expanded.
         reason: Index of the selected entry in the WHY pane, which lists causes or command output.
         match_number: Position of the selected search match, from 1; 0 if the selection is not a match.
         match_count: Total number of search matches.
         is_comparing: Whether two branches (alternative continuations of the run) are shown side by side.
-        step: The selected step if it has no row of its own; 0 if the row determines the step.
-        notice: Why the last key had no effect.
+        step: Normally 0. If the user jumped to a step that no row shows, the number of that step.
+        notice: A line of feedback, such as why the last key had no effect.
         sort_by_side: Whether the node columns are grouped by side of a network partition, instead of sorted by number.
-        voters_only: Whether only Raft voters have a column; None decides by cluster size.
+        voters_only: Whether only Raft voters have a column. If None, this depends on the cluster size.
         source: The kind of run that is shown:
             - "": a simulated run in `faultline debug`.
             - "living": a live cluster in `faultline debug --live`.

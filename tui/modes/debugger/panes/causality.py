@@ -1,10 +1,11 @@
-"""Finds the causes and effects of the selected row in the debugger's diagram, from the causal links in the trace.
+"""Finds the causes and effects of the selected row in the debugger's sequence diagram.
 
-The WHY pane lists the causes. The diagram marks the rows that contain causes or effects, and keys jump to those rows.
+A *causal chain* is an event followed by the earlier events that led to it. For example: n1 became leader, because it
+received votes, because it started an election. Each entry is a `Reason`. The debugger lists the chain in its WHY pane,
+and marks the rows of causes and effects in the diagram.
 
-A *causal chain* is an event followed by the earlier events that led to it. A `Reason` is one entry in a chain. A *fold*
-is a row of collapsed routine messages. A *step* is one numbered event of the run. A `Turn` is one node's handling of
-one input, and happens within a step.
+The *trace* is the run's history, in numbered *steps*. Within a step, a `Turn` is one node's handling of one input, such
+as a message. A *fold* is a diagram row into which routine messages are collapsed.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from tui.modes.debugger.view import Branch, DebugView
 from tui.state import UiState
 
 _EFFECT_SEARCH_ROWS_MAX = 40  # rows after a fold or a fault to search for effects
-_WRITE_SEARCH_STEPS_MAX = 400  # steps of one node to search for the completion of a disk write
+_WRITE_SEARCH_STEPS_MAX = 400  # turns of one node to search for the completion of a disk write
 
 
 def causal_chain(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
@@ -35,11 +36,7 @@ def causal_chain(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
 
 
 def why_entries(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
-    """Return the entries of the WHY pane.
-
-    While a command's output is shown, these are the steps that the output lists. Otherwise, they are the selected row's
-    causes.
-    """
+    """Return the entries of the WHY pane: those of a command's output if one is shown, else the causal chain."""
     return view.reasons or (causal_chain(view, ui) if not view.command else ())
 
 
@@ -60,15 +57,12 @@ def _chain_of_row(branch: Branch, row: DiagramRow, message: int) -> tuple[Reason
 
 
 def find_cause_inside_fold(view: DebugView, ui: UiState) -> Reason | None:
-    """Find a message inside the selected fold that caused a later row, or return None.
-
-    Search the causal chains of the next `_EFFECT_SEARCH_ROWS_MAX` rows in order. From the first chain that includes
-    messages of the fold, return the entry for the latest of those messages.
-    """
+    """Find a message inside the selected fold that caused a later row. Return its chain entry, or None."""
     fold = selection.selected_row(view, ui)
     fold_index = selection.selected_index(view, ui)
     assert fold is not None, "a fold is selected"
     folded_messages = {number for one in fold.folded_rows for number in one.messages}
+    # Use the nearest row whose chain includes messages of the fold, and take the latest of those messages.
     for row in selection.visible_rows(view, ui)[fold_index + 1 : fold_index + 1 + _EFFECT_SEARCH_ROWS_MAX]:
         turn = selection.main_turn(row, 0)
         if turn is not None:
@@ -83,10 +77,7 @@ def find_cause_inside_fold(view: DebugView, ui: UiState) -> Reason | None:
 
 
 def find_direct_cause(view: DebugView, ui: UiState) -> Reason | None:
-    """Return the direct cause of the selection, or None.
-
-    The direct cause of a vote is the vote request, even if the WHY pane lists other votes first.
-    """
+    """Return the event that directly triggered the selected message or event, or None."""
     row = selection.selected_row(view, ui)
     turn = (
         None
@@ -94,6 +85,8 @@ def find_direct_cause(view: DebugView, ui: UiState) -> Reason | None:
         else selection.main_turn(row, selection.selected_message(view, ui))
     )
     if turn is not None:
+        # Do not use the chain here. The direct cause of a vote is the vote request, but the chain may list other votes
+        # first.
         claim = one_step_back(view.branch.trace, turn)
         return None if claim is None else render_reasons([claim])[0]
     selected_step = selection.selected_step(view, ui)
@@ -109,6 +102,7 @@ def cause_row_indexes(view: DebugView, ui: UiState) -> frozenset[int]:
     branch = view.branch
     opened = selection.debugger_state(ui).expanded_folds
     chain = causal_chain(view, ui)
+    # The chain of a vote may omit the vote request, so look it up separately.
     indexes = [
         selection.row_index_of_message(branch, opened, _request_for_vote(branch.trace, reason.message))
         for reason in chain
@@ -120,10 +114,7 @@ def cause_row_indexes(view: DebugView, ui: UiState) -> frozenset[int]:
 
 
 def _request_for_vote(trace: RunTrace, message: int) -> int:
-    """Return the ID of the request that the vote `message` answers, or 0 if `message` is not a vote.
-
-    The causal chain of a vote does not include that request.
-    """
+    """Return the ID of the request that the vote `message` responds to, or 0 if `message` is not a vote."""
     turn = trace.handling_turn(message) if message else None
     if turn is None or turn.input_kind not in (VOTE_RESPONSE, PRE_VOTE_RESPONSE):
         return 0
@@ -132,10 +123,10 @@ def _request_for_vote(trace: RunTrace, message: int) -> int:
 
 
 def effect_row_indexes(view: DebugView, ui: UiState) -> frozenset[int]:
-    """Return the indexes of the rows that contain the direct effects of the selection.
+    """Return the indexes of the rows that contain the direct effects of the selected row.
 
-    These are the deliveries and losses of the messages sent in response. For a fault, they are the elections and
-    step-downs that it caused.
+    The effects of a fault are the elections and leader step-downs that it caused. The effects of any other event are
+    the messages that the node sent in response.
     """
     row = selection.selected_row(view, ui)
     if row is not None and row.kind == FAULT:

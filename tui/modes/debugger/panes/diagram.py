@@ -1,18 +1,12 @@
-"""The TIMELINE pane: a sequence diagram with one column per node, in which time runs downward.
+"""Draws the debugger's TIMELINE pane: a sequence diagram with one column per node, in which time runs downward.
 
-A message is drawn in the row of its delivery, as an arrow between two lifelines (the nodes' vertical lines). The
-selected row (`▸`), its causes (`↑`) and its effects (`↓`) are marked with glyphs, so that the diagram is readable
-without colour.
+Each node has a vertical *lifeline*. A message from n1 to n2 is an arrow between their lifelines, in the row in which
+the message is delivered. Other rows show faults, state changes, or a *fold* of collapsed routine messages. Glyphs mark
+the selected row (`▸`), its causes (`↑`) and its effects (`↓`), so that the diagram is readable without colour.
 
-The pane draws one `Branch`: the run, or an alternative continuation of it. A comparison shows two side by side.
-A *step* is one numbered event of the run. A `Turn` is one node's handling of one input, such as a message or a timer,
-and happens within a step. The main kinds of row are:
-- FAULT: faults, process changes and invariant violations.
-- FOLD: routine messages, collapsed into one row.
-- NOTE: a state change that no message triggered.
-- GATHER: responses from several nodes to one node.
-- LOSS and HELD: messages that were lost, or are held at a breakpoint.
-- FAN: one broadcast, received by several nodes.
+A `DiagramRow` says what a row contains, and a `Row` is a rendered line of text. A `Turn` is one node's handling of one
+input, such as a message or a timer. A `Branch` holds the diagram rows of the run, or of an alternative continuation of
+the run. In a *comparison*, two branches are drawn side by side.
 """
 
 from __future__ import annotations
@@ -44,7 +38,7 @@ _PRE_VOTE_LABEL = "starts a pre-vote"  # short label, without the term
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render the heading and the rows around the selection. In a comparison, render the older branch."""
+    """Render the heading and the rows around the selection. In a comparison, this pane shows the older branch."""
     branches = branch_alignment.compared_branches(view, ui)
     if branches is not None:
         return render_comparison_side(view, ui, branches, 0, width, height)
@@ -87,7 +81,7 @@ def render_all_rows(branch: Branch, width: int) -> list[Row]:
 
 
 def row_index_at_line(view: DebugView, ui: UiState, height: int, line: int) -> int | None:
-    """Return the index of the row at a line of the pane. Return None if there is none, or in a comparison."""
+    """Return the index of the row drawn at `line` of the pane, or None. Always return None in a comparison."""
     shown = window_around(len(selection.visible_rows(view, ui)), selection.selected_index(view, ui), height - 1)
     return shown[line - 1] if 0 < line <= len(shown) and branch_alignment.compared_branches(view, ui) is None else None
 
@@ -95,7 +89,7 @@ def row_index_at_line(view: DebugView, ui: UiState, height: int, line: int) -> i
 def render_comparison_side(
     view: DebugView, ui: UiState, branches: tuple[Branch, Branch], branch_index: int, width: int, height: int
 ) -> list[Row]:
-    """Render one of two compared branches, aligned with the other. `branch_index` 0 is the older one."""
+    """Render `branches[branch_index]` so that its rows line up with the other branch. The older branch is first."""
     branch = branches[branch_index]
     row = selection.selected_row(view, ui)
     if row is None:
@@ -144,7 +138,7 @@ def _render_heading(branch: Branch, layout: ColumnLayout, step: int, width: int,
 
 
 def _nodes_involved(branch: Branch, row: DiagramRow) -> frozenset[NodeId]:
-    """Return the nodes that send, receive or take a step in a row."""
+    """Return the nodes that send a message, receive one or handle another input in `row`."""
     sent = [
         message_record.sent
         for number in row.messages
@@ -174,15 +168,15 @@ def _draw_events(trace: RunTrace, row: DiagramRow, layout: ColumnLayout, width: 
     for node, x in layout.x_by_node.items():
         step = step_by_node.get(node, row.step if row.kind != FOLD else row.last_step)
         line.put(x, *lifelines.node_at_step(trace, node, step).lifeline)
-    if row.kind == FAULT:
+    if row.kind == FAULT:  # faults, process changes and invariant violations
         _draw_fault(line, trace, row, width)
     elif row.kind == FOLD:
         _draw_fold(line, trace, row, layout, width)
-    elif row.kind == NOTE:
+    elif row.kind == NOTE:  # a state change that no message triggered
         _draw_note(line, row.turns[0], layout, width)
-    elif row.kind == HELD and len(row.messages) > 1:
+    elif row.kind == HELD and len(row.messages) > 1:  # messages held at a breakpoint
         _draw_held_queue(line, trace, row, layout, selected_message, width)
-    else:
+    else:  # includes a broadcast (FAN), responses from several nodes to one (GATHER), and lost messages (LOSS)
         _draw_messages(line, trace, row, layout, selected_message, width)
     return line.to_row(_MARK_X + 1)
 
@@ -208,7 +202,7 @@ def _draw_fold(line: LineBuffer, trace: RunTrace, row: DiagramRow, layout: Colum
 
 
 def _draw_note(line: LineBuffer, turn: Turn, layout: ColumnLayout, width: int) -> None:
-    """Draw a node's state change: its glyph, and a label on whichever side of the lifeline has room."""
+    """Draw a state change that no message triggered: a glyph on the lifeline, and a label beside it."""
     x = layout.x_by_node.get(turn.node)
     if x is None:
         line.put(_GUTTER_WIDTH + 4, f" {turn.node}: {labels.state_change_labels(turn)[-1]} ", "text")
@@ -226,7 +220,10 @@ def _draw_note(line: LineBuffer, turn: Turn, layout: ColumnLayout, width: int) -
 
 
 def state_change_glyph(turn: Turn) -> Span:
-    """Return the glyph and style for a role, leader or log change, a suspicion or a rumor, or else ("", "")."""
+    """Return the glyph and style for the node's state change in `turn`, such as `★` for becoming leader.
+
+    Return ("", "") if there is no change to show.
+    """
     role = turn.change("role")
     leader = turn.change("leader")
     if role is not None and role.after == "leader":
@@ -245,7 +242,10 @@ def state_change_glyph(turn: Turn) -> Span:
 def _draw_held_queue(
     line: LineBuffer, trace: RunTrace, row: DiagramRow, layout: ColumnLayout, selected_message: int, width: int
 ) -> None:
-    """Draw one of the messages that are held on a link, and count the rest. Prefer the selected message."""
+    """Draw a row of messages that are held at a breakpoint: one arrow, and the number of other messages.
+
+    The arrow shows the selected message, or the first one if none is selected.
+    """
     _draw_messages(
         line, trace, replace(row, messages=(selected_message or row.messages[0],)), layout, selected_message, width
     )
@@ -300,10 +300,11 @@ def _draw_message(
     arrowhead: Span | None,
     endpoint_nodes: set[NodeId],
 ) -> None:
-    """Draw one arrow.
+    """Draw the arrow of one message.
 
-    `arrowhead` replaces the arrowhead of a lost or held message. The arrow crosses the lifelines that it passes, except
-    those in `endpoint_nodes`, where other arrows of the row begin or end.
+    Args:
+        arrowhead: A glyph to draw instead of the normal arrowhead, for a message that was not delivered.
+        endpoint_nodes: The nodes at which the row's arrows begin or end. No crossing is drawn on their lifelines.
     """
     start = layout.x_by_node[sent.sender]
     stop = layout.x_by_node[sent.receiver]
@@ -332,10 +333,9 @@ def find_late_votes(row: DiagramRow) -> frozenset[int]:
 def _draw_outcomes(
     line: LineBuffer, row: DiagramRow, layout: ColumnLayout, drawn_messages: Sequence[SentMessage], width: int
 ) -> None:
-    """Label the state changes of the nodes at the far left and far right of the row's arrows.
-
-    Each label goes on the outer side of its lifeline. The nodes in between get no label, because arrows are in the way.
-    """
+    """Label the state changes that the row's messages caused, such as "leads term 2"."""
+    # Only the leftmost and rightmost nodes get a label, on the outer side of the lifeline. Between them, the arrows are
+    # in the way.
     positions = [layout.x_by_node[node] for sent in drawn_messages for node in (sent.sender, sent.receiver)]
     last = max(layout.x_by_node.values())
     for turn in row.turns:

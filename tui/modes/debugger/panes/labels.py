@@ -1,7 +1,9 @@
-"""Labels for the arrows, folds and faults in the debugger's sequence diagram, using the terms of the Raft paper.
+"""Builds the text labels of the debugger's sequence diagram, using the terms of the Raft paper.
 
-Most functions return alternatives, longest first, and the diagram shows the first one that fits.
-A fold is a row of collapsed routine messages. A `Turn` is one node's handling of one input, such as a message.
+Each `*_labels` function returns alternative wordings of one label, longest first, such as "Append 4–6" and "AE 4–6".
+The diagram shows the first one that fits.
+
+A `Turn` is one node's handling of one input, such as a message or a timer.
 """
 
 from __future__ import annotations
@@ -67,7 +69,7 @@ def first_fitting(texts: Iterable[str], max_width: int) -> str:
 
 
 def arrow_labels(sent: SentMessage, *, is_late: bool = False) -> tuple[str, ...]:
-    """Return labels for a message's arrow, longest first. `is_late` marks a vote after the election ended."""
+    """Return the labels for a message's arrow. Set `is_late` for a vote that arrived after the election was decided."""
     kind = sent.kind
     short = _SHORT_LABELS.get(sent.kind, sent.kind)
     match sent.message:
@@ -93,12 +95,9 @@ def arrow_labels(sent: SentMessage, *, is_late: bool = False) -> tuple[str, ...]
 
 
 def _user_node_message_labels(kind: str, message: ObservedMessage) -> tuple[str, ...]:
-    """Return labels for a message of a user-supplied node, longest first.
-
-    1. The message type `kind` and the body's fields as `name=value`, dropping one field at a time.
-    2. The type and the values alone.
-    3. The type alone, then its abbreviations.
-    """
+    """Return the labels for a message of type `kind` from a user-supplied node, such as `write key=1` and `write 1`."""
+    # To shorten the label, drop one field at a time, then show only the values, then only the type, and finally
+    # abbreviate the type.
     fields = message.field_labels()
     with_fields = [" ".join([kind, *fields[:kept]]) for kept in range(len(fields), 0, -1)]
     values = [field.partition("=")[2] for field in fields]
@@ -109,9 +108,9 @@ def _user_node_message_labels(kind: str, message: ObservedMessage) -> tuple[str,
 
 @lru_cache(maxsize=256)
 def fold_labels(row: DiagramRow, *, is_observed: bool = False) -> tuple[str, ...]:
-    """Return summaries of a fold, longest first: `68 heartbeats, 76 AppendEntries, 144 responses in 840 ms`.
+    """Return the labels for a fold (a row of collapsed routine messages), such as `68 heartbeats in 840 ms`.
 
-    `is_observed` is true for user-supplied nodes, whose messages are counted by their own type names.
+    Set `is_observed` if the nodes are user-supplied. Their messages are then counted under their own type names.
     """
     kinds, lost = count_messages(row)
     amounts = (
@@ -143,7 +142,7 @@ def _format_message_counts(count_by_kind: Counter[str]) -> list[str]:
 
 
 def describe_external_events(external_events: Sequence[ExternalEvent]) -> str:
-    """Describe the faults, violations and process changes of one step: `#1 crash n3 for 1s: n3 is down`."""
+    """Describe the faults, violations and process changes of one row, as in `#1 crash n3 for 1s: n3 is down`."""
     faults = []
     processes: dict[str, list[NodeId]] = {}
     for external_event in external_events:
@@ -166,7 +165,7 @@ def describe_external_events(external_events: Sequence[ExternalEvent]) -> str:
 
 
 def outcome_labels(turn: Turn) -> tuple[str, ...]:
-    """Return labels for the effects of a message on its receiver, longest first."""
+    """Return the labels for what a message changed in its receiver, such as "leads term 2"."""
     if turn.is_observed:
         return ()
     role = effects_of(turn).role
@@ -176,7 +175,7 @@ def outcome_labels(turn: Turn) -> tuple[str, ...]:
 
 
 def gossip_event_labels(turn: Turn) -> tuple[str, ...]:
-    """Return labels for the suspicions and rumors of a turn, longest first, or nothing if it has none."""
+    """Return the labels for the suspicions and gossip rumors in `turn`, such as "suspects n3", or () if it has none."""
     verdicts = reports_of(turn, VerdictChanged)
     suspected = sorted_by_number([verdict.subject for verdict in verdicts if verdict.convicted])
     cleared = sorted_by_number([verdict.subject for verdict in verdicts if not verdict.convicted])
@@ -188,7 +187,7 @@ def gossip_event_labels(turn: Turn) -> tuple[str, ...]:
 
 
 def state_change_labels(turn: Turn) -> tuple[str, ...]:
-    """Return labels for a state change that no message triggered, with and without its reason."""
+    """Return the labels for a state change that no message triggered. The longer label adds the reason, if known."""
     if turn.is_observed:
         return (describe_leadership(turn),)
     change = describe_effects(PROTOCOLS, turn)

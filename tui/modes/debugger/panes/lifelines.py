@@ -1,6 +1,9 @@
-"""Computes each node's column, heading and lifeline (its vertical line) in the debugger's sequence diagram.
+"""Lays out the node columns of the debugger's sequence diagram.
 
-State is never shown by colour alone: a leader's lifeline is thick and a candidate's is dashed.
+Each column has a heading, such as `n1 ★ term 2`, above a vertical line called the *lifeline*. The lifeline shows the
+node's state by its shape, so that colour is not needed: it is thick for a leader and dashed for a candidate.
+
+The state comes from the *trace*, which is the run's history in numbered *steps*. Positions are in terminal cells.
 """
 
 from __future__ import annotations
@@ -27,10 +30,13 @@ _NARROW_PANE_WIDTH = 90  # a narrower pane uses the narrow right margin
 
 
 class NodeAtStep(msgspec.Struct, frozen=True):
-    """A node's term and display state at one step.
+    """A node's state and Raft term at one step.
 
-    `state` is a Raft role, "paused", "dead", "starting", or "stale" for a leader that a later term's leader has
-    replaced. It is "observer" for a column that is not a node, such as the clients.
+    `state` is one of:
+    - the node's Raft role, such as "follower";
+    - "stale": the node acts as leader, but another node leads a later term;
+    - "paused", "dead" or "starting": the node's process is not running normally;
+    - "observer": the node is not a Raft member, or the column shows the clients or a service instead of a node.
     """
 
     state: str
@@ -43,14 +49,17 @@ class NodeAtStep(msgspec.Struct, frozen=True):
 
 
 class PartitionSides(msgspec.Struct, frozen=True):
-    """The sides (groups of connected nodes) of a partition that is active from `began_step` to before `ended_step`."""
+    """A network partition and its *sides*, which are the groups of nodes that can still reach each other.
+
+    The partition is active while `began_step <= step < ended_step`.
+    """
 
     began_step: int
     ended_step: int
     sides: tuple[tuple[NodeId, ...], ...]
 
     def side_index(self, node: NodeId) -> int:
-        """Return the index of the node's side. A node on no side sorts last."""
+        """Return the index of the node's side, or `len(sides)` if the node is on no side."""
         return next((index for index, side in enumerate(self.sides) if node in side), len(self.sides))
 
 
@@ -61,7 +70,7 @@ class ColumnLayout(msgspec.Struct, frozen=True, eq=False):
         x_by_node: The x position of each node, from left to right.
         spacing: Cells between adjacent lifelines.
         hidden_count: Number of nodes without a column.
-        partition: The partition by whose sides the columns are sorted.
+        partition: If set, the columns are grouped by the sides of this partition.
     """
 
     x_by_node: dict[NodeId, int]
@@ -154,15 +163,13 @@ def _term_as_leader(trace: RunTrace, node: NodeId, step: int) -> int:
 def render_headings(
     trace: RunTrace, layout: ColumnLayout, step: int, width: int, *, ascii: bool
 ) -> list[tuple[int, Span]]:
-    """Return the x position and text of each node's heading: its name, role glyph and term.
-
-    A role and term that the trace does not show appear as `?`.
-    """
+    """Return the x position and text of each node's heading: its name, role glyph and term."""
     labels = []
     in_full = layout.spacing >= 16 and width - max(layout.x_by_node.values(), default=0) > _RIGHT_MARGIN_NARROW * 2
     longest = max(map(len, layout.x_by_node), default=0)
     for node, x in layout.x_by_node.items():
         state = node_at_step(trace, node, step)
+        # Where the trace has a gap, the role and the term are unknown and appear as `?`.
         traced = trace.gap_at(node, step) is None
         glyph, style = (
             (node_glyph(state.state, ascii), state.state)
@@ -186,9 +193,10 @@ def render_headings(
 def _render_user_node_heading(
     name: str, x: int, state: NodeAtStep, glyph: Span, spacing: int, width: int
 ) -> tuple[int, Span]:
-    """Return the heading of a user-supplied node, the clients or a service. Only a leader's term is known."""
+    """Return the x position and text of one heading in a run of user-supplied nodes."""
     if not is_node(name):
         text = name[: max(1, spacing - 1)]
         return min(x - len(text) // 2, width - len(text)), (text, "dim")
+    # The term of a user-supplied node is known only if the node is a leader.
     term = f" t{state.term}" if state.term and state.state in ("leader", "stale") and spacing > len(name) + 6 else ""
     return max(0, x - len(name) - 1), (f"{name} {glyph[0]}{term}", glyph[1])

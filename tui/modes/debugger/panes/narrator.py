@@ -1,7 +1,8 @@
-"""The debugger's narrator, which explains the selected diagram row in plain sentences for users who are learning Raft.
+"""Explains the selected row of the debugger's sequence diagram in plain sentences, for users who are learning Raft.
 
-Statements about the run come from its trace. Statements about the protocol must hold for every run.
-A `Turn` is one node's handling of one input, such as a message or a timer. See `diagram` for the kinds of row.
+For example: "n1 sends a heartbeat to n2. Heartbeats reset election timers." The first sentence is a fact from the
+*trace*, which is the run's history in numbered *steps*. The second describes the protocol, and must be true of every
+run.
 """
 
 from __future__ import annotations
@@ -45,11 +46,9 @@ _INTRODUCTION: Final = " Each row is one event; press ↓ for the next. Symbols:
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render the explanation of the selected row, wrapped and truncated to fit.
-
-    A notice (feedback on the last key) or the text of a running command replaces the explanation.
-    """
+    """Render the explanation of the selected row, wrapped and truncated to fit."""
     row = selection.selected_row(view, ui)
+    # A notice (feedback on the last key) or the text of a running command replaces the explanation.
     notice = selection.debugger_state(ui).notice
     if view.running_command:
         text = f"{view.running_command} …{'  esc to cancel' * view.is_cancelable}"
@@ -95,9 +94,9 @@ def explain_row(trace: RunTrace, row: DiagramRow) -> str:
 
 @lru_cache(maxsize=64)
 def _describe_votes_still_needed(trace: RunTrace, row: DiagramRow, sent: SentMessage) -> str:
-    """Say how many votes the candidate has and needs, given that the granted vote `sent` was lost.
+    """Say how many votes a candidate has and needs after the message `sent`, a vote for it, was lost.
 
-    Return "" if `sent` is not a granted vote, or if the cluster is in a joint configuration.
+    Return "" for any other lost message, and during a membership change.
     """
     if not isinstance(sent.message, RequestVoteResponse) or not sent.message.granted:
         return ""
@@ -120,7 +119,10 @@ def _describe_votes_still_needed(trace: RunTrace, row: DiagramRow, sent: SentMes
 
 
 def _granting_voters(trace: RunTrace, response: SentMessage, until_step: int) -> set[NodeId]:
-    """Return the voters whose granted votes the receiver of `response` has received up to step `until_step`."""
+    """Return the nodes whose granted votes have reached the candidate by `until_step`.
+
+    `response` is any vote response of the election. It identifies the candidate, the term and the kind of vote.
+    """
     received = [
         trace.find_message(turn.trigger)
         for turn in trace.turns_of(response.receiver, until_step)
@@ -134,7 +136,7 @@ def _granting_voters(trace: RunTrace, response: SentMessage, until_step: int) ->
 
 
 def _is_request_for(message: SentMessage, response: SentMessage) -> bool:
-    """Return whether `message` is a request for the same kind of vote, and the same term, as `response`."""
+    """Return whether `message` is a vote request in the same election or pre-vote as the vote response `response`."""
     request_kind = PRE_VOTE if response.kind == PRE_VOTE_RESPONSE else REQUEST_VOTE
     return message.term == response.term and message.kind == request_kind
 
@@ -183,7 +185,10 @@ def _explain_vote_request(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
 
 @lru_cache(maxsize=64)
 def _describe_earlier_votes(trace: RunTrace, row: DiagramRow, decisive_step: int, response: SentMessage) -> str:
-    """List the nodes that voted for the same candidate in other rows, up to step `decisive_step`, or return ""."""
+    """Name the nodes outside `row` that voted for the receiver of `response`, or return "" if there are none.
+
+    Votes count up to `decisive_step`, at which the candidate reached a majority.
+    """
     row_voters = {record.sent.sender for number in row.messages if (record := trace.find_message(number)) is not None}
     others = _granting_voters(trace, response, decisive_step) - row_voters
     return _format_node_names(others) if others else ""
@@ -218,7 +223,8 @@ def _explain_vote_responses(trace: RunTrace, row: DiagramRow, sent: Sequence[Sen
 
 
 def _explain_rejections(trace: RunTrace, sent: Sequence[SentMessage]) -> str:
-    """Describe rejected vote requests, grouped by reason. Each voter is listed once, with its first reason."""
+    """Describe which nodes rejected a vote request, grouped by reason."""
+    # A voter that rejected several requests is listed once, with its first reason.
     reason_of = {message.sender: labels.describe_vote_reason(trace, message) for message in reversed(sent)}
     voters_by_reason: dict[str, list[NodeId]] = {}
     for voter in sorted_by_number({*reason_of}):

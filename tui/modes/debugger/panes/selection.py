@@ -1,9 +1,10 @@
-"""Resolves the debugger's UI state to the visible rows and the selected row, message and step.
+"""Determines which rows of the debugger's sequence diagram are visible, and which row, message and step are selected.
 
-A fold is a row that collapses routine messages; it is identified by its first step. Jumping into a fold expands it.
+A run's events are numbered as *steps*, and a `Branch` holds the diagram rows that show them. One row can show several
+steps, such as the deliveries of one broadcast. A `Turn` is what one node did in a step, such as handling a message.
 
-A *step* is one numbered event of the run. A `Branch` is the run, or an alternative continuation of it. A `Turn` is one
-node's handling of one input within a step.
+A *fold* is a row into which routine rows, such as heartbeats, are collapsed. When the user expands a fold, its inner
+rows replace it. The result is the list of *visible rows*, to which every row index in this module refers.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import Branch, DebugView
 from tui.state import UiState
 
-ExpandedFolds = tuple[int, ...]  # the first step of each expanded fold
+ExpandedFolds = tuple[int, ...]  # the expanded folds, each identified by its first step
 
 
 class RowIndex(msgspec.Struct, frozen=True, eq=False):
@@ -56,13 +57,11 @@ def expand_folds(branch: Branch, expanded_folds: ExpandedFolds) -> tuple[Diagram
 
 @lru_cache(maxsize=8)
 def index_rows(branch: Branch, expanded_folds: ExpandedFolds) -> RowIndex:
-    """Index the visible rows.
-
-    The rows inside collapsed folds are not indexed, because a live cluster keeps adding rows to the last fold.
-    """
+    """Build the lookup tables for the visible rows."""
     row_index = RowIndex({}, {}, {})
     for index, row in enumerate(expand_folds(branch, expanded_folds)):
         if row.kind == FOLD:
+            # The inner rows are not indexed, because a live cluster keeps adding rows to the last fold.
             row_index.fold_by_row[index] = row
             continue
         for number in row.messages:
@@ -92,12 +91,9 @@ def row_index_of_step(branch: Branch, expanded_folds: ExpandedFolds, step: int) 
 
 
 def _index_of_fold(row_index: RowIndex, step: int, is_wanted: Callable[[DiagramRow], bool]) -> int | None:
-    """Return the index of the fold that contains a row for which `is_wanted` is true, or None.
-
-    `step` is a step that the wanted row shows. A row spans only a short time, so `is_wanted` is called only for the
-    rows that start shortly before `step`.
-    """
+    """Return the index of the collapsed fold with an inner row that shows `step` and satisfies `is_wanted`, or None."""
     for index, fold in row_index.fold_by_row.items():
+        # A row spans only a short time, so test only the rows that start shortly before `step`.
         begun = fold.folded_rows[: bisect_right(fold.folded_rows, step, key=attrgetter("step"))]
         near = takewhile(lambda row: begun[-1].at_us - row.at_us <= ROW_SPAN_MAX_US, reversed(begun))  # noqa: B023 - consumed below
         if any(map(is_wanted, near)):
@@ -125,9 +121,9 @@ def selected_row(view: DebugView, ui: UiState) -> DiagramRow | None:
 
 
 def main_turn(diagram_row: DiagramRow, message: int) -> Turn | None:
-    """Return the turn in which the message with the ID `message` was received.
+    """Return the turn that represents a row, or None if the row has no turns.
 
-    If the row has no such turn, return its most important turn, or None if it has no turns.
+    This is the turn that received the message with the ID `message`, or else the turn with the most important effect.
     """
     if message in diagram_row.messages and diagram_row.turns:
         return diagram_row.turns[diagram_row.messages.index(message)]
@@ -135,6 +131,7 @@ def main_turn(diagram_row: DiagramRow, message: int) -> Turn | None:
 
 
 def _importance_of_turn(turn: Turn) -> int:
+    """Rank a turn by its effects. A role change counts most, then a log truncation, then any other effect."""
     return (
         3 * (turn.change("role") is not None)
         + 2 * (turn.truncated_range is not None)
@@ -168,7 +165,7 @@ def selected_time_us(view: DebugView, ui: UiState) -> Micros:
 
 
 def select_step(branch: Branch, state: DebuggerState, to_step: int, to_message: int = 0) -> DebuggerState:
-    """Return the UI state that selects a step or message, expanding its fold if necessary."""
+    """Return a copy of `state` that selects a step or a message. If a fold hides the target, expand that fold."""
     opened = state.expanded_folds
     exact = to_step
     if not to_message:

@@ -1,11 +1,10 @@
-"""Selects the nodes that get a column in the debugger's diagram, and sorts them by number or by partition side.
+"""Chooses which nodes get a column in the debugger's sequence diagram, and in what order.
 
-A side is a group of nodes that a network partition leaves connected. A voter is a Raft member that votes in elections.
+A large cluster does not fit on screen, so the diagram can hide the nodes that are not Raft voters. It still shows the
+nodes that take part in the selected row.
 
-Invariants:
-- Nodes involved in the selected row are shown.
-- Columns never move during a partition. Sorting by side uses the latest partition that began at or before the selected
-  row, or the run's first partition if none has begun yet.
+Columns are sorted by node number, or grouped by the *sides* of a network partition: the sets of nodes that can still
+reach each other. For example, the order `n1 n3 n2 n4` shows that n1 and n3 are cut off from n2 and n4.
 """
 
 from __future__ import annotations
@@ -55,9 +54,11 @@ def lay_out_visible_nodes(
 
 
 def sorting_partition(view: DebugView, ui: UiState, branch: Branch) -> PartitionSides | None:
-    """Return the partition by which columns are sorted, or None if they are sorted by number."""
+    """Return the partition by whose sides the columns are grouped, or None if they are sorted by number."""
     candidates = find_partitions(branch) if selection.debugger_state(ui).sort_by_side else ()
     step = selection.selected_step(view, ui)
+    # Use the latest partition that began at or before the selected step, so that columns never move during a partition.
+    # If none has begun yet, use the run's first partition.
     return next(
         (partition for partition in reversed(candidates) if partition.began_step <= step),
         candidates[0] if candidates else None,
@@ -66,7 +67,7 @@ def sorting_partition(view: DebugView, ui: UiState, branch: Branch) -> Partition
 
 @lru_cache(maxsize=4)
 def find_voters(branch: Branch) -> frozenset[NodeId]:
-    """Return every node that was a voter in any reported membership."""
+    """Return every node that was a voter at some point in the run."""
     memberships = [
         report.membership
         for turn in branch.trace.turns
@@ -78,7 +79,7 @@ def find_voters(branch: Branch) -> frozenset[NodeId]:
 
 @lru_cache(maxsize=4)
 def find_partitions(branch: Branch) -> tuple[PartitionSides, ...]:
-    """Return the partitions that have distinct sides, oldest first."""
+    """Return the run's partitions, oldest first. Only faults that split the nodes into sides count."""
     external_events = branch.trace.events
     ends = {external.event.id: external.step for external in external_events if isinstance(external.event, FaultEnded)}
     return tuple(
