@@ -1,10 +1,13 @@
-"""A complete ring store node: the store, gossip and failure detection behind `RingStoreNode.handle`.
+"""Combines the ring store, gossip and the failure detector into the state machine of one node.
 
-Invariants:
-- The component state machines never call each other. Only this module passes data between them.
-- After a pause, the failure detector is notified before any input that was queued during the pause.
-- A node that uses seeds neither serves requests nor gossips until it has finished the shadow round, the startup phase
-  in which it learns the ring from a peer (see `ringstore.shadow`).
+The three components never call each other: only this module passes data between them. For example, gossip delivers a
+peer's heartbeats to the failure detector, and the detector's suspicions go to the store. Gossip also carries *ring
+entries*, each of which holds one node's status in the *ring* (the cluster membership).
+
+A node can start with a *shadow round*, in which it learns the current ring from known nodes, its *seeds*. It neither
+serves requests nor gossips until that round has finished.
+
+Invariant: after a process pause, the failure detector is notified before any input that was queued during the pause.
 """
 
 from __future__ import annotations
@@ -50,10 +53,11 @@ _member_decoder = msgspec.json.Decoder(Member)
 class RingStoreNode:
     """The state machine of one ring store node.
 
-    `ring` holds the initial members, including this node, as configured or as saved on disk. `generation` is the gossip
-    generation, a number that increases each time the node starts. `seeds` are the nodes to contact in the shadow round:
-    pass () to wait for a service registry to supply them (`SeedsDiscovered`), or None to skip the shadow round and
-    trust `ring`.
+    Args:
+        ring: The initial members, including this node, as configured or as saved on disk.
+        generation: A number that increases each time the node starts.
+        seeds: The nodes to contact in the shadow round. If empty, the node waits for a `SeedsDiscovered` input. If
+            None, the node skips the shadow round and trusts `ring`.
     """
 
     def __init__(
@@ -189,18 +193,17 @@ class RingStoreNode:
                         self._step_store(input, now, wall_us, effects)
 
     def _accepts_ring_entry(self, author: NodeId, key: str) -> bool:
-        """Return whether to accept the ring entry that `author` gossips under `key`.
+        """Return whether to accept the ring entry that the node `author` gossips under `key`.
 
-        Only entries that announce a removal can be rejected. Such an entry is accepted in two cases:
-        - The status of `author` is NORMAL or LEAVING. A rejected entry is therefore accepted later if its author
-          rejoins the ring, so all nodes converge on the same ring.
-        - The entry announces the removal of this node, and this node is not serving. Its ring may then be too stale to
-          show the author's true status.
+        A node that is not a full member of the ring is not trusted to announce a removal.
         """
+        # A rejected entry is accepted later if its author rejoins, so all nodes converge on the same ring.
         is_member = self.store.placement.ring[author].standing in (MemberStatus.NORMAL, MemberStatus.LEAVING)
         return (
             is_member
             or not key.startswith(REMOVAL_KEY)
+            # While this node is not serving, its ring may be too stale to show the author's true status. It then
+            # accepts its own removal from any author.
             or (key == f"{REMOVAL_KEY}/{self.node}" and not self.store.is_serving)
         )
 

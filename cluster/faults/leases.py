@@ -1,15 +1,15 @@
 """The table of a lab's active faults, which records who injected each fault and when it expires.
 
-A *lease* is the record of one active fault, or of one `every` command, which repeats another command. A lease ends when
-it expires or is healed. It is unrelated to the leases of Raft reads and of the key-value store.
+Each active fault has one record, called a *lease*. For example, pausing n2 for five seconds creates a lease that ends
+after five seconds, or earlier if the fault is healed. An `every` command, which repeats another command, also has a
+lease. These leases are unrelated to those of Raft reads and of the key-value store.
 
-A command is *resolved* once its targets, such as "leader", have been replaced by node names. The *pace* is the speed at
-which the lab runs, where 1.0 is real time. A *freeze* stops the whole lab.
+Leases age with the lab's clock. They do not age while the whole lab is stopped (*frozen*), and they last twice as long
+when the lab runs at half speed (a *pace* of 0.5).
 
 Invariants:
 - Faults may overlap. The state of a node or link is computed from all leases, never from the latest change alone.
 - A crash ends the node's pause faults, because the node restarts as a new process, which is not paused.
-- A lease does not age during a freeze, and lasts twice as long at a pace of 0.5.
 """
 
 from __future__ import annotations
@@ -33,10 +33,11 @@ class Lease(msgspec.Struct, frozen=True, kw_only=True):
     """An active fault or `every` command.
 
     Attributes:
-        requested_text: The command as it was requested, before its targets were resolved.
-        client_name: The client that requested it.
+        command: The command, with targets such as "leader" replaced by node names.
+        requested_text: The command as the client submitted it.
+        client_name: The name of that client.
         until_us: The deadline, or 0 if only an operator ends the lease.
-        plan: This lease's part of the fault plan. Empty for pauses and crashes.
+        plan: The link, clock and disk faults that the command causes. Empty for pauses and crashes.
     """
 
     id: int
@@ -112,7 +113,10 @@ class LeaseTable:
         return next((lease for lease in reversed(self._leases.values()) if lease.client_name == client), None)
 
     def matching(self, heal: model.Heal) -> tuple[Lease, ...]:
-        """Return the leases that a resolved `heal` ends. Raises `UsageError` for an id that is not active."""
+        """Return the leases that `heal` selects by id or node name, or all leases if it specifies neither.
+
+        Raises `UsageError` for an id that is not active.
+        """
         if not heal.ids and not heal.targets:
             return self.active()
         for wanted in heal.ids:
@@ -136,7 +140,7 @@ class LeaseTable:
         return self._last_id
 
     def grant(self, command: model.Leased, roster: Roster, requested_text: str, client_name: str, now: Micros) -> Lease:
-        """Create the lease of a resolved fault, which a client submitted as `requested_text`.
+        """Create a lease for `command`, whose targets must already be node names.
 
         Raises `UsageError` if `LEASES_MAX` faults are active, or if the fault has no effect.
         """
@@ -239,7 +243,7 @@ def describe_ended(leases: tuple[Lease, ...]) -> str:
 
 
 def _build_plan(command: model.Leased, roster: Roster, fault_id: int) -> FaultPlan:
-    """Build the link and node faults of a single resolved command."""
+    """Build the link, clock and disk faults of one command."""
     nodes = tuple(
         _build_node_fault(command, node) for node in getattr(command, "targets", ()) if _is_node_fault(command)
     )

@@ -1,14 +1,11 @@
-"""Sends client requests, matches and validates their responses, and records the history.
+"""Sends the clients' requests to the nodes, validates the responses, and records both for the checker.
 
-The *history* is the log of client operations that the checker reads. As in Jepsen, an operation is *open* from its
-invocation until it is recorded as `ok`, `fail` (it had no effect) or `info` (its outcome is unknown).
+The record is a Jepsen-style *history* with two lines per operation. For example, a write is recorded as `invoke` when
+it is sent. Its second line has the outcome: `ok`, `fail` (it had no effect) or `info` (its effect is unknown). A read
+has no effect, so it is recorded as `fail` instead of `info`.
 
-Invariants:
-- An operation stays open for at most `LATE_RESPONSE_WINDOW_US` after it times out. Otherwise it would stall the
-  checker, which reads the history during the run.
-- A history *process* (a logical client, as in Jepsen) has at most one open operation. After a timeout or an
-  indefinite error, the client continues under a new process number.
-- A read never ends as `info`. A read has no effect, so it can safely be recorded as `fail`.
+The history identifies a client by a *process number*, which is unrelated to operating system processes. Each number has
+at most one unfinished operation, so a client takes a new number after a timeout or an `info` outcome.
 """
 
 from __future__ import annotations
@@ -38,7 +35,8 @@ from cluster.maelstrom.workloads.base import Client, Operation, Workload, requir
 from cluster.telemetry.control import NOT_SWAPPED, HistoryLine
 
 # How long a timed-out write keeps waiting for a late response before it is recorded as `info`. Without this wait, most
-# writes to slow nodes would have an unknown outcome.
+# writes to slow nodes would have an unknown outcome. An unlimited wait would stall the checker, which reads the history
+# during the run.
 LATE_RESPONSE_WINDOW_US: Final[Micros] = 5 * SECOND
 SETUP_CLIENT: Final = "c0"
 
@@ -68,7 +66,7 @@ class _Request:
     node: NodeId
     process: int
     operation: Operation
-    is_final: bool  # one of the final reads, which end a run
+    is_final: bool  # whether it is one of the reads that check the nodes' state at the end of a run
     is_recorded: bool  # whether it appears in the history
     sent_us: Micros
     on_done: OnDone | None  # None after the timeout
@@ -79,11 +77,11 @@ class Clients:
 
     Attributes:
         ready: The nodes that accept requests. A request to any other node fails without being sent.
-        route: A function that takes the node to which a client is assigned, and returns the node that receives the
-            client's next request. It returns None if requests must go to the leader and there is no leader.
+        route: Maps a client's assigned node to the node that gets its next request. If it returns None, the request
+            fails with "no leader".
         unsolicited: For each node, the number of its responses that matched no request.
-        silent_since_us: For each node that has written nothing since a request was sent to it, the lab time of the
-            first such request. The caller removes the entry when the node writes a line.
+        silent_since_us: For each node that has produced no output since a request, the lab time of the earliest such
+            request. The caller removes the entry when the node produces output.
     """
 
     def __init__(self, workload: Workload, network: Transport, clock: Clock, outbox: Outbox) -> None:
@@ -140,8 +138,7 @@ class Clients:
     ) -> None:
         """Start an operation on `node`, or else on the node that `route` selects.
 
-        `on_done` is called once, possibly before this method returns. If the request times out, `on_done` is called at
-        the timeout, and a late response affects only the history.
+        `on_done` is called once, when the operation completes or times out. That may be before this method returns.
         """
         node = node or self.route(client.node)
         request = _Request(
@@ -173,6 +170,7 @@ class Clients:
         last = self._last_msg_ids[int(name[1:])]
         if type(number) is int and number == last:
             if (request := self._pending.pop(name, None)) is not None:
+                # A late response affects only the history, because `on_done` was called at the timeout.
                 self.late += request.on_done is None
                 self._handle_response(request, message)
                 return

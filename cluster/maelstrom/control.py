@@ -1,13 +1,13 @@
-"""The control messages between the supervisor and the router.
+"""The control messages between a lab's supervisor process and its router process.
 
-The *supervisor* is the process that controls a lab. The *router* is the process that carries the traffic of the user's
-programs.
+The *supervisor* controls the lab, and the *router* carries the traffic of the user's programs. For example, the
+supervisor sends `RunCommand` to write a key, and the router returns a `Response` with the same `request` number.
 
-Control messages are never recorded, so their format can change. A `request` field is a sequence number that the
-matching `Response` repeats.
+The user's programs are of one of two kinds. Either they exchange JSON messages on stdin and stdout, or they are
+*servers* such as etcd, which use sockets. A server can have an *adapter*: a separate program that translates the test
+clients' requests into the server's protocol.
 
-A lab runs either *message nodes*, which exchange JSON messages on stdin and stdout, or *servers*: real programs, such
-as etcd, that a *server file* describes. An *adapter* is a program that translates workload requests for one server.
+Control messages are never recorded, so their format can change.
 """
 
 from __future__ import annotations
@@ -27,12 +27,12 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
     """The configuration of the router.
 
     Attributes:
-        own: The user's program and the options of `faultline own`.
-        clients: The number of concurrent workload clients.
-        control_path: The supervisor's socket for the router.
-        pipes_path: The router's socket, to which each node process sends its pipes before it runs the program.
+        own: The user's program and the options of the `faultline own` command.
+        clients: The number of concurrent test clients.
+        control_path: The socket on which the supervisor accepts the router's connection.
+        pipes_path: The socket over which each new node process passes its pipes to the router.
         records_stdin: Whether to report the input that is written to each node, as `StdinWritten` events.
-        servers: The servers of a server file, with placeholders such as `{data}` replaced by their values.
+        servers: The servers, with placeholders such as `{data}` in their configuration replaced by values.
         proxies: One (server, proxy's port, server's port) tuple for each proxied port.
     """
 
@@ -75,7 +75,7 @@ class LaunchSpec(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def adapter_process_name(server: str) -> str:
-    """Return the name of the process that translates the workload's requests for a server."""
+    """Return the name of a server's adapter process."""
     return f"{server}-adapter"
 
 
@@ -127,9 +127,9 @@ class AwaitQuiescence(msgspec.Struct, frozen=True, array_like=True, tag=True):
 
 
 class AwaitCluster(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """A request that gets its response once the workload can start.
+    """A request that gets its response once the test clients can start.
 
-    The router waits for the workload's clients to be ready, and for a limited time also for a leader.
+    The router waits for the clients to be ready, and for a limited time also for a leader.
     """
 
     request: int

@@ -1,14 +1,14 @@
-"""The router's state machine, which routes messages and runs commands without doing any I/O.
+"""The core of the *router*, the process that carries all messages between user-supplied nodes and their clients.
 
-The *router* is the process that carries all messages between user-supplied nodes, their clients and the built-in
-services. It receives commands from the *supervisor*, the process that controls the lab.
+For example, when n1 prints a JSON message for n2, `Engine` parses the line, applies the network faults, and queues the
+line for n2's stdin. It also runs commands from the *supervisor*, the process that controls the lab.
 
-The caller sets `clock`, passes each line of a node's output to `receive`, calls `advance` and `tick`, and then writes
-the buffers of `network.inboxes` to the nodes and sends `outbox` to the supervisor. `advance` does the work that is due
-at an exact time (`next_due_us`), and `tick` does the periodic checks.
+`Engine` does no I/O. Its caller repeats these steps:
+1. Update the clock, and pass the nodes' output to `receive`.
+2. Call `advance` for the work that is due at an exact time, and `tick` for the periodic checks.
+3. Write the buffers of `network.inboxes` to the nodes, and send the reports in `outbox` to the supervisor.
 
-The `finish` command ends a run with the *final reads*: client reads that are repeated until the nodes converge (see
-`generator.FinalReads`).
+The `finish` command ends a run with the *final reads*: client reads that are repeated until the nodes converge.
 """
 
 from __future__ import annotations
@@ -57,8 +57,8 @@ class Engine:
 
     Attributes:
         paused: The nodes that a fault has paused. The caller maintains it.
-        unconfirmed_finish_request: The request number of the `finish` command. It is set when the final reads are
-            complete, and reset to None when `confirm_finish` responds to the command.
+        unconfirmed_finish_request: The id of a `finish` command that is complete and waits for `confirm_finish`, or
+            None.
     """
 
     def __init__(self, spec: RouterSpec, clock: Clock, create_rng: Callable[[str], Rng]) -> None:
@@ -180,7 +180,8 @@ class Engine:
             self.outbox.report_problem(message.sender, f"response {severity}", f"{message.sender}: {error}", severity)
 
     def _respond(self, request: Message, body: Body) -> None:
-        """Send a service's response to the request's `src`. That is a client if a node forwarded the request."""
+        """Send the response of a built-in service, such as a key-value store, to the request's `src`."""
+        # `src` is a client if a node forwarded the request.
         if request.src not in self._nodes and not self._clients.exists(request.src):
             raise InvalidMessage(f"unknown src {request.src[:TYPE_CHARS_MAX]!r} in a request to {request.dest}")
         if request.header.msg_id is not None:

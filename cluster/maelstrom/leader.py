@@ -1,8 +1,11 @@
-"""Infers the leader from the messages between nodes.
+"""Infers which node is the leader by watching the messages between nodes.
 
-A *leader message* has a type that only leaders send, such as `append_entries`. A node *claims* leadership by sending
-leader messages to at least half the nodes. The leader is the claimant with the highest term, or the most recent
-claimant if the messages have no term.
+Only leaders send certain message types, such as Raft's `append_entries`. These are *leader messages*. A node that has
+sent leader messages to at least half the nodes has a *claim* to leadership. In a cluster of five, for example, n1 has a
+claim once it has sent `append_entries` to three peers.
+
+If several nodes have a claim, the one with the highest term is the leader. If the protocol has no terms, the most
+recent claim wins.
 """
 
 from __future__ import annotations
@@ -41,10 +44,9 @@ _TERM_MAX = 2**62
 
 @dataclass(slots=True)
 class _Claim:
-    """A node's progress towards a claim in one term.
+    """The leader messages that one node has sent in one term.
 
-    `receivers` are the nodes to which it has sent leader messages. `is_established` is set once they are at least half
-    the nodes.
+    `receivers` are their destinations. `is_established` is set once there are enough receivers for a claim.
     """
 
     term: int
@@ -54,9 +56,11 @@ class _Claim:
 
 
 class LeaderTracker:
-    """Emits `RoleReported` when the leader changes.
+    """Tracks the claims, and emits a `RoleReported` event when the leader changes.
 
-    Call `observe` for each message between nodes whose type is in `leader_message_types`.
+    Args:
+        message_type: The type of leader messages, or "" for the usual spellings of `append_entries`.
+        term_field: The field of a leader message's body that holds the term.
     """
 
     def __init__(self, node_count: int, message_type: str, term_field: str, clock: Clock, outbox: Outbox) -> None:
@@ -80,6 +84,7 @@ class LeaderTracker:
         return {node: claim.term for node, claim in claims if claim.is_established and node != self.leader}
 
     def observe(self, message: Message) -> None:
+        """Record a message between two nodes. The caller must check that its type is in `leader_message_types`."""
         if message.header.in_reply_to is not None:
             return  # a follower's response may have the same type as the request
         term = self._read_term(message)
@@ -119,10 +124,7 @@ class LeaderTracker:
             self.leader = None
 
     def expire_claims(self) -> None:
-        """End the claims of the nodes that have sent no leader message for `CLAIM_TIMEOUT_US`.
-
-        If there is then no leader and the messages have no term, a node that still has a claim becomes the leader.
-        """
+        """End the claims of the nodes that have sent no leader message for `CLAIM_TIMEOUT_US`."""
         for node, claim in list(self._claims.items()):
             if self._clock.lab_us - claim.last_message_us > CLAIM_TIMEOUT_US:
                 self.end_claim(node)
@@ -131,5 +133,6 @@ class LeaderTracker:
                     self._outbox.emit(
                         RoleReported(node, self._clock.machine_us, Role.FOLLOWER.value, claim.term, None, reason)
                     )
+        # Without terms, a node that still has a claim replaces a leader whose claim has ended.
         if self.leader is None and not self._term and (remaining := self.stale_leaders):
             self._accept_claim(next(iter(remaining)), 0, "still sends leader messages")

@@ -1,4 +1,8 @@
-"""Records messages and their causes as `MessageRecord`s for the UI's timeline, up to a rate limit."""
+"""Records messages for the UI's timeline, up to a rate limit.
+
+A `MessageRecord` holds a message's state (in flight, held, delivered or dropped) and its *cause*. For example, the
+cause of a response is its request, and the cause of a heartbeat is a timer.
+"""
 
 from __future__ import annotations
 
@@ -23,10 +27,10 @@ _ROUND_TRIP_WEIGHT = 8  # a new sample moves the smoothed response time by 1/8 o
 
 
 class MessageLog:
-    """Records messages and their state changes.
+    """Collects new and changed records until `take_changes` is called.
 
     Attributes:
-        budget: How many more messages may be recorded before the next `take_changes`.
+        budget: How many more messages the rate limit allows. The caller checks it before calling `add`.
         skipped: The number of messages that were not recorded since the last `take_changes`. The caller increments it.
         recent: The latest recorded messages by ID, except very large ones. The `dup` command can send one again.
         round_trip_us: The smoothed response time of each process.
@@ -44,15 +48,16 @@ class MessageLog:
         self.round_trip_us: dict[str, Micros] = {}
 
     def add(self, message: Message, cause_id: int = 0, cause_kind: str = "") -> None:
-        """Record a new message.
+        """Record a new message and its cause.
 
-        `cause_id` is the ID of the message that led to this one, or 0. `cause_kind` says why the message was sent:
-        "request", "input", "timer", "client", "manual" or "duplicate". If the message responds to a recorded request,
-        both arguments are ignored and the request is the cause, except for a message that an operator created or
-        changed.
+        Args:
+            cause_id: The ID of the message that led to this one, or 0.
+            cause_kind: Why the message was sent: "input", "timer", "client", "manual" or "duplicate".
         """
         self.budget -= 1
         message.is_logged = True
+        # A recorded request overrides the given cause of its response, unless an operator created or changed the
+        # response.
         if (request := self._match_request(message)) and not message.is_manual:
             cause_id = request
             cause_kind = "request"

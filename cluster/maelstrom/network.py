@@ -1,13 +1,15 @@
-"""The simulated network between nodes, clients and services: faults, latency, backpressure and held messages.
+"""The simulated network that carries messages between nodes, clients and built-in services.
 
-An operator can *hold* a message, which keeps it from being delivered. Later messages on its link wait behind it.
+For example, a message from n1 to n2 travels over the `Link` from n1 to n2, whose faults may drop, delay or duplicate
+it. The message is *in flight* until its delay has passed, and is then delivered to the buffer of n2's `Inbox`. An
+operator can also *hold* a message, which postpones its delivery and that of all later messages on its link.
+
+A node that sends to a full inbox is *throttled*: its output is not read until the inbox has room again.
 
 Invariants:
-- Link faults affect only messages between two nodes. The link is determined by the process that sent the message, not
-  by the message's `src` field.
+- Faults affect only links between two nodes. A node cannot evade them by forging a message's `src` field.
 - A partition is checked when a message is sent, and again when it is delivered.
 - Without faults or jitter, each link is FIFO.
-- The messages queued for one receiver are bounded (see `Inbox`).
 """
 
 from __future__ import annotations
@@ -25,11 +27,11 @@ from cluster.maelstrom.message_log import CAUSE_WINDOW_US, MessageLog
 from cluster.maelstrom.outbox import Clock
 from cluster.telemetry.traffic import CLIENTS, DELIVERED, DROPPED, HELD, HELD_MAX, IN_FLIGHT, TYPES_MAX
 
+# An inbox is full once it exceeds either of these two limits.
 QUEUE_MESSAGES_MAX: Final = 10_000
 QUEUE_BYTES_MAX: Final = 8 * 1024 * 1024
-# An inbox is full once it exceeds one of the limits above. Nodes that send to it are then *throttled*: the router stops
-# reading their output. The inbox still accepts messages up to this multiple of its limits, because throttling takes
-# effect only after the current read, and never applies to clients and services.
+# A full inbox still accepts messages up to this multiple of its limits, because throttling takes effect only after the
+# current read, and never applies to clients and services.
 _OVERFLOW_FACTOR = 3
 # A full inbox has *stalled* if its receiver has consumed nothing for this long. It then drops new messages instead of
 # throttling their senders. Otherwise a paused node would stop all the others, and two nodes that flood each other would
@@ -40,12 +42,12 @@ OTHER_TYPES: Final = "(other)"
 
 
 class Inbox:
-    """The messages on their way to one node or service, or to the clients.
+    """The messages on their way to one node or service. All clients share one inbox.
 
     Attributes:
         queued: The number of messages that are in flight, held or in `buffer`.
-        buffer: A node's delivered lines, until the router writes them to its stdin.
-        progress_us: The last lab time at which the inbox had room or the receiver consumed a message.
+        buffer: The delivered messages that have not been written to the node's stdin yet.
+        progress_us: The last time at which the inbox had room or the receiver consumed a message.
     """
 
     def __init__(self, name: str, *, is_node: bool) -> None:
@@ -104,13 +106,13 @@ def sample_latency(distribution: str, mean_us: Micros, rng: Rng) -> Micros:
 
 
 class Network:
-    """Carries messages to the nodes' inboxes, and to `deliver_locally` if they are for a service or a client.
+    """Carries messages. Those for a node end up in its inbox's buffer, and all others go to `deliver_locally`.
 
     Attributes:
         is_frozen: Whether deliveries are suspended. Messages that are sent meanwhile stay in flight.
         should_hold: If set, called before each delivery. The message is held if it returns True.
-        throttled: The nodes whose output must not be read, each with the full inbox that it sent to.
-        writable: The nodes that have new lines in their inbox's buffer. The caller removes them.
+        throttled: The throttled nodes, each with the full inbox that it sent to.
+        writable: The nodes that have new data in their inbox's buffer. The caller removes each node that it has served.
     """
 
     def __init__(
@@ -158,7 +160,7 @@ class Network:
                 link.busy_until_us = 0
 
     def set_connected(self, node: NodeId, is_up: bool) -> None:
-        """Connect or disconnect a node's process. Its unwritten input is discarded either way."""
+        """Connect or disconnect a node's process. In both cases, discard the buffer of its inbox."""
         inbox = self.inboxes[node]
         inbox.consume(len(inbox.buffer), self._clock.lab_us)
         inbox.is_up = is_up
@@ -254,7 +256,7 @@ class Network:
             self._schedule(self.duplicate(message), link, base_us + delay_us)
 
     def duplicate(self, message: Message, *, is_manual: bool = False) -> Message:
-        """Create a copy that counts as queued. The caller must schedule or deliver it."""
+        """Return a copy of a message. The copy already counts as queued, so the caller must schedule or deliver it."""
         self.has_duplicated = True
         copy = Message(
             self.next_id(), message.line, message.sender, message.src, message.dest, message.type, message.header
@@ -306,7 +308,7 @@ class Network:
         self._deliver_until(self._clock.lab_us)
 
     def end_delays(self) -> None:
-        """Deliver all in-flight messages up to the last one that a fault or an operator has delayed."""
+        """Deliver now every message that a fault or an operator has delayed, and all messages that are due earlier."""
         delayed = (due_us for due_us, _, message in self._in_flight if message.fault or message.is_manual)
         self._deliver_until(max(delayed, default=0))
 

@@ -1,14 +1,14 @@
-"""The node's control connection, which receives fault plans and commands from the supervisor and sends telemetry.
+"""A node's connection to the *supervisor*, the process that controls the lab.
 
-Invariants:
-- EOF ends the process immediately, so no node outlives its supervisor.
-- The node reports its state periodically. A new state report replaces an unsent one, which counts as lost telemetry.
-- Events are queued in order, up to a limit. Further events are dropped, and `TelemetryLost` reports their number.
-- *Checker events* report commit and apply progress, which only checkers read. They are buffered for up to
-  `CHECKER_EVENT_DELAY_US`, or until any other event is sent. A socket write per commit would cost as much as replying
-  to the client.
-- A killed node loses at most the checker events of the last `CHECKER_EVENT_DELAY_US`. This does not affect the checks
-  of client operations, which use the clients' own histories.
+The node receives faults and commands over this connection, and sends two kinds of telemetry:
+- *Events*, such as "n1 became leader", are queued in order. When the queue is full, further events are dropped, and a
+  `TelemetryLost` event reports their number.
+- The node's *state* is reported periodically. Only the newest unsent state is kept.
+
+Events about commit and apply progress are frequent, and only the lab's correctness checkers read them. These *checker
+events* are buffered briefly and sent in batches.
+
+Invariant: EOF ends the process immediately, so no node outlives its supervisor.
 """
 
 from __future__ import annotations
@@ -45,9 +45,10 @@ from cluster.telemetry.events import NodeEvent, NodeState, TelemetryLost
 MessageToNode = SetPlan | SetPolicy | SetTuning | SetTracing | SetBreakpoints | ResumeNodes | NodeOrder | MembersChanged
 QUEUED_EVENTS_MAX: Final = 4_096
 EVENTS_PER_BATCH_MAX: Final = 256  # events per message to the supervisor
-# The longest time that a checker event is buffered.
+# The longest time that a checker event is buffered. A socket write per commit would cost as much as replying to the
+# client. A killed node loses its buffered checker events, but the checks of client operations do not depend on them.
 CHECKER_EVENT_DELAY_US: Final[Micros] = 20 * MS
-# The high-water mark of the socket's write buffer. Above it, telemetry waits in the bounded queues described above.
+# The high-water mark of the socket's write buffer. Above it, events and the state stay queued.
 BUFFER_BYTES_HIGH: Final = 128 * 1024
 
 # The size limit of one batch of the debugger's trace. It leaves room in the frame for the enclosing message.
@@ -86,7 +87,7 @@ class ControlLink(asyncio.Protocol):
         self.queue_checker_event(event)
 
     def queue_checker_event(self, event: NodeEvent) -> None:
-        """Queue an event that may be delayed by up to `CHECKER_EVENT_DELAY_US`."""
+        """Queue an event that may wait for up to `CHECKER_EVENT_DELAY_US`, or until other telemetry is sent."""
         if len(self._events) >= QUEUED_EVENTS_MAX:
             self._events_dropped += 1
             self.telemetry_lost += 1
@@ -94,7 +95,7 @@ class ControlLink(asyncio.Protocol):
         self._events.append(event)
 
     def queue_state(self, state: NodeState) -> None:
-        """Queue the newest state, replacing one that has not been sent."""
+        """Queue the newest state. If it replaces an unsent one, count that one as lost telemetry."""
         if self._state is not None:
             self.telemetry_lost += 1
         self._state = state
@@ -118,12 +119,12 @@ class ControlLink(asyncio.Protocol):
     def send_turn_reports(self, body: bytes) -> None:
         """Send one batch of the debugger's trace, which records how the node handled each input.
 
-        If the batch is too large or the socket buffer is full, drop it. The next batch that is sent includes the number
-        of dropped batches.
+        The batch is dropped and counted if it is too large or the socket buffer is full.
         """
         if self._is_buffer_full or len(body) > _TURN_REPORTS_BYTES_MAX:
             self._step_reports_missed += 1
             return
+        # The batch includes the number of batches that were dropped just before it.
         self._write(TraceBatch(self._node, body, self._step_reports_missed))
         self._step_reports_missed = 0
 

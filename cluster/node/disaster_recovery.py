@@ -1,15 +1,13 @@
-"""Disaster recovery: creates a new cluster from one survivor's directory after a permanent loss of quorum.
+"""Creates a new Raft cluster from one surviving node's data directory, after a permanent loss of quorum.
 
-Invariants:
-- All new nodes start from the same snapshot of the survivor's data, with an empty log. They form a new cluster, in
-  which the lost nodes have no vote if they return.
-- The survivor's whole log is treated as committed. An unacknowledged write may therefore appear, and a write that only
-  other nodes had is lost.
-- The survivor's directory must not be in use. Its log is opened as in a normal restart, which may discard a *torn
-  write*: a last write that a crash left incomplete.
-- A log with any other damage is rejected, unless the caller passes `damaged=True`. The readable part of the log is then
-  used, and its files are not modified.
-- A failed recovery removes what it created, so that it can be retried.
+For example, if two of three nodes have lost their disks, `recover` applies the survivor's log to its snapshot. It then
+creates a directory for each new node, with the result as the snapshot and an empty log. The lost nodes have no vote in
+the new cluster, even if they return.
+
+The survivor's whole log is treated as committed. An unacknowledged write may therefore appear, and a write that only
+other nodes had is lost.
+
+A failed recovery removes what it created, so that it can be retried.
 """
 
 from __future__ import annotations
@@ -42,7 +40,7 @@ class Recovery(msgspec.Struct, frozen=True, omit_defaults=True):
         term: The term of that entry.
         entries: The number of entries that came from the survivor's log rather than its snapshot.
         keys: The number of keys in the recovered store.
-        torn_bytes: The size of the torn write that was discarded.
+        torn_bytes: The size of a last write that a crash left incomplete, and that was therefore discarded.
         damage: One line for each damaged place in the log.
         last_seen: The highest entry index found in a damaged log, or 0 if no entry above `index` was found.
     """
@@ -58,9 +56,9 @@ class Recovery(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def recover(survivor: Path, target: Path, node_count: int, *, damaged: bool = False) -> Recovery:
-    """Create the directories of `node_count` new nodes in `target`, from the data in the directory `survivor`.
+    """Create the directories of `node_count` new nodes in `target`, from the directory `survivor` of a stopped node.
 
-    With `damaged`, accept a damaged log and use its readable part.
+    A damaged log is rejected by default. With `damaged`, its readable part is used and its files are not modified.
 
     Raises `UsageError` if `survivor` has no entries or `target` is not empty, `CorruptLog` if the log is unusable, and
     `StorageFailed` if a directory cannot be used.
@@ -104,7 +102,7 @@ def _last_term(recovered_log: RecoveredState) -> int:
 
 
 def _read_undamaged_log(survivor: Path) -> SalvagedLog:
-    """Read the log as a starting node does, which rejects any damage."""
+    """Read the log as a starting node does: discard an incomplete last write, and reject any other damage."""
     log = SegmentedLog(survivor)
     log.close()
     return SalvagedLog(log.recovered, (), 0)

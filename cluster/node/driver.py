@@ -1,13 +1,13 @@
-"""Runs a node's `Replica` (its pure protocol state machines) on the event loop, in steps.
+"""Runs a node's `Replica` (its protocol state machines, which do no I/O) on the event loop.
 
-Each step reads the clock, passes queued inputs to the replica, performs the *effects* that it returns (messages, disk
-writes, client replies and telemetry), and arms the timer. The timer also fires at short intervals for the *pause
-check*, which reads the clock to detect that the process was paused.
+The driver passes each input to the replica, and performs the *effects* that the replica returns. For example, a leader
+turns a client's write into messages to its followers and a disk write. The work is done in *steps*:
+1. Read the clock. If a long gap shows that the process was paused, notify the replica before anything else.
+2. Handle the queued inputs.
+3. Fire the replica's timers. They come after the inputs, so a heartbeat that has arrived prevents an election.
+4. Send the buffered output, write to disk, and schedule the next step.
 
 Invariants:
-- The clock is read first, so the replica is notified of a process pause (`Froze`) before it handles any queued input.
-  A freeze of the whole lab also stops the lab clock, so it does not count as a pause.
-- Inputs are handled before timers, so a heartbeat that has arrived prevents the election timeout.
 - Effects are performed only here, in the order in which the replica returned them.
 - A violated invariant ends the process before it sends anything else.
 """
@@ -58,7 +58,7 @@ from cluster.telemetry.node_state import ProcessMetrics, build_node_state
 from cluster.telemetry.replica_events import to_telemetry_event
 from cluster.telemetry.turns import RECORD
 
-# With this many proposals pending, a leader writes on the storage thread instead of waiting for its own disk.
+# With this many client writes pending, a leader writes to disk on the storage thread instead of blocking the step.
 PROPOSALS_UNDER_LOAD = 8
 
 
@@ -163,7 +163,8 @@ class Driver:
         self.wake()
 
     def tune(self, policy: Policy) -> None:
-        """Replace the gossip and failure detector policies in the next step, which first checks for a process pause."""
+        """Replace the gossip and failure detector policies in the next step."""
+        # Go through the inbox, so that a process pause is detected before the policies change.
         self.inbox.add_retune(Retune(policy.gossip, policy.detect))
         if self._heartbeat_log is not None:
             self._heartbeat_log.tuning = Tuning.from_policy(policy)
@@ -171,9 +172,8 @@ class Driver:
     def record(self, sink: ReportSink | None, first_turn_kind: str = RECORD) -> None:
         """Start sending the debugger's trace to `sink`, or stop if it is None. Call this between steps.
 
-        The trace has one record, called a *turn*, for each input that the replica handles. It begins with an extra turn
-        that holds the replica's current state. `first_turn_kind` labels that turn: pass `START` if the process has not
-        run a step yet, and `RECORD` otherwise.
+        The trace records how the replica handles each input. `first_turn_kind` labels its first record, which holds the
+        current state: pass `START` for a process that has not run a step yet, and `RECORD` otherwise.
         """
         if self._recorder is not None:
             self.resume(drop_message=False)
@@ -235,11 +235,9 @@ class Driver:
         return build_node_state(self._replica, metrics, now, at_us)
 
     def _take_heartbeat_report(self, now: Micros, now_us: Micros) -> bytes:
-        """Return the encoded report of the peers' heartbeat arrivals, or b"" if there is none.
-
-        There is no report just after a process pause, until the failure detector has been notified of the pause. The
-        report would otherwise show every peer as silent.
-        """
+        """Return the encoded report of the peers' heartbeat arrivals, or b"" if there is none."""
+        # After a process pause, a report would show every peer as silent until the failure detector has been notified
+        # of the pause.
         if self._heartbeat_log is None or self._pause_detector.gap_us(now_us):
             return b""
         return self._heartbeat_log.take_report(self._replica.detector, now)
@@ -286,6 +284,7 @@ class Driver:
         """Return the node's time and the lab time. If the process was paused, notify the replica first."""
         self._machine_time_us = true_us()
         now_us = self._lab_clock.now(self._machine_time_us)
+        # A freeze of the whole lab also stops the lab clock, so it does not count as a pause.
         gap_us = self._pause_detector.tick(now_us)
         now = self._clock.now(now_us)
         if gap_us:
@@ -360,7 +359,8 @@ class Driver:
     # ---- the timer
 
     def _arm_timer(self, now_us: Micros, due: Micros) -> None:
-        """Arm the timer for the earliest of `due` (in node time), the next delayed message and the next pause check."""
+        """Arm the timer for the replica's deadline `due` (in the node's time), or earlier if other work needs it."""
+        # The timer also fires for delayed messages, and at short intervals so that a process pause is detected.
         wait_us = min(self._pause_detector.interval_us, self._clock.until(due, now_us))
         shim_due_us = self._shim.due_us()
         if shim_due_us is not None:
@@ -379,11 +379,7 @@ class Driver:
         self._timer_due_us = due_us
 
     def _timer_fired(self) -> None:
-        """Schedule a step if one is due.
-
-        The step must run after the event loop has read its sockets. uvloop fires timers before it reads sockets, so the
-        step is deferred by two callbacks (`call_soon`, then `wake`) instead of one.
-        """
+        """Schedule a step if one is due, or else rearm the timer."""
         self._timer = None
         at_us = true_us()
         now_us = self._lab_clock.now(at_us)
@@ -393,6 +389,8 @@ class Driver:
             self._control.flush_if_due(at_us)
             self._arm_timer(now_us, self._replica.deadline())
         else:
+            # The step must run after the event loop has read its sockets. uvloop fires timers before it reads
+            # sockets, so the step is deferred by two callbacks (`call_soon`, then `wake`) instead of one.
             self._loop.call_soon(self.wake)
 
     def _is_nothing_due(self, now_us: Micros) -> bool:

@@ -1,11 +1,10 @@
-"""Records the debugger's trace on a live node: the inputs that the node handles, and the messages that it drops.
+"""Records the debugger's trace on a live node, and sends it to the lab's supervisor process in batches.
 
-The recorder wraps the node's `Replica` (its protocol state machines) only while recording is on, so there is no
-overhead at other times. A *turn* is the handling of one input: one call of `Replica.handle`.
+A *turn* is the handling of one input by the node's `Replica` (its protocol state machines). For example, in one turn a
+follower receives a vote request, updates its term and sends its vote. The trace has one *report* for each turn, and one
+for each dropped message. `cluster.telemetry.turn_reports` defines their format.
 
-The recorder buffers one *report* per turn or dropped message, and sends the reports to the supervisor in batches.
-`cluster.telemetry.turn_reports` defines their format. While breakpoints are set, the recorder also keeps the latest
-turns in `recent_turns`, where `BreakpointInbox` checks them.
+The recorder wraps the replica only while recording is on, so there is no overhead at other times.
 
 Invariant: a turn is reported before its messages are sent, so the report survives a kill right after the send.
 """
@@ -37,10 +36,11 @@ class NodeTurnRecorder:
     def __init__(
         self, replica: Replica, transport: Transport, sink: ReportSink, now: Micros, first_turn_kind: str
     ) -> None:
-        """Record the initial state. `first_turn_kind` is `START` for a new process and `RECORD` for a running one.
+        """Start the trace with a report of the replica's current state.
 
-        `now` is the node's own time, which includes injected skew and drift. Each turn records both that time and the
-        machine's time.
+        Args:
+            now: The node's own time, which includes injected skew and drift.
+            first_turn_kind: The label of that report: `START` for a new process, `RECORD` for a running one.
         """
         self.replica = replica
         self.transport = transport
@@ -77,13 +77,14 @@ class NodeTurnRecorder:
             effect.event for effect in effects if type(effect) is Report and isinstance(effect.event, RaftEvent)
         ]
         events += self._gossip_tracer.trace_turn(input, effects, now)
+        # Each report has both the machine's time and the node's own time.
         self._add(capture_turn(at_us, now, input, fields, sent, writes, events))
         if self.recent_turns is not None:
             self.recent_turns.append(self._build_turn(input, tuple(events)))
         return effects
 
     def keep_recent_turns(self) -> None:
-        """Start keeping recent turns in memory for breakpoint checks."""
+        """Start collecting turns in `recent_turns`, where `BreakpointInbox` checks them against the breakpoints."""
         self._field_tracker.update(self._fields, 0)
         self.recent_turns = []
 
@@ -101,7 +102,7 @@ class NodeTurnRecorder:
         self._add(LossReport(true_us(), sender, receiver, where, reason, fault_id, decoded))
 
     def record_duplicate(self, receiver: NodeId, data: bytes) -> None:
-        """Add a second copy of a message, which a fault duplicated, to the buffered turn that sent it."""
+        """Record that a fault duplicated an outgoing message, by listing it twice in the report of its turn."""
         copy = (receiver, wire.decode_sent_message(data))
         for report in reversed(self._pending_reports):
             if isinstance(report, tuple) and copy in (sent := report[SENT_MESSAGES_INDEX]):

@@ -1,10 +1,11 @@
 """Reads the usable part of a damaged write-ahead log, for `log_repair` and `disaster_recovery`.
 
-Invariants:
-- The directory is not modified, and must not be in use.
-- No entry is used without its predecessors. Normally only the entries before the first damage are used. An undamaged
-  stretch after the damage is used instead if a snapshot covers all entries before that stretch.
-- The result reports each damaged place and the highest index that was seen.
+Damage splits the log into undamaged *stretches*. A stretch is usable only if no earlier entry is missing: it must start
+the log, or a snapshot must cover all entries before it. The usable stretch with the highest index is recovered.
+
+For example, if entry 50 of 100 is damaged and there is no snapshot, entries 1 to 49 are recovered.
+
+The log's directory is not modified, and must not be in use.
 """
 
 from __future__ import annotations
@@ -90,10 +91,9 @@ def _readable_snapshot(directory: Path, damage: list[CorruptLog]) -> Snapshot | 
 
 
 def _undamaged_replays(paths: Sequence[Path], damage: list[CorruptLog]) -> Iterator[tuple[wal.Replay, int]]:
-    """Replay the log's files, and yield each undamaged stretch. After damage, continue with the next file.
+    """Replay the log's files, and yield each stretch with the size of the incomplete write at its end, or 0.
 
-    Each stretch comes with the size of the incomplete write at its end, which is 0 for all but the last stretch. Errors
-    are appended to `damage`.
+    After damage, append the error to `damage` and start a new stretch with the next file.
     """
     replay = wal.Replay()
     cut_bytes = 0

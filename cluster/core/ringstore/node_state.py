@@ -1,12 +1,12 @@
-"""The state that a ring store node's components share: rows, ring, suspected nodes, timers and pending effects.
+"""The state that the components of one ring store node share: its rows, the ring, timers and pending output.
 
-A *row* maps a key's columns to timestamped values, called *cells*. A *token range* is a segment of the hash ring,
-identified by its index in the current `Placement`. A parameter named `token` is unrelated to the ring: it identifies a
-client request or a disk write.
+The node does no I/O. It handles one input at a time (a *step*) and returns *effects* for its runtime to perform. For
+example, `NodeState.send` only appends a `Send` effect to `NodeState.effects`.
 
-Invariants:
-- `rows` mirrors the disk. Cells are merged only once they are durable, so no read returns data that a crash could lose.
-- A coordinator that is also a replica sends itself the same messages as any other replica.
+The data of one key is a *row*, which maps columns to timestamped values, called *cells*. A deleted value leaves a cell
+called a *tombstone*. Keys are hashed onto a ring, and `Placement` divides that ring into numbered *ranges*.
+
+Invariant: cells enter `NodeState.rows` only once they are durable, so no read returns data that a crash could lose.
 """
 
 from __future__ import annotations
@@ -30,10 +30,10 @@ LEAVES_PER_RANGE = 16
 
 
 class Rows:
-    """The local rows by key, with incrementally maintained hashes for anti-entropy.
+    """The node's rows by key, with the hashes that replicas compare to find the rows that differ.
 
-    Each token range is split into `LEAVES_PER_RANGE` buckets, called *leaves* as in a Merkle tree. A leaf's hash is the
-    XOR of the digests of its rows.
+    Each row has a hash, its *digest*. Each range is split into `LEAVES_PER_RANGE` buckets, called *leaves* as in a
+    Merkle tree. A leaf's hash is the XOR of the digests of its rows.
     """
 
     def __init__(self, placement: Placement) -> None:
@@ -67,7 +67,7 @@ class Rows:
         return new
 
     def keys_in_range(self, after: int, end: int) -> list[str]:
-        """Return the keys whose tokens are in (after, end], which need not be a range of the current ring."""
+        """Return the keys whose ring positions are in (after, end]. The bounds need not be those of a current range."""
         if after < end:
             return [key for key in self._rows if after < token_of(key) <= end]
         return [key for key in self._rows if token_of(key) > after or token_of(key) <= end]
@@ -99,11 +99,11 @@ class Rows:
         )
 
     def leaf_hashes(self, range_index: int) -> tuple[int, ...]:
-        """Return the hash of each leaf of a token range."""
+        """Return the hash of each leaf of a range."""
         return tuple(self._leaves[range_index])
 
     def rows_in_leaves(self, range_index: int, leaves: tuple[int, ...]) -> dict[str, dict[str, Cell]]:
-        """Return the rows of a token range that are in the leaves with the indexes `leaves`."""
+        """Return the rows of a range that are in the leaves with the indexes `leaves`."""
         return {
             key: dict(row)
             for key, row in self._rows.items()
@@ -119,7 +119,7 @@ class Rows:
 
 
 def leaf_of(key: str) -> int:
-    """Return the index of the leaf that holds `key` within its token range."""
+    """Return the index of the leaf that holds `key` within its range."""
     return token_of(key) % LEAVES_PER_RANGE
 
 
@@ -181,12 +181,14 @@ class NodeState:
 
     def send(self, to: NodeId, message: Message) -> None:
         """Send a message. One addressed to this node is queued and handled within the same step."""
+        # A coordinator that is also a replica sends itself the same messages as any other replica.
         if to == self.node:
             self.loopback_messages.append(message)
         else:
             self.effects.append(Send(to, message))
 
     def reply(self, token: int, reply: Reply) -> None:
+        """Reply to the client request whose id is `token`."""
         self.effects.append(SendReply(token, reply))
 
     def trace(self, event: str, **fields: Any) -> None:
@@ -223,7 +225,7 @@ class NodeState:
         self.effects.append(write)
 
     def on_persisted(self, token: int) -> None:
-        """Apply a completed disk write to the in-memory rows, and run its callback."""
+        """Apply the completed disk write whose id is `token` to the in-memory rows, and run its callback."""
         write, callback = self._persisting.pop(token)
         if write.wipe:
             self.rows.clear()
@@ -235,14 +237,12 @@ class NodeState:
             callback()
 
     def _merge_durable_cells(self, key: str, cells: dict[str, Cell]) -> None:
-        """Merge cells into a row. With `conflict_notify`, also emit a trace event for each write conflict.
-
-        In a conflict, last-write-wins discards a value that the writer of the winning value had not read.
-        """
+        """Merge cells into a row. If the policy enables `conflict_notify`, also trace each write conflict."""
         before = self.rows.get(key)
         new = self.rows.merge(key, cells)
         if not self.policy.conflict_notify:
             return
+        # In a conflict, last-write-wins discards a value that the writer of the winning value had not read.
         for column, cell in cells.items():
             if column not in before or before[column].stamp == cell.stamp:
                 continue

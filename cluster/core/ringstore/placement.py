@@ -1,12 +1,12 @@
-"""Replica placement: maps each key to its replicas, given the ring and the replication factors.
+"""Maps each key of the ring store to the nodes that store it, its *replicas*.
 
-A key's *token* is its hash, which is a position on the ring; nodes own tokens too. Placement walks the ring from the
-key's token. In each data centre it picks nodes in distinct racks first, then any other nodes, until the replication
-factor is reached.
+A *token* is a position on a hash ring. Each node owns some tokens, and a key's token is its hash. With a replication
+factor of 3, for example, a key's replicas are the first three nodes that follow its token on the ring. If the factor is
+set per data centre, nodes in distinct racks are preferred.
 
-*Natural replicas* own a range in the current ring. *Pending replicas* will own it after a ring change: they receive
-writes, but never substitute for a natural replica. If several changes are in progress, a node is a pending replica of
-every range that it could gain, whichever change finishes first.
+The nodes' tokens divide the ring into *ranges*, and all keys in a range have the same replicas. The current replicas of
+a range are its *natural replicas*. While nodes join or leave, a node that may gain the range is a *pending replica*. It
+receives the range's writes, but never substitutes for a natural replica.
 """
 
 from __future__ import annotations
@@ -55,7 +55,9 @@ class Placement:
         # Split ranges at the tokens of current and future members, so that all keys in a range have the same replicas.
         self._ends = sorted({token for member in present.values() for token in member.tokens})
         current = _RingWalk(node for node in present.items() if node[1].standing in _READ_STATUSES)
-        # Adding a node never gives another node a range, so the smallest possible future rings cover every gain.
+        # If several ring changes are in progress, a node is a pending replica of every range that it could gain,
+        # whichever change finishes first. Adding a node never gives another node a range, so the smallest possible
+        # future rings cover every gain.
         staying = [(node, member) for node, member in present.items() if member.standing is MemberStatus.NORMAL]
         joining = [(node, member) for node, member in present.items() if member.standing in _JOINING_STATUSES]
         future_rings = [_RingWalk(staying), *(_RingWalk([*staying, node]) for node in joining)]

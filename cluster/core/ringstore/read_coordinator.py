@@ -1,15 +1,14 @@
-"""The coordinator's side of a ring store read: digest comparison, speculative retry and read repair.
+"""Coordinates a client's read in the ring store: queries the replicas of a key and combines their responses.
 
-The coordinator queries only as many replicas as the consistency level requires: one for the row, the others for its
-*digest* (hash). It prefers itself, then its own data centre, and breaks ties randomly. It queries the remaining
-replicas only if the first ones are slow (*speculative retry*). *Read repair* sends the result to outdated replicas.
-A *pending replica* is a node that will own the key once a ring change is complete.
+For example, a QUORUM read of a key with three replicas proceeds as follows:
+1. The coordinator requests the row from one replica, and only the row's *digest* (hash) from a second.
+2. If they respond too slowly, it also queries the third replica (*speculative retry*).
+3. If the digests differ, it requests the full rows. The result has the newest *cell* (timestamped value) of each
+   column.
+4. It sends the result to the responders that were out of date (*read repair*), and replies to the client.
 
 Invariants:
-- The result holds the newest cell of each column among a set of replicas that satisfies the consistency level.
-- With blocking read repair, the reply waits until those replicas have the result, which makes quorum reads monotonic.
-- During a ring change, pending replicas must have the result too. Otherwise a read could return a partially replicated
-  write before the change, and a later read could miss that write after the change.
+- With blocking read repair, the reply waits until the repairs are acknowledged. This makes quorum reads monotonic.
 - A read has no effect other than repair, so a timeout is a definite failure.
 """
 
@@ -33,7 +32,7 @@ OFF = "off"
 
 
 class PendingRead(msgspec.Struct):
-    """A read in flight. `token` routes the reply to the client, and `required` is derived from `read.level`."""
+    """A read in flight. `token` identifies the client's request. `required` says how many replicas must respond."""
 
     token: int
     read: Read
@@ -115,7 +114,7 @@ class ReadCoordinator:
         self._resolve_if_level_met(response.id, pending_read)
 
     def fail_all(self) -> None:
-        """Fail all reads in flight after this node's removal, because they may have counted a response from it."""
+        """Fail all reads in flight. Call this when this node is removed, because its own responses no longer count."""
         for pending_read in self._pending_reads.values():
             if pending_read.token != NO_CLIENT:
                 self._state.reply(pending_read.token, Reply("fail", NOT_A_MEMBER_ERROR))
@@ -180,7 +179,7 @@ class ReadCoordinator:
             self._state.send(node, Fetch(request_id, pending_read.read.key))
 
     def _repair(self, request_id: int, pending_read: PendingRead) -> None:
-        """Send each of `quorum_replicas` the cells that it lacks, and each pending replica the whole row."""
+        """Send the result's cells to the responders that lack them, and to the key's future replicas."""
         state = self._state
         # A replica that sent only a digest already has the result.
         rows_by_node = {node: pending_read.rows.get(node, pending_read.result) for node in pending_read.quorum_replicas}
@@ -195,9 +194,11 @@ class ReadCoordinator:
                     self._repairs[repair] = request_id
 
     def _pending_replicas_to_repair(self, read: Read) -> list[NodeId]:
-        """Return the live pending replicas that must receive the result of `read`. At level ONE there are none."""
+        """Return the live nodes that will become replicas of the key after a ring change, and so need the result."""
         placement = self._state.placement
         own_dc = self._state.own_dc
+        # Without this repair, a read could return a partially replicated write before the ring change, and a later read
+        # could miss that write after the change.
         live = [node for node in placement.of(read.key).pending if self._state.alive(node)]
         if read.level == LOCAL_QUORUM:
             return [node for node in live if placement.dc_of(node) == own_dc]

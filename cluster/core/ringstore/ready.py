@@ -1,10 +1,10 @@
-"""The inputs that `RingStore.step` accepts and the effects that it returns.
+"""The inputs and outputs of the ring store's state machine, which does no I/O itself.
 
-A runtime performs effects in order. Each `Persist` must be atomic. It may complete asynchronously; the runtime then
-passes in `Persisted`, in the order in which the writes were issued.
+A *runtime* passes in one input at a time, and performs the returned *effects* in order. For example, a replica that
+receives a write (`MessageReceived`) returns the effect `Persist`. The runtime writes to disk and then passes in
+`Persisted`, to which the replica responds with a `Send` of its acknowledgement.
 
-A *ring entry* (`ring.Member`) is a node's status and position in the ring. Its *epoch* increases when the node rejoins
-after a removal. *Seeds* are the nodes from which a starting node learns the ring, in its *shadow round* (see `shadow`).
+Disk writes may complete asynchronously, but the runtime must report them in the order in which they were issued.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class RequestReceived(msgspec.Struct, frozen=True):
 
 
 class Persisted(msgspec.Struct, frozen=True):
-    """Reports that the `Persist` with this token is durable."""
+    """Reports that the `Persist` with the same `token` is durable."""
 
     token: int
 
@@ -50,19 +50,22 @@ class SuspicionsChanged(msgspec.Struct, frozen=True):
 
 
 class RingUpdate(msgspec.Struct, frozen=True):
-    """Ring entries learned from other nodes."""
+    """Ring entries learned from other nodes. A ring entry (`Member`) holds one node's status and ring position."""
 
     members: tuple[tuple[NodeId, Member], ...]
 
 
 class SeedsDiscovered(msgspec.Struct, frozen=True):
-    """Seeds that were found through service discovery. Only a node in its shadow round uses them."""
+    """A list of *seeds* from service discovery: the nodes from which a starting node learns the ring."""
 
     seeds: tuple[NodeId, ...]
 
 
 class RangesStreamed(msgspec.Struct, frozen=True):
-    """The node `author` has streamed all the ranges that it gains from the removal of `node`."""
+    """Reports that the node `author` has copied all the data that it takes over from the removed `node`.
+
+    `epoch` distinguishes repeated removals of `node`: it increases each time that node rejoins.
+    """
 
     author: NodeId
     node: NodeId
@@ -122,7 +125,7 @@ class Trace(msgspec.Struct, frozen=True):
 
 
 class SeedsUnreachable(msgspec.Struct, frozen=True):
-    """The node could not reach any seed, so its process must exit."""
+    """Stops the process of a starting node that could not learn the ring from any of its seeds."""
 
     seeds: tuple[NodeId, ...]
 

@@ -1,24 +1,14 @@
-"""The shadow round, as in Cassandra: a restarting node learns the ring from a peer before it serves or gossips.
+"""The *shadow round*, as in Cassandra: a starting node learns the cluster membership before it serves or gossips.
 
-The *ring* is the store's cluster membership, and the *saved ring* is the copy on the node's own disk. *Seeds* are the
-nodes that the restarting node contacts. `ring_delay_us` (the round's timeout), `saved_peers` and `on_no_seed` are
-settings in `RingstorePolicy`.
+The membership, called the *ring*, may have changed while the node was down. For example, the node itself may have been
+removed. So the node does not trust the ring on its disk, and requests the current one from a few known nodes, its
+*seeds*. As soon as a serving node responds, the starting node adopts that node's ring and starts serving.
 
-The node acts on the first of these conditions that holds:
+After a restart of the whole cluster, no node is serving. A node therefore starts with its own ring in two cases:
+- It is a seed itself, and either all other seeds are also starting or the round has timed out.
+- The policy enables `saved_peers`, and a majority of the nodes in its own ring are starting.
 
-- A serving peer responds. The node adopts that peer's ring and starts serving.
-- The node is a seed, and every other seed is also in its shadow round. The node starts serving.
-- The node is a seed, and the round has timed out. The node starts serving.
-- `saved_peers` is enabled, and a majority of the saved ring's members (counting this node) are in their shadow rounds.
-  The node starts serving. This setting makes the node contact those members as well as the seeds.
-- The round has timed out. The node exits or keeps waiting, depending on `on_no_seed`.
-
-Invariants:
-- A node that is not a seed never starts serving just because the round timed out. Its saved ring may be stale.
-- Any two majorities overlap. If a majority has seen a member's removal, at least one of the nodes that start together
-  under `saved_peers` therefore knows of the removal.
-- Seeds come from the node's configuration or from a service registry. The most recent list of seeds replaces earlier
-  ones.
+Any other node exits or keeps waiting when the round times out, as the policy's `on_no_seed` specifies.
 """
 
 from __future__ import annotations
@@ -37,11 +27,11 @@ EXIT = "exit"  # the value of `RingstorePolicy.on_no_seed` that makes a node exi
 
 
 class ShadowRound:
-    """One node's shadow round, starting from the `ring` saved on its disk.
+    """One node's shadow round. `ring` is the ring on its disk, and `policy.ring_delay_us` is the round's timeout.
 
     Attributes:
         may_serve: Whether the node may start serving.
-        peer_ring: The ring that a serving peer reported, if any.
+        peer_ring: The ring that a serving node reported, if any.
     """
 
     def __init__(self, node: NodeId, ring: Ring, seeds: Iterable[NodeId], policy: RingstorePolicy) -> None:
@@ -84,7 +74,7 @@ class ShadowRound:
         return effects + self._check_exit_conditions(now)
 
     def on_seeds(self, seeds: Iterable[NodeId], now: Micros) -> list[Send | Trace | SeedsUnreachable]:
-        """Replace the seeds with those from a registry, and contact them immediately."""
+        """Replace the seeds with a newer list from a service registry, and contact them immediately."""
         if self._is_finished:
             return []
         self._set_seeds(seeds)
@@ -110,6 +100,7 @@ class ShadowRound:
         self._seeds = tuple(seeds)
         self._is_seed = self._node in self._seeds
         self._other_seeds = tuple(seed for seed in self._seeds if seed != self._node)
+        # With `saved_peers`, contact the members of the saved ring as well as the seeds.
         self._targets = tuple(dict.fromkeys((*self._other_seeds, *(self._members if self._policy.saved_peers else ()))))
 
     def _check_exit_conditions(self, now: Micros) -> list[Send | Trace | SeedsUnreachable]:
@@ -119,10 +110,13 @@ class ShadowRound:
             return self._start_serving("all seeds starting" if self._other_seeds else "the only seed")
         if self._is_seed and timed_out:
             return self._start_serving("seed timed out waiting for peers")
+        # Any two majorities overlap. If a majority has seen a member's removal, at least one of the nodes that start
+        # together therefore knows of the removal.
         if self._policy.saved_peers and len(self._waiting) + 1 >= self._majority:
             return self._start_serving("a quorum of the known peers is also starting")
         if not timed_out:
             return []
+        # A timeout alone never lets a node that is not a seed start serving, because its saved ring may be stale.
         self._ends_us = None
         if self._policy.on_no_seed != EXIT:
             return [Trace("no_seeds", {"seeds": list(self._seeds)})]

@@ -1,32 +1,27 @@
-"""Ring changes in the ring store: removing a node, and rejoining after a removal.
+"""Changes the membership of the ring store: removes a node, and lets a removed node rejoin.
 
-A node's *ring entry* holds its status and its *epoch*, which increases with each rejoin (see `ring`). To *stream* a
-token range is to copy its rows from the current replicas. A *live member* is a node that serves reads and that the
-failure detector does not suspect. Only the *first live member*, in the order of the ring's entries, decides and
-completes a removal.
+For example, when n3 is removed, other nodes take over its ranges of keys. Each of them first *streams* the ranges that
+it gains: it copies their rows from the current replicas. Nodes follow the change through gossiped *ring entries*. A
+ring entry holds one node's status and its *epoch*, a number that increases with each rejoin.
 
 A removal:
-1. The node's status becomes REMOVING.
-2. Each node that gains ranges from the removal streams them, and announces that in gossip.
-3. The first live member sets the status to LEFT.
+1. The node's status becomes REMOVING. The nodes that gain its ranges start to receive writes for them.
+2. Each of those nodes streams its new ranges, and announces in gossip that it has finished.
+3. The status becomes LEFT. Only now do those nodes serve reads for their new ranges.
 
 A rejoin:
-1. Peers reject the removed node's requests and send it its ring entry. The node stops serving.
-2. Once its status is LEFT, the node wipes its data, because rows older than the tombstone lifetime could resurrect
-   deleted data.
-3. The node enters a new epoch as JOINING and streams its ranges.
-4. The node's status becomes FILLED. It now serves reads, but the previous replicas of its ranges still receive writes.
-5. After `PROPAGATION_DELAY_US`, the status becomes NORMAL, and the previous replicas stop receiving those writes.
+1. The removed node stops serving when it learns of its removal, for example because a peer rejects its request.
+2. Once its status is LEFT, the node wipes its data.
+3. The node becomes JOINING in a new epoch, and streams its ranges.
+4. The node becomes FILLED. It serves reads, but the previous replicas of its ranges still receive writes.
+5. After `PROPAGATION_DELAY_US`, the node becomes NORMAL, and the previous replicas stop receiving those writes.
 
 Invariants:
-- Suspicion alone removes no node, unless the injected bug `removal_on_suspicion` is enabled.
-- A removal is decided by a node that sees a live majority, and is persisted before it is announced.
+- The failure detector's suspicion alone removes no node, unless the injected bug `removal_on_suspicion` is enabled.
 - Ring changes run one at a time. Two concurrent changes could remove both replicas that acknowledged a quorum write.
-- A node that gains ranges from a removal receives writes for them immediately. It serves reads for them only after
-  every such node has finished streaming. The removal waits for a gaining node even if that node is down.
 
-Limitation: gossip is not consensus. If two nodes remove each other before either removal has spread, two views of the
-ring remain and neither removal completes. Ruling this out requires deciding ring changes through a consensus log.
+Limitation: if two nodes remove each other before either removal has spread, they keep different rings and neither
+removal completes. Preventing this would require a consensus log instead of gossip.
 """
 
 from __future__ import annotations
@@ -48,10 +43,10 @@ REMOVAL_DELAY_US: Micros = 150 * MS
 
 # Time allowed for a ring change to reach every live coordinator.
 PROPAGATION_DELAY_US: Micros = 300 * MS
-# Gossip keys. The *author* of a key is the node that publishes it.
-RING_KEY = "ring"  # the author's own ring entry
+# The keys under which a node publishes ring changes in gossip.
+RING_KEY = "ring"  # the publisher's own ring entry
 REMOVAL_KEY = "gone"  # "gone/<node>": that node is being removed or has left
-STREAMED_KEY = "got"  # "got/<node>": the author has streamed the ranges that it gains from that removal
+STREAMED_KEY = "got"  # "got/<node>": the publisher has streamed the ranges that it gains from that node's removal
 _CHANGING_STATUSES = (MemberStatus.JOINING, MemberStatus.FILLED, MemberStatus.REMOVING)
 
 
@@ -90,10 +85,9 @@ class Topology:
     # ---- removal ------------------------------------------------------------------------------------------------
 
     def on_suspected(self, suspected: set[NodeId]) -> None:
-        """React to nodes that the failure detector suspects.
+        """Handle new suspicions: end the removals that were waiting only for nodes that are now suspected.
 
-        A removal in progress may now complete, because it does not wait for a suspected node that gains no ranges. With
-        the injected bug `removal_on_suspicion`, also schedule the removal of the suspected nodes.
+        With the injected bug `removal_on_suspicion`, also schedule the removal of the suspected nodes.
         """
         for node, epoch in tuple(self._streamed_by):
             self._end_removal_if_complete(node, epoch)
@@ -104,10 +98,7 @@ class Topology:
         self._state.call_later(REMOVAL_DELAY_US, self._decide_removal, suspected, self._state.now + REMOVAL_DELAY_US)
 
     def _decide_removal(self, suspected: set[NodeId], due_us: Micros) -> None:
-        """Remove one suspected node if this is the first live member and it sees a live majority.
-
-        Postpone the decision during another ring change, or if the timer fired late because this node was paused.
-        """
+        """Remove one suspected node. Only the first live node in the ring does so, and only if a majority is live."""
         state = self._state
         ring = state.placement.ring
         suspects = [
@@ -115,6 +106,7 @@ class Topology:
         ]
         if not suspects:
             return
+        # Postpone the decision if the timer fired late because this node was paused, or during another ring change.
         if state.now > due_us + REMOVAL_DELAY_US or any(
             member.standing in _CHANGING_STATUSES for member in ring.values()
         ):
@@ -175,11 +167,7 @@ class Topology:
         self._end_removal_if_complete(node, epoch)
 
     def _end_removal_if_complete(self, node: NodeId, epoch: int) -> None:
-        """Mark `node` as LEFT if its removal is complete and this node is the first live member.
-
-        The removal is complete once every live member has announced that it has finished streaming. It also needs that
-        announcement from every member that gains ranges, even from one that is suspected.
-        """
+        """Mark `node` as LEFT once the other nodes have finished streaming. Only the first live node does so."""
         state = self._state
         ring = state.placement.ring
         streamed = self._streamed_by[node, epoch]
@@ -187,6 +175,7 @@ class Topology:
             peer for peer, member in ring.items() if member.standing in (MemberStatus.FILLED, MemberStatus.NORMAL)
         ]
         live = [peer for peer in active if state.alive(peer)]
+        # Wait for every live node, and for every node that gains ranges even if it is suspected or down.
         pending = [peer for number in state.placement.ranges for peer in state.placement.replicas(number).pending]
         gaining = [peer for peer in pending if peer in active]
         in_progress = ring[node].standing is MemberStatus.REMOVING and ring[node].epoch == epoch
@@ -205,7 +194,7 @@ class Topology:
         return Rejected(request_id, member)
 
     def on_rejected(self, member: Member) -> None:
-        """Adopt this node's ring entry from a peer's rejection, if the entry has the same epoch and a later status."""
+        """Learn of this node's own removal from `member`, the ring entry that a peer sent with a rejection."""
         if member.epoch == self._own_member.epoch and member.standing > self._own_member.standing:
             self._state.update_ring(((self._state.node, member),))
             self._state.trace("removed", epoch=member.epoch)
@@ -216,6 +205,7 @@ class Topology:
         state = self._state
         joining = msgspec.structs.replace(left, epoch=left.epoch + 1, standing=MemberStatus.JOINING)
         state.trace("wiped", rows=len(state.rows))
+        # Rows that are older than the tombstone lifetime could resurrect deleted data.
         self._on_wipe()
         state.persist(wipe=True)
         state.update_ring(((state.node, joining),))
@@ -227,10 +217,7 @@ class Topology:
         state.call_later(PROPAGATION_DELAY_US, self._stream_pending_ranges, joining)
 
     def _stream_pending_ranges(self, joining: Member) -> None:
-        """Stream the ranges that this node gains by joining.
-
-        Repeat if the ring has changed meanwhile, because the node may have gained more ranges.
-        """
+        """Stream the ranges that this node gains by joining, then become FILLED."""
         state = self._state
         ring = state.placement.ring
         if self._own_member != joining:
@@ -241,6 +228,7 @@ class Topology:
 
         def fetched(number: int) -> None:
             waiting.discard(number)
+            # If the ring has changed meanwhile, this node may have gained more ranges, so stream again.
             if not waiting and state.placement.ring != ring:
                 state.call_later(PROPAGATION_DELAY_US, self._stream_pending_ranges, joining)
             elif not waiting:
