@@ -1,10 +1,7 @@
-"""Repro files: the setup of a simulated run, its expected result, and a recording of how it ended.
+"""Writes, reads and replays *repro files*, which reproduce one simulated run on any machine.
 
-A *step* is one event of the simulation. An *override* is a debugger action at one step, such as dropping a message.
-
-The file alone determines the run, regardless of command-line options or the machine. A replay matches the stored run if
-the same checker reports a violation at the same step, and the trace hash (a hash of all node inputs) is the same. The
-text of the violation is not compared.
+For example, when a seed loses a write, its repro stores all inputs of the run (the `Setup`) and the violation that was
+found. Replaying the repro runs that setup again and compares the results. Command-line options do not affect a replay.
 """
 
 from __future__ import annotations
@@ -27,13 +24,15 @@ from cluster.sim.setup import Setup, check_setup, sample_environment
 from cluster.text.documents import DocumentError, decode_json
 from cluster.text.plaintext import TextDecodeError, decode_text
 
-# The version of the file format. Version 2 added scripts. Version 3 added debugger overrides and runs without a
-# violation. Version 4 added `simulator_revision`, `Setup.script_revision` and the recording. Version 5 added the gossip
-# rate, tuning and workload.
+# The version of the file format. Each version added something:
+# 2: scripts.
+# 3: debugger actions (`Setup.overrides`), and runs without a violation.
+# 4: `simulator_revision`, `Setup.script_revision` and `recording`.
+# 5: the gossip rate, tuning and workload.
 VERSION: Final = 5
 # The version of the simulator's behaviour. Increment it when a change to the protocols or the simulator alters the run
-# of an existing seed; the saved repros in the tests detect such a change. Revision 2 affects only runs with more than
-# 64 clients: their final check now reads back the keys of every client.
+# of an existing seed. The saved repros in the tests detect such a change.
+# Revision 2 affects only runs with more than 64 clients: their final check now reads back the keys of every client.
 SIMULATOR_REVISION: Final = 2
 REPRO_BYTES_MAX: Final = 64 * 1024 * 1024
 _NO_VIOLATION = Violation("", 0, "")
@@ -52,11 +51,17 @@ class _StoredSetup(msgspec.Struct, frozen=True):
 
 
 class Repro(msgspec.Struct, frozen=True, kw_only=True):
-    """A run in which checker `monitor` reports a violation at step `at_step`. `monitor` is empty if there is none.
+    """The contents of a repro file.
 
-    `evidence` describes the violation in one line, and `witness` lists the records that prove it; both are for display.
-    In files before version 4, `simulator_revision` is 0 and `recording` is empty. `edited` is not stored: it is true if
-    the setup was changed by hand after the file was written.
+    Attributes:
+        simulator_revision: The `SIMULATOR_REVISION` that wrote the file, or 0 before file version 4.
+        monitor: The name of the violated check, or "" if the run has no violation.
+        evidence: A one-line description of the violation, for display.
+        witness: The lines that prove the violation, for display.
+        at_step: The number of simulation steps up to the violation.
+        trace_hash: A hash of all inputs that the nodes handled.
+        recording: A recording of the end of the run. Empty before file version 4.
+        edited: Whether the setup in the file was changed by hand. This is detected on reading, and is not stored.
     """
 
     format: str
@@ -151,16 +156,16 @@ def _validate(setup: Setup) -> None:
 
 
 def replay(repro: Repro, run_listener: RunListener | None = None) -> tuple[Outcome, bool]:
-    """Run the setup again. Return the outcome, and whether it matches the stored run.
+    """Run the stored setup. Return the outcome, and whether it matches the stored run.
 
-    Raise `UsageError` if an override does not apply.
+    Raise `UsageError` if a stored debugger action, such as dropping a particular message, cannot be applied.
     """
     outcome = run(repro.setup, run_listener)
     return outcome, is_same_run(repro, outcome)
 
 
 def try_replay(repro: Repro, run_listener: RunListener | None = None) -> Outcome | None:
-    """Run the setup again. Return None if the run differs so much that a debugger override no longer applies."""
+    """Run the stored setup. Return None if the run has diverged so that a stored debugger action cannot be applied."""
     try:
         return run(repro.setup, run_listener)
     except UsageError:
@@ -170,7 +175,7 @@ def try_replay(repro: Repro, run_listener: RunListener | None = None) -> Outcome
 
 
 def is_same_run(repro: Repro, outcome: Outcome | None) -> bool:
-    """Return whether `outcome` is the stored run, input for input, with the same violation at the same step."""
+    """Return whether `outcome` has the stored trace hash, and violates the same check at the same step."""
     if outcome is None:
         return False
     monitor = "" if outcome.violation is None else outcome.violation.check_name

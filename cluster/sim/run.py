@@ -1,9 +1,7 @@
 """Runs one simulation from start to finish and summarizes it as an `Outcome`.
 
-A *step* is one event of the simulation. A script's `expect` line is *missed* if its condition is not met, which
-normally ends the run with a violation.
-
-Invariant: the outcome is a pure function of the setup, so `Outcome.setup` is enough to reproduce it.
+For example, `run(Setup(seed=7))` simulates five nodes under the faults that seed 7 generates, and stops at the first
+violation, if any. The outcome depends only on the setup, so `Outcome.setup` is enough to reproduce it.
 """
 
 from __future__ import annotations
@@ -26,6 +24,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     """The result of a run.
 
     Attributes:
+        steps: The number of steps that ran. A step is one simulated event, such as the delivery of a message.
         messages: The number of delivered messages, without heartbeats and gossip.
         client_messages: How many of `messages` were client requests and responses.
         heartbeats: The number of delivered Raft heartbeats and their responses.
@@ -36,7 +35,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
         schedule: The faults applied before the violation, in script syntax. Empty if there is no violation.
         violation: The first violation, detected at step `at_step`.
         unchecked_reason: The reason why part of the client history could not be checked, or "".
-        gossip_cases: How many cases of each gossip and failure detector invariant were checked.
+        gossip_cases: For each gossip and failure detector invariant, the number of times that it was checked.
     """
 
     setup: Setup
@@ -52,9 +51,9 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     violation: Violation | None = None
     at_step: int = 0
     unchecked_reason: str = ""
-    rejected_lines: tuple[str, ...] = ()  # one message for each time that a script line was rejected or failed
+    rejected_lines: tuple[str, ...] = ()  # the script commands that were rejected or failed, with the reasons
     lines: tuple[LineResult, ...] = ()  # the result of every script line
-    later_violation: Violation | None = None  # a safety violation that followed a missed `expect` line
+    later_violation: Violation | None = None  # set only by `run_whole_script`
     gossip_cases: dict[str, int] = {}
 
 
@@ -67,10 +66,10 @@ def run(setup: Setup, run_listener: RunListener | None = None) -> Outcome:
 
 
 def run_whole_script(setup: Setup) -> Outcome:
-    """Run one seed like `run`, but continue after a missed `expect` line, so that every script line has a result.
+    """Run one seed like `run`, but finish the script even if one of its `expect` assertions fails.
 
-    `lines`, `rejected_lines` and `later_violation` include what happens after that miss. `violation`, the counts and
-    the trace hash are those that `run` would return.
+    The rest of the script affects only `lines`, `rejected_lines` and `later_violation`, which holds any safety
+    violation found after the failed assertion. All other fields are the same as from `run`.
     """
     simulation = SteppedRun(setup)
     while not simulation.is_finished:

@@ -1,15 +1,11 @@
-"""Checks a simulated run as it executes: feeds the monitors and the linearizability checker, and keeps the counters.
+"""Checks a simulated run while it executes, and ends the run at the first violation.
 
-A *monitor* checks one invariant. A live lab uses the same monitors, and sends them each node's state periodically. The
-simulator also sends a node's state after every role change and vote. The gossip monitors are in `World.gossip_checker`,
-which takes its own samples. A *listener* (`RunListener`) is an optional callback that observes the run. A *report* is
-an event that a node's protocol state machine (its replica) emits, such as `RoleChanged`.
+The simulator passes the nodes' events and states to the *monitors*, which a live lab uses too. Each monitor checks one
+invariant, for example that no term has two leaders. The simulator also passes in the client history, which is checked
+for linearizability. Gossip has separate checks, in `cluster.sim.gossip_checker`.
 
-Invariants:
-- The first violation ends the run, because later behaviour proves nothing more.
-- A listener receives the monitors' events and the rest of a lab's telemetry. Attaching one does not change the run.
-- Memory is bounded: a shared key that clients no longer use (see `hot_keys`) gets a final check, and its history is
-  then dropped.
+A caller can observe the run through a *listener*, a callback that receives the events and the client history that a
+live lab would emit. Attaching a listener does not change the run.
 """
 
 from __future__ import annotations
@@ -51,7 +47,7 @@ if TYPE_CHECKING:
     from cluster.sim.host import Host
     from cluster.sim.world import World
 
-# The reports that a monitor reads. After those in `_REPORTS_WITH_STATE`, the node's full state is checked too.
+# The node events that the monitors need.
 _MONITORED_REPORTS = frozenset(
     {
         RoleChanged,
@@ -64,14 +60,14 @@ _MONITORED_REPORTS = frozenset(
         VerdictChanged,
     }
 )
+# The node events that trigger an extra check of the node's state. A live lab checks states only periodically.
 _REPORTS_WITH_STATE = frozenset({RoleChanged, VoteDecided})
 _GOSSIP_MONITOR_EVENTS = frozenset({NodeReady, FaultBegan, ClockGap, SuspicionChanged, TuningChanged})
 _SNAPSHOTS = frozenset({SnapshotTaken, SnapshotInstalled})
-# A node's state summarizes the end of its log as ranges of entries with the same term. This is the maximum number of
-# ranges.
+# A node's state describes the end of its log as at most this many ranges of entries, each range with a single term.
 _TERM_RUNS_MAX = 12
-# The number of shared keys (*hot keys*) whose history is kept. Clients use only a few at a time, so even the slowest
-# operation has finished before its key is dropped.
+# *Hot keys* are the few keys that all clients share. Clients regularly move on to new ones, so only the newest keys
+# need their history, which bounds memory. Even the slowest operation finishes before its key is dropped.
 HOT_KEYS_KEPT = 24
 
 
@@ -79,7 +75,7 @@ RunListener = Callable[[Event | HistoryLine], None]
 
 
 class ViolationFound(Exception):
-    """Raised to leave the event loop when an invariant is violated."""
+    """Ends the run when an invariant is violated. Behaviour after the first violation would prove nothing more."""
 
     def __init__(self, violation: Violation) -> None:
         super().__init__(violation.evidence)
@@ -124,7 +120,7 @@ class RunChecker:
             self._world.gossip_checker.check_event(cast("Event", event))
 
     def report(self, host: Host, report: ReplicaEvent) -> None:
-        """Count a replica's report, and forward it as a telemetry event."""
+        """Count an event from a node, and pass it to the listener and to any monitors that need it."""
         kind = type(report)
         if kind not in _MONITORED_REPORTS:
             self.counters.snapshots += kind in _SNAPSHOTS
@@ -147,11 +143,8 @@ class RunChecker:
             self.changed = True
 
     def check_all_states(self, hosts: Iterable[Host]) -> None:
-        """Check the state of all running nodes.
-
-        A node is skipped if it is not a leader and its state is unchanged. The first node is always checked, because
-        the monitors take the current time from the states that they receive.
-        """
+        """Send the states of the running nodes to the monitors."""
+        # The first node is checked even if it is unchanged, because the monitors take the current time from the states.
         first = True
         for host in hosts:
             if not host.paused:
@@ -159,9 +152,9 @@ class RunChecker:
                 first = False
 
     def check_state(self, host: Host, *, even_if_unchanged: bool = True) -> None:
-        """Send a node's state to the monitors.
+        """Send a node's state to the monitors. Without `even_if_unchanged`, an unchanged non-leader may be skipped.
 
-        Call this only after the node has finished handling an input, so that the monitors have all of its reports.
+        Call this only after the node has finished handling an input, so that the monitors have all of its events.
         """
         self.changed = False
         replica = host.replica
@@ -231,7 +224,7 @@ class RunChecker:
     # ---- client history -----------------------------------------------------------------------------------------
 
     def check_history_line(self, line: HistoryLine) -> None:
-        """Count and check one line of client history. Lines must arrive in the order of simulation time."""
+        """Count and check the invocation or completion of one client operation. Calls must be in time order."""
         kind = line.kind
         if kind == "ok":
             if line.f == "read":
@@ -252,11 +245,12 @@ class RunChecker:
                 raise ViolationFound(violation)
 
     def _add_hot_key(self, key: str) -> None:
-        """Track a new hot key. Beyond the limit, check and drop the oldest keys once they have no open operations."""
+        """Track a new hot key. Keys beyond `HOT_KEYS_KEPT` get a final check and are dropped, oldest first."""
         assert generation_of_key(key) > self._last_forgotten_generation, f"{key} was retired, but is used again"
         self._recent_hot_keys[key] = None
         while len(self._recent_hot_keys) > HOT_KEYS_KEPT:
             oldest = next(iter(self._recent_hot_keys))
+            # A key with open operations is kept until a later call.
             if not self._checker.is_idle(oldest):
                 return
             del self._recent_hot_keys[oldest]

@@ -1,14 +1,13 @@
-"""Runs a user's script in one simulated seed, with the evaluator of `cluster.telemetry.script`.
+"""Runs a user's script inside a simulation.
 
-A script is a list of timed commands. An *expectation* is an `expect` line: a condition that must hold within, or for,
-a period called its window. The expectation is *missed* if the condition is not met. A *repetition* is an `every` line,
-which runs a command at an interval.
+A script is a list of timed commands: for example, crash the leader after one second, and then expect a new leader
+within two seconds. As in a live lab, time counts from the first election, and a target such as `leader` is resolved to
+a node when its line runs.
 
-Invariants:
-- As in a live lab, time counts from the first leader, and a target such as `leader` is resolved to a node when its line
-  runs.
-- The first missed expectation is the violation of the run.
-- Evaluating an expectation adds no step (simulated event) to the run. Only a command or the end of a window does.
+Two kinds of line stay active after they start:
+- An `every` line (a *repetition*) runs a command at an interval.
+- An `expect` line (an *expectation*) checks a condition over a period of time. It is *missed* if the condition is not
+  met, and the first miss is reported as the violation of the run.
 """
 
 from __future__ import annotations
@@ -80,7 +79,7 @@ _UNSUPPORTED_REASONS = {
 
 
 def parse_simulated_script(text: str, name: str, nodes: Sequence[NodeId]) -> list[ScriptLine]:
-    """Parse a script. Raises `UsageError` with every line that cannot be simulated, as `NAME:LINE:COLUMN: reason`."""
+    """Parse a script. Raise `UsageError`, listing the lines by position, if any of them cannot be simulated."""
     lines = parse_script_lines(text, name, nodes)
     in_file_order = sorted(lines, key=lambda line: line.number)
     reject_bad_lines(
@@ -122,7 +121,7 @@ def to_client_operation(command: model.Put | model.Get) -> Operation:
 
 
 class Execution(msgspec.Struct, frozen=True):
-    """One execution of the script line with this index; an `every` line has many."""
+    """One execution of a command. `index` identifies its script line; an `every` line has many executions."""
 
     at_us: Micros
     index: int
@@ -172,7 +171,7 @@ class ScriptRun:
 
     @property
     def rejected_lines(self) -> tuple[str, ...]:
-        """The executions that were rejected or failed, each with its reason."""
+        """The commands that were rejected or failed, each as a script line followed by the reason."""
         return tuple(f"{line}: {why}" for line, why in self._refused.items())
 
     def begin(self) -> None:
@@ -253,14 +252,12 @@ class ScriptRun:
         return isinstance(self._lines[execution.index].command, model.Every)
 
     def _client_name_for(self, execution: Execution, roster: Roster) -> str | None:
-        """Return the name that owns any fault that the command starts, or None if the command must be skipped.
-
-        As in a live lab, a repetition is registered as a fault just before its first execution, so that `heal` can end
-        it. Once `heal` has ended it, its remaining executions are skipped.
-        """
+        """Return the issuer name under which the command runs, or None if it belongs to a repetition that has ended."""
         line = self._lines[execution.index]
         if not isinstance(line.command, model.Every):
             return SCRIPT_CLIENT
+        # As in a live lab, a repetition is registered as a fault just before its first execution, so that `heal` can
+        # end it.
         if execution.at_us == line.at_us:
             self._repetition_faults[execution.index] = self._world.start_repetition(
                 line.command, roster, SCRIPT_CLIENT
@@ -303,7 +300,7 @@ class ScriptRun:
     # ---- expectations -------------------------------------------------------------------------------------------
 
     def on_event(self, event: Event | HistoryLine) -> None:
-        """Update the cluster view, the leader requests and the open expectations from one event."""
+        """Update the script's view of the cluster from one event, and re-evaluate the commands that await a result."""
         if isinstance(event, LabClosed):
             return  # reported at the first violation; the script may run on after it
         if not isinstance(event, HistoryLine):
@@ -322,6 +319,7 @@ class ScriptRun:
         self._evaluate_expectations()
 
     def _evaluate_expectations(self) -> None:
+        # Evaluation adds no step to the simulation. Only a command or the end of an expectation's window does.
         for check in list(self._expectations):
             if result := check.evaluate(self._view, self._world.now):
                 self._close_expectation(check, result, raise_now=False)
@@ -345,11 +343,7 @@ class ScriptRun:
                 self._close_expectation(check, CANCELLED, raise_now=False)
 
     def _close_expectation(self, check: ExpectationCheck, result: CommandResult, *, raise_now: bool) -> None:
-        """Record an expectation's result, and raise a violation if the expectation was missed.
-
-        If `raise_now` is false, the violation is raised in a separate step, so that it cannot interrupt a node that is
-        handling an input.
-        """
+        """Record an expectation's result. If it was missed, raise a violation, either now or in a separate step."""
         self._record(self._expectations.pop(check), result)
         if result.outcome is not CommandOutcome.MISSED:
             return
@@ -359,6 +353,7 @@ class ScriptRun:
         if raise_now:
             self._raise_missed(violation)
         else:
+            # A node may be handling an input, and the exception must not interrupt it.
             self._world.call_later(0, self._raise_missed, violation)
 
     def _raise_missed(self, violation: Violation) -> None:

@@ -1,11 +1,11 @@
-"""The inputs of a simulated run (`Setup`), and the environment that is derived from its seed.
+"""Defines the inputs of a simulated run, and derives the conditions of the run from its seed.
 
-Each seed picks its own latencies, workload and subset of fault kinds, because a few faults on a fast network find
-different bugs than all faults on a slow one ("swarm testing", Groce et al. 2012).
+A `Setup` holds what the user chooses, for example seed 7 with five nodes and only crash faults. Equal setups produce
+identical runs.
 
-In the *gossip key workload*, each node keeps setting and deleting its own gossip keys, to exercise the gossip checks.
-
-Invariant: equal setups produce identical runs.
+A `SimEnvironment` holds what the seed then chooses: the latencies, the client load and a subset of the allowed fault
+kinds. These vary by seed because a few faults on a fast network find different bugs than all faults on a slow one
+("swarm testing", Groce et al. 2012).
 """
 
 from __future__ import annotations
@@ -53,11 +53,12 @@ CLOCK_FAULTS = ("skew", "drift")
 STEPS_DEFAULT = 20_000
 STEPS_MAX = 1_000_000_000
 CLIENTS_MAX = 1_000
-# The version of the script semantics. A saved run that has no version was written with revision 1, and is replayed with
-# the rules of that revision.
+# The current version of the rules for running scripts. A saved run is replayed with the version that it stores, or with
+# version 1 if it stores none.
 SCRIPT_REVISION = 2
-# The version of the gossip rules. Revision 1 ignores the commands `rumour`, `tune` and `undo` in `Setup.schedule`.
-# Also, in revision 1 a `rumour` command does not raise the gossip rate (see `uses_live_gossip_rate`).
+# The current version of the rules for gossip commands. Version 2 made two changes:
+# - The commands `rumour`, `tune` and `undo` take effect in `Setup.schedule`.
+# - A `rumour` command makes the run gossip as often as a live lab does.
 GOSSIP_REVISION = 2
 _ELECTION_US_MIN: Micros = 3  # the heartbeat interval is a third of this, and must be positive
 _GOSSIP_US: Micros = SECOND
@@ -75,20 +76,19 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         nodes: The number of nodes.
-        steps: The length of the phase with random faults, in simulator events.
+        steps: The number of simulation steps during which faults are injected.
         faults: The fault kinds that the seed may generate.
         mistakes: The names of the injected bugs.
         schedule: Explicit faults ("at 1.2 crash leader for 300ms"), or None to generate them from the seed.
         clients: The number of clients, or 0 to derive it from the seed.
         think_us: A client's typical pause between operations, or 0 to derive it from the seed.
         calm: Use a fast, uniform network and fast disks instead of random ones.
-        election_us: The range of the election timeout, or None for that of the Raft paper. The heartbeat interval is a
-            third of the lower bound.
+        election_us: The range of the election timeout, or None for that of the Raft paper.
         script: Additional user commands, timed from the election of the first leader.
-        overrides: Debugger actions at single steps ("before 877 drop m906").
+        overrides: Debugger actions. For example, "before 877 drop m906" drops message 906 before step 877.
         tuning: Initial gossip and failure detector settings, from `--set`.
-        gossip_checks: Run the gossip key workload at a live lab's gossip rate, and check convergence. See
-            `runs_gossip_checks`.
+        gossip_checks: Test gossip too: every node keeps setting and deleting its own gossip keys, and all nodes must
+            agree on those keys at the end.
     """
 
     seed: int
@@ -172,15 +172,16 @@ def check_setup(setup: Setup) -> None:
 
 
 def runs_gossip_checks(setup: Setup) -> bool:
-    """Return whether the run has the gossip key workload and the convergence check.
-
-    Injecting a gossip or failure detector bug enables both, even if `Setup.gossip_checks` is false.
-    """
+    """Return whether the run tests gossip: `Setup.gossip_checks` is set, or an injected bug requires the test."""
+    # Bugs in gossip and in the failure detector require it.
     return setup.gossip_checks or not _GOSSIP_SETTINGS.isdisjoint(setup.mistakes)
 
 
 def uses_live_gossip_rate(setup: Setup) -> bool:
-    """Return whether the run gossips at a live lab's rate. Other runs use a tenth of it, which saves steps."""
+    """Return whether the nodes gossip as often as in a live lab, which is the case if the run depends on gossip.
+
+    Other runs gossip a tenth as often, which saves steps.
+    """
     if runs_gossip_checks(setup) or setup.tuning or any(" suspected " in line for line in setup.script):
         return True
     return setup.gossip_revision > 1 and any(map(_has_gossip_command, (setup.script, setup.schedule or ())))
@@ -197,10 +198,11 @@ def without_bugs(setup: Setup) -> Setup:
 
 
 def build_policy(setup: Setup, environment: SimEnvironment) -> Policy:
-    """Build the node policy: the Raft paper's timing, the run's gossip settings, the injected bugs and `--set`."""
+    """Build the protocol settings of the nodes, including the injected bugs and `Setup.tuning`."""
     raft = RaftPolicy(snapshot_every=environment.snapshot_every, snapshot_trailing=environment.snapshot_trailing)
     if setup.election_us is not None:
         lower, upper = setup.election_us
+        # The heartbeat interval is a third of the shortest election timeout.
         raft = msgspec.structs.replace(raft, heartbeat_us=lower // 3, election_min_us=lower, election_max_us=upper)
     if runs_gossip_checks(setup):
         policy = Policy(raft=raft, gossip=_sample_gossip_policy(setup))
@@ -212,14 +214,12 @@ def build_policy(setup: Setup, environment: SimEnvironment) -> Policy:
 
 
 def _sample_gossip_policy(setup: Setup) -> GossipPolicy:
-    """Enable the gossip key workload, with random limits that exercise rare paths.
-
-    A short tombstone grace period forces peers to refetch a node's state, and a small MTU truncates deltas.
-    """
+    """Build the settings for a run that tests gossip, with random limits that exercise rare code paths."""
     rng = SeededRng(setup.seed, "gossip")
     default = GossipPolicy()
     # Room for every node's heartbeat, but for only a few keys.
     small_mtu_bytes = min(default.mtu_bytes, setup.nodes * DELTA_HEAD_BYTES_MAX)
+    # A short tombstone grace period forces peers to refetch a node's state, and a small MTU truncates deltas.
     return GossipPolicy(
         key_workload_rounds=KEY_WORKLOAD_ROUNDS,
         tombstone_grace_us=rng.choice((200 * MS, SECOND, default.tombstone_grace_us)),

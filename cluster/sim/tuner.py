@@ -1,12 +1,10 @@
-"""Changes the protocol settings (`cluster.core.policy.Policy`) of the nodes while a simulation runs.
+"""Changes the protocol settings of the nodes while a simulation runs.
 
-A *tuning* is one `tune` command. Its *client* is the name of whatever issued the command, such as the script. The
-*base* policy is the settings without any tuning. The simulator changes the base in two cases: to make the nodes stop
-setting and deleting gossip keys, and to fix the injected bugs for the debugger's `blame` command.
+A `tune` command changes settings such as the gossip interval, and `undo` reverts the change. As in a live lab, `heal`
+ends only faults and leaves these changes in force. `client_name` identifies the issuer of a command, for example a
+script.
 
-Invariants:
-- `World.policy` is always the base policy with the remaining tunings applied, so a restarted node keeps them.
-- As in a live lab, a tuning is not a fault: `undo` reverts it, but `heal` does not.
+The current settings are kept in `World.policy`, so a node that restarts gets them too.
 """
 
 from __future__ import annotations
@@ -37,6 +35,7 @@ class Tuner:
 
     def __init__(self, world: World) -> None:
         self._world = world
+        # The settings without any `tune` command. Only `stop_key_workload` and `fix_bugs` change them.
         self._base = world.policy
         self._tunings: list[_AppliedTuning] = []
 
@@ -55,10 +54,9 @@ class Tuner:
         return changed or ", ".join(f"{field} is already {value}" for field, value in command.changes)
 
     def undo(self, client_name: str) -> str | None:
-        """Revert the client's newest tuning and describe the result.
+        """Revert the issuer's newest `tune` command and describe the result.
 
-        Return None if the client has no tuning. Also return None if the client injected a fault after that tuning and
-        the fault is still active, because `undo` must then end the fault first.
+        Return None if there is no such command, or if the issuer has a newer active fault, which must be undone first.
         """
         own = [index for index, tuning in enumerate(self._tunings) if tuning.client_name == client_name]
         fault = self._world.leases.newest_of(client_name)
@@ -74,16 +72,14 @@ class Tuner:
         self._retune_nodes(self._tuned_base())
 
     def fix_bugs(self) -> None:
-        """Fix the injected bugs in all current and future processes.
-
-        Running nodes are modified directly. The usual `Retune` input is not sent, because `blame` requires the fix to
-        be the only change to the run.
-        """
+        """Fix the injected bugs in all current and future processes, for the debugger's `blame` command."""
         world = self._world
         for name in world.setup.mistakes:
             self._base = with_setting(self._base, name, "on" if bug_settings()[name] == "off" else "off")
         world.policy = self._tuned_base()
         for host in world.hosts.values():
+            # Modify the node directly instead of sending it a `Retune` input: `blame` requires the fix to be the only
+            # change to the run.
             if host.replica is not None:
                 host.replica.retune(world.policy.raft)
                 host.replica.gossip.retune(world.policy.gossip)

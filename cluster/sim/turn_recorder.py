@@ -1,14 +1,12 @@
-"""Builds the debugger's trace of a simulated run: node inputs and their effects, lost messages and faults.
+"""Records a simulated run for the debugger, as a sequence of *records* of three types.
 
-A *turn* is one node's handling of one input. A *step* runs one scheduled event from the simulator's queue, and can
-contain several turns. Scheduled events have increasing ids, and a message has the id of the scheduled event that
-delivers it.
+- A `Turn` is one node's handling of one input: for example, n2 receives a vote request, changes its vote and responds.
+- A `LostMessage` is a message that no node handled.
+- An `ExternalEvent` is a change outside the protocols, such as the start of a fault.
 
-A trace *record* is a turn, a lost message or a *lab event*, such as the start of a fault.
+The simulator advances in *steps*, each of which runs one scheduled callback. A step can produce several records.
 
-Invariants:
-- Recording does not change the run.
-- A run without a recorder pays only for checks against None, per input and per message.
+Recording does not change the run. Without a recorder, the only cost is a check against None per input and message.
 """
 
 from __future__ import annotations
@@ -56,9 +54,10 @@ class _RecordedNode:
 
 
 class TurnRecorder:
-    """Assembles trace records from the simulator's calls, and passes each completed record to `on_record`.
+    """Assembles records from the simulator's calls, and passes each completed record to `on_record`.
 
-    The run calls `begin_step` and `flush`. The world, hosts and links call the other methods.
+    The simulator's main loop calls `begin_step` and `flush`. The simulated machines (hosts) and network links call the
+    other methods as they handle inputs and messages.
     """
 
     def __init__(self, on_record: Callable[[Record], None]) -> None:
@@ -82,9 +81,9 @@ class TurnRecorder:
         self._records_after_turn: list[LostMessage | ExternalEvent] = []  # emitted by the next `flush`
 
     def begin_step(self, step: int, event_id: int, now: Micros) -> None:
-        """Start step `step`, which runs the scheduled event `event_id` at time `now`.
+        """Start step number `step` at time `now`. `event_id` is the id of the callback that the step runs.
 
-        `event_id` is 0 for the work just before a step: applying a debugger override, or healing all faults.
+        Pass an `event_id` of 0 to record work that is done just before the step, such as a debugger action.
         """
         self.flush()
         if event_id:
@@ -94,15 +93,13 @@ class TurnRecorder:
         self._now = now
 
     def end_run(self) -> None:
-        """Make sure that the last step has a recorded time.
-
-        The time is missing if the run ended during the work just before that step (see `begin_step`).
-        """
+        """Finish recording, and make sure that `times` has an entry for the last step."""
+        # The entry is missing if the run ended just before that step, during a debugger action or the final heal.
         if self._step == len(self.times):
             self.times.append(self._now)
 
     def flush(self) -> None:
-        """Emit the current turn, if any, and then the lost messages and lab events that followed it."""
+        """Emit the current turn, if any, and then the other records that were added since it began."""
         host = self._host
         if host is not None:
             self._host = None
@@ -148,6 +145,7 @@ class TurnRecorder:
         self._host = host
         self._input = input
         self._ahead_us = host.protocol_now() - self._now
+        # A message has the id of the callback that delivers it, so the trigger also identifies the message.
         self._trigger = self._dequeued_input or self._event_id
         self._dequeued_input = 0
         self._input_kind = self._in_flight.pop(self._trigger, "") or input_kind(input)
@@ -158,7 +156,7 @@ class TurnRecorder:
             recorded_node.gossip_tracer = GossipTracer(host.replica, is_new_process=True)
 
     def set_effects(self, effects: Sequence[Effect]) -> None:
-        """Record the effects of the current input."""
+        """Record the effects of the current turn: the actions that the node requested, such as disk writes."""
         assert self._host is not None, "`begin_turn` came first"
         self._effects = effects
         tracer = self._nodes[self._host.node].gossip_tracer
@@ -182,7 +180,7 @@ class TurnRecorder:
         queued.clear()
 
     def add_event(self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged) -> None:
-        """Record a lab event: a fault, a change of check status or a change of process state."""
+        """Record a change in a fault, a check or a process as an `ExternalEvent`."""
         previous_state = ""
         if isinstance(event, ProcessChanged):
             previous_state = self._process_states.get(event.node, "")

@@ -1,14 +1,12 @@
-"""`World`: one simulated cluster, with its event queue and virtual clock, hosts, links, clients and active faults.
+"""Simulates one cluster in virtual time: its machines (*hosts*), network links, workload clients and faults.
 
-A *step* runs one event from the queue. These events are distinct from the telemetry events (`Event`) that report what
-happens. A *host* is the simulated machine of one node. The *schedule* is the run's list of timed faults. A *client*
-sends the workload's operations. A `client_name` is something else: it names the issuer of a command, such as the script
-or the schedule, which owns the faults that the command starts.
+Everything that happens is a callback in one queue. For example, sending a message schedules a callback that delivers it
+after the link's latency. A *step* advances the clock to the earliest callback and runs it. Callbacks with the same time
+run in the order in which they were scheduled.
 
-Invariants:
-- Events run one at a time, ordered by time and then by the order in which they were scheduled.
-- As in a live lab, each fault is a *lease*: it has an owner and an expiry time. The state of each host and link is
-  computed from all active leases.
+Faults come from the *schedule*, a list of timed faults that is normally generated from the seed, and from a user's
+commands. As in a live lab, each active fault is tracked as a *lease*, which has an issuer and an expiry time. The state
+of the hosts and links is always computed from all active leases.
 """
 
 from __future__ import annotations
@@ -60,16 +58,16 @@ SCHEDULE_CLIENT = "seed"  # the issuer of the schedule's faults
 
 
 class World:
-    """A discrete-event simulation of one cluster.
+    """A discrete-event simulation of one cluster. Call `begin` once, and then `run`.
 
     Attributes:
-        event_queue: The scheduled events, as a heap of (time, event id, callback, argument).
-        last_event_id: The id of the most recently scheduled event. Increment it before every push. A message has the id
-            of the event that delivers it.
-        is_in_step: False between steps, which is when the debugger's actions and the final heal are applied.
-        trace_hasher: The running hash of all node inputs. The debugger's trace is in `turn_recorder`.
-        leases: The active faults. A lease is a fault with an owner and an expiry time.
-        script_run: The running user script, if there is one.
+        event_queue: The scheduled callbacks, as a heap of (time, id, callback, argument).
+        last_event_id: The id of the most recently scheduled callback. Increment it before every push. A message has the
+            id of the callback that delivers it.
+        is_in_step: Whether a step is running.
+        trace_hasher: Computes a hash of all node inputs, by which two runs can be compared.
+        turn_recorder: Records the run for the debugger, or is None.
+        script_run: The running user script, or None.
     """
 
     def __init__(
@@ -129,11 +127,12 @@ class World:
         return self._tokens
 
     def run(self, steps: int) -> None:
-        """Run the next `steps` events. Raise `ViolationFound` if an invariant is violated."""
+        """Run up to `steps` more steps. Raise `ViolationFound` if an invariant is violated."""
         heap = self.event_queue
         pop = heappop
         limit = self.steps + steps
         done = self.steps
+        # The debugger's actions and the final heal are applied between steps, while this flag is false.
         self.is_in_step = True
         try:
             while done < limit and heap:
@@ -159,7 +158,7 @@ class World:
     # ---- startup ------------------------------------------------------------------------------------------------
 
     def begin(self) -> None:
-        """Start every process, client and the schedule of faults."""
+        """Start the nodes, the workload clients, the fault schedule and the script."""
         raft = self.policy.raft
         detect = self.policy.detect
         setup = self.setup
@@ -223,7 +222,8 @@ class World:
         self._schedule_next_fault()
 
     def applied_schedule(self) -> tuple[str, ...]:
-        """Return the scheduled faults applied so far. They are regenerated from the setup, to save memory."""
+        """Return the scheduled faults that have been applied so far, as script lines."""
+        # Regenerating the schedule saves the memory of storing it.
         schedule = iter_schedule(self.setup, sample_environment(self.setup))
         return tuple(
             [
@@ -234,7 +234,7 @@ class World:
         )
 
     def execute_command(self, command: Command, client_name: str = SCRIPT_CLIENT) -> None:
-        """Execute a user's command. Raise `UsageError` if it does not apply in the current state."""
+        """Execute a command for the issuer `client_name`. Raise `UsageError` if the current state does not allow it."""
         roster = self.roster()
         match command.resolved(roster):
             case model.Heal() as heal:
@@ -264,7 +264,7 @@ class World:
             self.end_lease(lease.id, "healed")
 
     def _undo(self, client_name: str) -> None:
-        """Revert this issuer's newest fault or `tune` command."""
+        """Revert the newest fault or `tune` command of the issuer `client_name`."""
         if self.tuner.undo(client_name) is not None:
             return
         newest = self.leases.newest_of(client_name)
@@ -353,7 +353,7 @@ class World:
             self.checker.emit(self.record_event(_fault_began_event(lease, self.now)))
 
     def start_repetition(self, every: model.Every, roster: Roster, client_name: str) -> Lease:
-        """Register an `every` command as a lease, so that `heal` can stop it.
+        """Create a lease for an `every` command, which repeats another command, so that `heal` can stop it.
 
         The caller runs the repeated command, and ends the lease when it expires.
         """
@@ -362,8 +362,9 @@ class World:
         return lease
 
     def send_to_leader(self, leader: NodeId | None, command: LeaderCommand) -> None:
-        """Send a resolved command to the leader. Raises `UsageError` if there is none, or if it rejects the command."""
+        """Send a command, such as a membership change, to the leader. Raise `UsageError` if that fails."""
         self.trace_hasher.add((self.now, command.verb))
+        # The command fails if there is no leader, if it names a node that does not exist, or if the leader rejects it.
         if leader is None:
             raise UsageError("there is no leader")
         new: tuple[NodeId, ...] = ()
@@ -441,7 +442,7 @@ class World:
             self.checker.emit(PlanChanged(self.now, plan, partition_sides(plan, self.hosts)))
 
     def record_event(self, event: FaultBegan | FaultEnded | ProcessChanged) -> Event:
-        """Add a telemetry event to the debugger's trace, if one is being recorded, and return the event."""
+        """Pass a telemetry event to `turn_recorder`, if there is one, and return the event."""
         if self.turn_recorder is not None:
             self.turn_recorder.add_event(event)
         return event

@@ -1,17 +1,11 @@
-"""Reads and creates the segment files of a write-ahead log, `wal-NUMBER.log`. All calls block.
+"""Reads and creates the files of a write-ahead log, such as `wal-00000001.log`. Each file is called a *segment*.
 
-A *segment* is one preallocated file of the log. A *torn write* is a last write that a crash left incomplete. Unlike
-other damage, it is expected and is discarded. Functions raise `OSError` if I/O fails, `CorruptLog` for damage, and
-`NewerFormat` for a file from a later release.
+A segment is created at its full length and filled with zeros, because a synced write into existing blocks needs no
+metadata update. Records then overwrite the zeros. `cluster.storage.wal` defines their format.
 
-Invariants:
-- A segment is zero-filled, given its header and synced under a temporary name, then renamed. A file shorter than its
-  recorded length is therefore damage, never a torn write.
-- The flag `followed` in a segment's header is set after the next segment has been created, and before any record is
-  written to the next segment. If the last segment on disk has this flag, a segment is missing.
-
-Earlier releases stored neither the length nor the `followed` flag in the header. For their segments, `_planned_length`
-gives the minimum valid length, and `mark_all_followed` adds the missing flags when the log is next opened.
+A crash may leave the last write incomplete, and that write is discarded. Other damage, such as a shortened or missing
+segment, raises `CorruptLog`. A file from a later release raises `NewerFormat`, and an I/O failure raises `OSError`. All
+calls block.
 """
 
 from __future__ import annotations
@@ -64,11 +58,9 @@ def list_segments(directory: Path) -> list[Path]:
 
 
 def read(directory: Path) -> tuple[wal.Replay, list[Segment], Snapshot | None]:
-    """Replay a log and read its newest snapshot, without changing any file.
+    """Replay a log without changing any file. Return the replayed state, the segments and the newest snapshot.
 
-    The caller must check that the two fit together (see `wal.Replay.reconcile`).
-
-    Raises `CorruptLog`, `NewerFormat` or `OSError`.
+    The caller must check that the state and the snapshot are consistent (see `wal.Replay.reconcile`).
     """
     snapshot = snapshot_files.read_newest(directory)
     paths = list_segments(directory)
@@ -94,6 +86,7 @@ def read_segment(replay: wal.Replay, path: Path, *, last: bool) -> Segment:
             str(path), 0, f"the header has segment number {header.number}, which does not match the file name"
         )
     written = replay.apply_segment(data, str(path), last=last)
+    # Earlier releases did not store the length. For their segments, the planned length is the minimum.
     expected_length = header.length or _planned_length(header.number)
     if len(data) < expected_length or (header.length and len(data) > expected_length):
         raise CorruptLog(
@@ -105,6 +98,7 @@ def read_segment(replay: wal.Replay, path: Path, *, last: bool) -> Segment:
 
 
 def _planned_length(number: int) -> int:
+    """Return the normal length of segment `number`. A segment is longer if its first write needs more space."""
     return min(SEGMENT_BYTES_MAX, SEGMENT_BYTES_FIRST << 2 * min(number - 1, 9))
 
 
@@ -115,6 +109,7 @@ def create(
     units = -(-(min_free_bytes + wal.SEGMENT_HEADER_BYTES) // wal.LENGTH_UNIT_BYTES)
     header = msgspec.structs.replace(header, length=max(_planned_length(header.number), units * wal.LENGTH_UNIT_BYTES))
     path = segment_path(directory, header.number)
+    # The file is renamed only when it is complete and synced, so a crash cannot leave a short segment.
     temporary_path = path.with_suffix(".new")
     head = header.encode()
     fd = os.open(temporary_path, os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
@@ -129,7 +124,11 @@ def create(
 
 
 def mark_followed(path: Path, header: wal.SegmentHeader) -> None:
-    """Durably mark a segment as having a successor. The header fits in one sector, so the write is atomic."""
+    """Durably set the `followed` flag in a segment's header, so that the loss of the next segment can be detected.
+
+    Call this after creating the next segment, and before writing any record to that segment.
+    """
+    # The header fits in one sector, so the write is atomic.
     overwrite(path, msgspec.structs.replace(header, followed=True).encode(), 0)
 
 

@@ -1,32 +1,13 @@
-"""The format of a node's write-ahead log, and its replay. Nodes and simulated disks do the reading and writing.
+"""Defines the format of a node's write-ahead log, and rebuilds the node's Raft state from it. Performs no I/O.
 
-The log is a series of files called segments. A segment is a header followed by records and then zeros. Segments are
-zero-filled in advance, because a synced write into existing blocks needs no metadata update. A record is a 32-byte
-header and a msgpack body. The header's fields are big-endian, with these sizes in bytes:
+Each change to the state is appended as a *record*. For example, a follower that accepts entries from a new leader
+writes one record with its new term and vote (Raft's *hard state*), and then one record with the entries.
 
-    marker 4 | type 1 | commit lag 3 | body length 4 | sequence 8 | synced sequence 8 | CRC-32 4
+Records are numbered from 1 without gaps, and are stored in a series of files called *segments*. A segment consists of a
+header, records and then zeros. A record consists of a header (see `Record`) and a msgpack body.
 
-Terms:
-- *Commit lag*: the commit index, encoded as its distance from the end of the log.
-- *Hard state*: Raft's term and vote.
-- `Persist`: one write request from Raft, which `wal_writer` encodes as one or more records.
-- `Origin`: the first record of every segment except segment 1. It holds the hard state and the position of the last
-  entry.
-- *Torn write*: a last write that a crash left incomplete.
-- *Salt*: a number that is chosen per log and stored in each segment header.
-
-Invariants:
-- `sequence` numbers the records from 1, without gaps, across all segments.
-- `synced_sequence` is the highest sequence that was durable when the record was written. If a later record shows that
-  an invalid record had been durable, the log is corrupt. Any other invalid record is part of a torn write, whose
-  sectors may reach the disk in any order, and the log ends before it.
-- The CRC is seeded with the log's salt, so client data cannot be mistaken for a record.
-- The hard state of a `Persist` is written before its entries. A crash in between leaves a newer term with an older log,
-  which is safe in Raft. The log never holds entries from a term higher than the stored term.
-- Old segments may be deleted once a snapshot covers their entries, if the next segment starts with an `Origin`. A
-  remaining `Truncation` record may then refer to deleted entries. That is harmless, because the snapshot replaces them.
-- Earlier releases write zero for `SegmentHeader.length`, `SegmentHeader.followed` and the commit lag, and ignore these
-  fields when reading. Zero therefore means unknown.
+A crash can leave the last write incomplete. Such a *torn write* is expected, and replay ends the log just before it.
+Any other invalid data is corruption, and raises `CorruptLog`.
 """
 
 from __future__ import annotations
@@ -49,12 +30,15 @@ MARKER: Final = b"\xf1\xa7\xc3\x0e"
 RECORD_BODY_BYTES_TARGET: Final = 1024 * 1024
 RECORD_BODY_BYTES_MAX: Final = 4 * 1024 * 1024
 
-_SEGMENT_HEADER = struct.Struct(">8sHHQQII")  # magic, version, shape, number, first sequence, salt, header CRC
-# The header field "shape" packs two values: the segment's length in these units, and the `followed` flag.
+# Fields: magic, version, shape, segment number, first sequence number, salt, header CRC.
+_SEGMENT_HEADER = struct.Struct(">8sHHQQII")
+# The low 15 bits of "shape" are the segment's length, as a multiple of 64 KiB. The top bit is `SegmentHeader.followed`.
+# Earlier releases write zero for "shape" and ignore it when reading.
 LENGTH_UNIT_BYTES: Final = 64 * 1024
 _FOLLOWED: Final = 1 << 15
-# The second field holds the record type in its first byte, and the commit lag in the rest. The commit lag is
-# `last_index + 1 - commit`, where `last_index` includes this record. 0 means unknown.
+# Big-endian fields, with their sizes in bytes:
+# marker 4 | type 1 | commit lag 3 | body length 4 | sequence 8 | synced sequence 8 | CRC-32 4
+# The type and the commit lag are packed into one integer.
 RECORD_HEADER: Final = struct.Struct(">4sIIQQI")
 KIND_SHIFT: Final = 24
 COMMIT_LAG_MAX: Final = (1 << KIND_SHIFT) - 1
@@ -75,20 +59,24 @@ class Kind(IntEnum):
 
 
 class Batch(msgspec.Struct, frozen=True, array_like=True):
-    """Consecutive entries, the first of them at `first_index`."""
+    """A record body that appends consecutive entries, starting at `first_index`."""
 
     first_index: int
     entries: tuple[Entry, ...]
 
 
 class Truncation(msgspec.Struct, frozen=True, array_like=True):
-    """Removes the entries from `from_index` on."""
+    """A record body that removes the entries from `from_index` on."""
 
     from_index: int
 
 
 class Origin(msgspec.Struct, frozen=True, array_like=True):
-    """The last entry and the hard state at the start of a segment."""
+    """The body of the first record in a segment, from segment 2 on. It summarizes the earlier segments.
+
+    It holds the index and term of their last entry, and the hard state. Replay can therefore start at this segment, and
+    the earlier ones can be deleted once a snapshot covers their entries.
+    """
 
     last_index: int
     last_term: int
@@ -96,7 +84,7 @@ class Origin(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Reset(msgspec.Struct, frozen=True, array_like=True):
-    """Discards the whole log, which continues after a snapshot whose last entry has this `index` and `term`."""
+    """A record body that discards all entries. The log continues after a snapshot that ends at `index` and `term`."""
 
     index: int
     term: int
@@ -116,7 +104,15 @@ _DECODERS: dict[int, msgspec.msgpack.Decoder[Body]] = {
 
 
 class Record(msgspec.Struct, frozen=True):
-    """A valid, decoded record. `end` is the offset after it. See `RECORD_HEADER` for `commit_lag`."""
+    """A valid, decoded record.
+
+    Attributes:
+        sequence: The record's number, counted across all segments.
+        synced_sequence: The number of the newest record that was already durable when this one was written.
+        commit_lag: Raft's commit index, stored as `last_index + 1 - commit`, where `last_index` is the index of the
+            last entry after this record is applied. 0 means unknown; earlier releases write 0 and ignore the field.
+        end: The offset just after the record in its segment.
+    """
 
     sequence: int
     synced_sequence: int
@@ -130,9 +126,10 @@ class SegmentHeader(msgspec.Struct, frozen=True):
 
     Attributes:
         number: The segment's position in the log, from 1.
-        first_sequence: The sequence number of its first record.
+        first_sequence: The number of its first record.
+        salt: A number chosen per log. It seeds each record's CRC, so that client data cannot be mistaken for a record.
         length: The size of the file including the zeros, or 0 if unknown.
-        followed: Whether a later segment was created.
+        followed: True if a later segment is known to have been created.
     """
 
     number: int
@@ -202,10 +199,10 @@ class Replay:
         return self.first_index <= index <= self.last_index and self.entries[index - self.first_index].term == term
 
     def reconcile(self, snapshot: Snapshot | None, path: str) -> bool:
-        """Make the log consistent with a snapshot. Return True if that discarded the whole log.
+        """Make the replayed log consistent with the node's snapshot. Raise `CorruptLog` if there is a gap between them.
 
-        In that case, the caller must write a `Reset` record. Raise `CorruptLog` if there is a gap between the snapshot
-        and the log.
+        Return True if the log did not match the snapshot and was discarded. The caller must then write a `Reset`
+        record.
         """
         first_index = self.first_index
         if snapshot is None:
@@ -240,10 +237,9 @@ class Replay:
         self._committed = index
 
     def apply_segment(self, data: bytes, path: str, *, last: bool) -> int:
-        """Apply one segment, and return the offset after its last valid record.
+        """Apply the records of one segment, and return the offset after its last valid record.
 
-        With `last=False` a later segment exists, so this one was fully synced and cannot end in a torn write.
-        Raises `CorruptLog` on damage, with the offset of the first bad record.
+        `last` is true for the newest segment, the only one that may end in a torn write.
         """
         header = decode_header(data, path)
         if self.segments and header.number != self.segments + 1:
@@ -281,10 +277,8 @@ class Replay:
         return offset
 
     def _apply_first_record(self, number: int, body: Body, path: str) -> None:
-        """Apply the first record of any segment other than segment 1.
-
-        If all earlier segments have been deleted, this record must be an `Origin`.
-        """
+        """Apply the first record of segment `number`, which is 2 or higher."""
+        # The `Origin` is required only if the earlier segments have been deleted.
         if not isinstance(body, Origin):
             if number == self.oldest:
                 raise CorruptLog(path, SEGMENT_HEADER_BYTES, "the oldest segment has no origin record")
@@ -327,6 +321,7 @@ class Replay:
             )
         # A leader overwrote these entries, so the cluster continued without them even if they were marked committed.
         self._committed = min(self._committed, from_index - 1)
+        # A truncation may refer to entries in deleted segments. That is harmless, because a snapshot replaces them.
         if from_index >= self.first_index:
             del self.entries[from_index - self.first_index :]
         else:  # the truncation reaches into deleted segments, so the preceding term is unknown
@@ -338,11 +333,14 @@ class Replay:
         """Raise `CorruptLog` unless the invalid data at `offset` is a torn write or the clean end of the segment."""
         missing = self.sequence + 1
         clean = not data[offset:].strip(b"\x00")
+        # The sectors of a torn write may reach the disk in any order, so valid records can follow an invalid one. They
+        # prove corruption only if one of them shows that the invalid record had already been durable.
         for later in _records_after(data, offset, salt):
             if later.synced_sequence >= missing:
                 raise CorruptLog(
                     path, offset, f"{reason}, in data that was already synced according to record {later.sequence}"
                 )
+        # A segment is fully synced before the next one is created, so only the last can end in a torn write.
         if not last and not clean:
             raise CorruptLog(path, offset, f"{reason}, but a later segment exists")
 

@@ -109,6 +109,8 @@ def _data_bytes(entries: Sequence[Entry]) -> int:
 
 
 def _record_bodies(persist: Persist) -> Iterator[Body]:
+    # The hard state comes first, so the log never holds entries from a term higher than the stored term. A crash in
+    # between leaves a newer term with an older log, which is safe in Raft.
     if persist.hard is not None:
         yield persist.hard
     if persist.installed and persist.snapshot is not None:

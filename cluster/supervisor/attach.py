@@ -1,15 +1,11 @@
-"""Serves the clients that attach to a lab (dashboards and scripts): receives their commands and sends them events.
+"""Serves the clients that attach to a lab, such as dashboards and scripts: the server side of `cluster.session`.
 
-This is the server side of `Session` in `cluster.session`. An attached client is either an *operator*, which can run
-commands, or a read-only *observer*. *Periodic* events are those that recur regularly, such as node states and operation
-counts (see `_coalescing_key`).
+A client first receives the lab's current state (the *view*), and then every event. An *operator* is a client that can
+also send commands; an *observer* cannot.
 
-Invariants:
-- A slow client misses only periodic events, and still receives the newest one of each kind.
-- A client that is too slow even for the other events is disconnected, so memory stays bounded.
-- Observers receive the same events as operators, but cannot run commands.
-- A client that has paused its events stays attached and receives only `LabClosed`.
-- A burst of commands from one client does not delay the others. A client with too many queued commands is disconnected.
+A slow client must neither block the lab nor exhaust its memory, so each client has a bounded queue of events. Some
+events are *periodic*, such as a node's state report. While a client is behind, a periodic event replaces the previous
+one of its kind in the queue. If the queue still fills up, the client is disconnected.
 """
 
 from __future__ import annotations
@@ -59,18 +55,20 @@ from cluster.telemetry.view import ClusterView
 ATTACHED_CLIENTS_MAX = 16
 _NAME_CHARS_MAX = 40
 _PENDING_EVENTS_MAX = 20_000
-# An event that lists faulty links can be large: a partition of 50 nodes takes as much memory as 50 other events. For
-# the queue limit, this many links therefore count as one additional event.
+# An event that lists faulty network links can be large: a partition of 50 nodes takes as much memory as 50 ordinary
+# events. Every 25 links therefore count as one extra event towards the queue limit.
 _LINKS_PER_EVENT = 25
+# A client with more queued commands is disconnected.
 _QUEUED_COMMANDS_MAX = (
     2_000  # a script may schedule many commands for one instant; `LiveSession.submit` spreads them out
 )
-_TIME_SLICE_S = 0.005  # for one client's commands, before the other clients get a turn
+# How long one client's commands may run before the other clients are served, so that a burst does not delay them.
+_TIME_SLICE_S = 0.005
 _BATCH_EVENTS_MAX = 500
-# Events are sent in batches, and these are the minimum times between two batches. The longer time, half a dashboard
-# frame, applies if only `_DELAYABLE_EVENTS` are queued. There can be 200 of those per second, and waking the UI process
-# for each one is expensive.
+# The minimum time between two batches of events.
 _BATCH_DELAY_S = 0.005
+# The minimum time if only `_DELAYABLE_EVENTS` are queued: half a dashboard frame. There can be 200 such events per
+# second, and waking the dashboard for each one is expensive.
 _SLOW_BATCH_DELAY_S = 0.04
 _DELAYABLE_EVENTS = (NodeState, OpsCounted, Heartbeat, DigestReported, LeaderCommit, FaultPlanApplied, ShadowSuspicion)
 
@@ -118,14 +116,12 @@ class PendingEvents:
 
 
 def _encode_welcome(name: str, view: ClusterView) -> bytes:
-    """Encode the `Welcome` message, which gives a client its name and the lab's current state.
-
-    If the message exceeds the frame size limit, omit the heartbeat history, and keep only the newest stderr lines and
-    messages of user-supplied nodes. The client rebuilds these from later events.
-    """
+    """Encode the `Welcome` message, which gives a client its name and the view."""
     try:
         return CONTROL.encode(Welcome(name, view))
     except ProtocolError:
+        # The frame is too large. Omit the heartbeat history, and keep only the newest stderr lines and messages of
+        # user-supplied nodes. The client rebuilds these from later events.
         return CONTROL.encode(Welcome(name, replace(view, heartbeat_reports={}, traffic=without_backlog(view.traffic))))
 
 
@@ -181,13 +177,11 @@ class AttachedClient:
             self._schedule_flush(self._flushed_at + delay_s)
 
     def queue_trace_batch(self, batch: TraceBatch, frame: bytes) -> None:
-        """Queue a batch of a node's trace for an attached debugger. `frame` is `batch`, already encoded.
-
-        If the connection is busy, drop the batch. The next batch that is sent reports the loss in its `missed` field.
-        """
+        """Queue a batch of a node's debugger trace, if the client has subscribed. `frame` is the encoded `batch`."""
         if not self._wants_trace or self._events_paused:
             return
         if self._connection.busy:
+            # Drop the batch. The next batch that is sent reports the loss in its `missed` field.
             self._trace_batches_missed += 1
             return
         if self._trace_batches_missed:
@@ -201,7 +195,10 @@ class AttachedClient:
             self._connection.send_message(hit)
 
     def pause_events(self, paused: bool, view: ClusterView) -> None:
-        """Pause or resume the event stream. On resume, `view` is sent in place of the missed events."""
+        """Pause or resume the event stream. A paused client stays attached, and receives only `LabClosed`.
+
+        On resume, `view` is sent in place of the missed events.
+        """
         if paused == self._events_paused:
             return
         self._events_paused = paused
@@ -219,7 +216,7 @@ class AttachedClient:
         self._flush_timer = loop.call_at(max(loop.time(), due_s), self.flush)
 
     def flush(self, *, force: bool = False) -> None:
-        """Send queued events until the connection is busy, or all of them with `force`."""
+        """Send queued events until the connection's write buffer is full, or all of them with `force`."""
         if self._flush_timer is not None:
             self._flush_timer.cancel()
             self._flush_timer = None
@@ -294,12 +291,12 @@ class AttachedClient:
 
 
 class LabAttachServer(AttachServer[AttachedClient]):
-    """The clients attached to a lab. They share the control socket, so `Collector` accepts their connections.
+    """The clients attached to a lab. The owner of the listening socket passes each new connection to `greet`.
 
     Args:
         on_command: Runs a command line. The response arrives as a `CommandDone` event.
-        on_operator_left: Called when the last operator has left, or when an operator asks to end the lab. Its argument
-            is True in the second case. Returns whether the lab ends.
+        on_operator_left: Called with True when an operator requests the end of the lab, and with False when the last
+            operator leaves. Returns whether the lab ends.
         on_debug_request: Handles a debugger's request to set breakpoints or to continue.
     """
 

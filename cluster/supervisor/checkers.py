@@ -1,20 +1,13 @@
-"""Runs the checkers on a live lab: feeds them client histories and telemetry, and emits each check's status.
+"""Runs the safety checks of a live lab, and emits the status of each check.
 
-There are three kinds of checks:
-- `linearizable` checks the client history. A *history line* is the invocation or the completion of one operation.
-- The invariant monitors check protocol invariants, such as one leader per term, mostly from the nodes' events.
+The main input is the *client history*, which has one line for the invocation of each operation and one for its
+completion. There are three kinds of check:
+- `linearizable` checks the history. For example, a read must not return a value that had already been overwritten.
 - `acked` checks that no acknowledged write was lost. The clients read their writes back for it.
+- The *monitors* each check one protocol invariant, such as one leader per term, mostly from the nodes' events.
 
-A check's status is `ok`, `violated` or `unknown`, with a line of *evidence* that explains it.
-
-Invariants:
-- Safety is checked from client histories and the invariant monitors, never from a node's own assessment.
-- History lines are sorted by timestamp before they are checked. Sockets are read in any order, and an effect must
-  not be seen before its cause.
-- A check that cannot be decided is `unknown`, with a reason. It does not return to `ok` when old history is discarded.
-- Memory is bounded. Clients regularly move on to new keys, and the history of a key that is out of use is discarded.
-- Before a key's history is discarded, it is checked to the end, including operations with an unknown outcome. A later
-  operation on that key makes `linearizable` unknown.
+A status is `ok`, `violated` or, if the check cannot be decided, `unknown`. No check relies on a node's own assessment
+of its safety.
 """
 
 from __future__ import annotations
@@ -36,12 +29,11 @@ from cluster.telemetry.events import AckedCounted, CheckStatusChanged, Event, Op
 from cluster.telemetry.hot_keys import hot_key_unused_from
 from cluster.telemetry.violations import ViolationDetail
 
-# A history line is checked only after this delay, and after every client's socket has been read. A client reports an
-# invocation before it sends the operation. By the time a completion is checked, the invocations of all earlier
-# operations have therefore arrived.
+# History lines arrive out of order, because the clients' sockets are read in any order. Each line therefore waits this
+# long in a queue that is sorted by timestamp, so that no effect is checked before its cause.
 _HOLD_BACK_US: Micros = 100 * MS
 _QUEUED_LINES_MAX = 200_000
-# The history of a key is discarded after the key has been unused for this long.
+# Clients regularly move on to new keys. To bound memory, a key's history is discarded after this long without use.
 _KEY_IDLE_US: Micros = 60 * SECOND
 _LATENCIES_MAX = 20_000
 
@@ -54,10 +46,10 @@ class LiveCheckers:
     Args:
         publish: Emits an event, such as a changed status.
         record_line: Saves a history line to the lab's output files.
-        clock: Converts timestamps to lab time, so that a freeze does not count as unavailability.
+        clock: The lab's clock, which stops while the lab is frozen. Outages are measured on it.
 
     Attributes:
-        rate: The workload's target in operations per second, which is only reported.
+        rate: The workload's target in operations per second. It is only copied into `OpsCounted` events.
     """
 
     def __init__(
@@ -108,15 +100,13 @@ class LiveCheckers:
         self._latencies += history.latencies_us[: max(0, _LATENCIES_MAX - len(self._latencies))]
 
     def record_write(self, at_us: Micros) -> None:
-        """Pass the time of an acknowledged write (workload or `put`) to the pending `expect` commands."""
+        """Pass the time of an acknowledged write to the `write_listeners`."""
         for listener in self.write_listeners:
             listener(at_us)
 
     def _count_operation(self, line: HistoryLine) -> None:
-        """Count a history line by its kind, such as `ok` or `fail`.
-
-        A compare-and-set that found another value is a `fail` in the history, but is counted as `ok` here.
-        """
+        """Count a history line by its kind, such as `ok` or `fail`."""
+        # A compare-and-set that found another value is a `fail` in the history, but is counted as `ok` here.
         kind = "ok" if line.error == NOT_SWAPPED else line.kind
         self._counts[kind] = self._counts.get(kind, 0) + 1
 
@@ -167,6 +157,8 @@ class LiveCheckers:
 
         `read_us` is the time up to which all sockets have been read (see `all_sockets_read`). It defaults to `now`.
         """
+        # A client reports an invocation before it sends the operation. By the time a completion is checked, the
+        # invocations of all earlier operations have therefore arrived.
         until_us = (now if read_us is None else read_us) - _HOLD_BACK_US
         while self._queued_lines and self._queued_lines[0][3] <= until_us:
             self._check_line(heapq.heappop(self._queued_lines)[2], now)
@@ -204,6 +196,9 @@ class LiveCheckers:
         return max(self._longest_gap_before_us, self._gaps.snapshot().longest_gap_us)
 
     def _forget_idle_keys(self, now: Micros) -> None:
+        """Finish checking the keys that are out of use, and discard their history."""
+        # The final check includes operations with an unknown outcome. Discarding history never turns `unknown` back
+        # into `ok`, and a later operation on a discarded key makes `linearizable` unknown.
         while self._key_last_used_us:
             key, at_us = next(iter(self._key_last_used_us.items()))
             if now - at_us < _KEY_IDLE_US:
@@ -257,10 +252,8 @@ class LiveCheckers:
 
 
 async def all_sockets_read() -> Micros:
-    """Return a time such that all data that was in a socket by then has been read.
-
-    On a busy machine one loop iteration can take seconds, so the current time is not a safe bound.
-    """
+    """Wait for the event loop to read all sockets. Return a time such that all data received by then has been read."""
+    # On a busy machine one loop iteration can take seconds, so the time after the wait would not be a safe bound.
     began_us = now_us()
     for _ in range(2):  # in the first iteration, this task resumes before the sockets are read
         await asyncio.sleep(0)

@@ -1,15 +1,12 @@
-"""Applies `tune` and `set` to a live lab, and reverts tunings for `undo` and `reset`.
+"""Changes the protocol settings of a live lab, for the commands `tune`, `set`, `undo` and `reset`.
 
-`tune` changes gossip and failure detector settings on running nodes. `set` changes a setting only for nodes that start
-later. A *tuning* is one `tune` command. Each `tune` or `set` command is an *edit*, and applying the edits in order
-gives two policies (sets of protocol settings):
-- The *running* policy has only the `tune` edits. It is what `tune` shows.
-- The *start* policy has all edits. It is what a node gets when it starts.
+`tune` changes gossip and failure detector settings, such as the gossip interval, on all nodes at once. `set` changes a
+setting only for nodes that start later. The module therefore maintains two *policies* (complete sets of settings):
+- The *running policy* includes only the `tune` commands. It is the one shown to the user.
+- The *start policy* includes both kinds of command. A node receives it when it starts.
 
-Invariants:
-- `tune` changes only the fields that it names, so a node keeps the other values that it started with.
-- For a node that starts, the later of a `set` and a `tune` of the same field wins.
-- Undoing a tuning removes only that edit. Later edits by other clients stay in force.
+Each command is stored as an *edit*, and the policies are computed by applying the edits in order, so a later edit of a
+setting overrides an earlier one. `undo` removes one `tune` edit, and leaves the others in force.
 """
 
 from __future__ import annotations
@@ -70,8 +67,9 @@ class Tuner:
         return running.describe() + (f"; nodes that start or restart will use {pending}" if pending else "")
 
     def tune(self, changes: tuple[TuningChange, ...], issuer: str) -> str:
-        """Apply changes to all nodes and describe the result. Raise `UsageError`, and change nothing, if invalid."""
+        """Change only the named settings on all nodes, and describe the result. Raise `UsageError` if invalid."""
         before = Tuning.from_policy(self._running)
+        # Validate first, so that an invalid command changes nothing.
         check_interval_fits_timeout(before, Tuning.from_policy(with_tuning(self._running, changes)))
         self._append(_TuneEdit(changes, issuer, now_us()))
         changed = self._apply_edits(changes, "tune", issuer)
@@ -87,19 +85,19 @@ class Tuner:
         self._nodes.set_start_policy(self._members.policy)
 
     def last_tuned_us(self, client: str) -> Micros | None:
-        """Return the time of the client's newest tuning that can be undone, or None if it has none."""
+        """Return the time of the client's newest `tune` command that can be undone, or None if it has none."""
         edit = self._find_newest_tuning(client)
         return None if edit is None else edit.at_us
 
     def undo(self, client: str) -> str:
-        """Revert the client's newest tuning, which must exist, and describe the result."""
+        """Revert the client's newest `tune` command, which must exist, and describe the result."""
         edit = self._find_newest_tuning(client)
         assert edit is not None, "the caller checks last_tuned_us first"
         self._edits.remove(edit)
         return f"tuning reverted: {self._apply_edits(edit.changes, 'undo', client) or 'no value changed'}"
 
     def reset(self, issuer: str) -> None:
-        """Revert all tunings. The caller restarts every node, so the values from `set` take effect."""
+        """Revert all `tune` commands. The caller restarts every node, so the values from `set` take effect."""
         was_edited = bool(self._edits) or self._running != self._untuned
         self._edits.clear()
         self._running_before_edits = self._start_before_edits = self._untuned
@@ -146,6 +144,6 @@ def _apply_edit(running: Policy, start: Policy, edit: _TuneEdit | _SetEdit) -> t
 
 
 def _describe_unused_fields(changes: tuple[TuningChange, ...], detector: str) -> str:
-    """Return a note that names the changed fields that the active detector ignores, or ""."""
+    """Return a note that names the changed settings that the active failure detector ignores, or ""."""
     unused = [field for field, _ in changes if detector not in TUNABLE_FIELDS[field].used_by]
     return f"; the {detector} detector does not use {' or '.join(unused)}" if unused else ""

@@ -1,13 +1,11 @@
-"""Divides a recording into chapters for navigation. A chapter is a cause, such as a fault, and its consequences.
+"""Divides a recording of a lab into chapters, so that a viewer can jump from one to the next.
 
-Chapters are built only from the events that `ChapterEventFilter` selects, so the whole recording need not be replayed.
+A chapter is a cause and its consequences, for example "n1 is killed; n2 wins term 2". Each noteworthy event gets a
+short *description* of this kind. The description normally joins the current chapter, but starts a new one if there has
+been no noteworthy event for a while. The violation of a check also starts a chapter.
 
-Invariants:
-- An event starts a chapter only after a *quiet period*, in which no noteworthy event occurred. An operator action needs
-  a quiet period of `OPERATOR_QUIET_US`. Any other event, such as an election, needs the longer `QUIET_US`.
-- The first election does not start a chapter.
-- A violation (a failed check) needs no quiet period, unless the current chapter also started with a violation.
-- Seeking to a chapter shows the first effect of its cause: the node is already down, or the links already blocked.
+To build the chapters, select events with `ChapterEventFilter` and pass them to `build_outline`. This is faster than
+replaying the whole recording.
 """
 
 from __future__ import annotations
@@ -47,11 +45,14 @@ _CHAPTER_EVENTS: Final = frozenset(
         e.LabClosed,
     }
 )
+# An event starts a new chapter if at least this much time has passed since the last noteworthy event.
 QUIET_US: Micros = SECOND
-# Shorter, so that consecutive operator actions get separate chapters while their consequences do not.
+# The same limit for an operator's action, such as injecting a fault. It is shorter, so that consecutive actions get
+# separate chapters while their consequences do not.
 OPERATOR_QUIET_US: Micros = SECOND // 2
 _OPERATOR_EVENTS = (e.LabOpened, e.FaultBegan, e.FaultEnded, e.TuningChanged, e.FreezeChanged)
-# Within this time, a killed process is reaped and a partition is in effect.
+# Seeking to a chapter also replays the effects that follow its start within this time, so that the viewer sees the
+# killed node already down, or the partition already in place.
 _EFFECT_DELAY_US: Micros = SECOND // 10
 _EFFECT_EVENTS = (e.PlanChanged, e.ProcessChanged)
 DESCRIPTIONS_MAX = 6
@@ -112,7 +113,7 @@ class SearchMatches(msgspec.Struct, frozen=True):
     Attributes:
         at_us: The times of the matches, relative to the start of the lab.
         count: The number of matches.
-        is_complete: Whether the search is complete.
+        is_complete: Whether the whole recording has been searched.
     """
 
     at_us: tuple[Micros, ...] = ()
@@ -131,7 +132,7 @@ class Position(msgspec.Struct, frozen=True):
 
 
 class ChapterEventFilter:
-    """A predicate that selects the events needed for chapters. It skips a check's status if that is unchanged."""
+    """A predicate that selects the events needed for chapters. Call it on every event, in order."""
 
     def __init__(self) -> None:
         self._check_states: dict[str, str] = {}
@@ -139,6 +140,7 @@ class ChapterEventFilter:
     def __call__(self, event: e.Event) -> bool:
         if not isinstance(event, e.CheckStatusChanged):
             return type(event) in _CHAPTER_EVENTS
+        # A check's status is selected only if its state has changed.
         before = self._check_states.get(event.check_name, "ok")
         self._check_states[event.check_name] = event.state
         return event.state != before
@@ -231,6 +233,8 @@ class _OutlineBuilder:
         )
         if not (is_first_election or isinstance(event, e.LabOpened | e.LabClosed)):
             self._is_uneventful = False
+        # A violation starts a chapter without a quiet period, unless the current chapter also started with one. The
+        # first election always stays in the first chapter.
         quiet_us = OPERATOR_QUIET_US if by_operator else QUIET_US
         if (
             not self._open_chapters
@@ -268,15 +272,16 @@ class _OutlineBuilder:
         self._leader_spans.append(LeaderSpan(at_us, term))
 
     def _note_lost_leader(self, now_us: Micros, *, has_successor: bool = False) -> None:
-        """Add a description of the most recent loss of a leader, in either of two cases.
+        """Add a description of the most recent loss of a leader, if that loss is noteworthy.
 
-        - There has been no leader for `QUIET_US` since the loss.
-        - A successor has just been elected (`has_successor`), and no event shortly before the loss explains it.
+        `has_successor` is true if a new leader has just been elected.
         """
         if self._lost_leader is None or self._view.closed:
             return
         number, at_us, leader_term = self._lost_leader
         caused = at_us - self._open_chapters[-1].last_us < QUIET_US
+        # The loss is noteworthy if no event shortly before it explains it, or if there has been no leader for
+        # `QUIET_US` since.
         if has_successor and not caused:
             description = f"{leader_term.node} loses leadership ({leader_term.reason})"
         elif not has_successor and now_us - at_us >= QUIET_US:
@@ -291,14 +296,12 @@ class _OutlineBuilder:
         self._add_description(number, at_us, description)
 
     def _describe_election_delay(self, at_us: Micros) -> str:
-        """Return the delay before a new leader was elected, such as " after 320 ms without a leader", or "".
-
-        The delay is measured from the loss of the previous leader. If that leader has not stepped down, the delay is
-        measured from the operator action that preceded the election, such as a partition.
-        """
+        """Return the delay before a new leader was elected, such as " after 320 ms without a leader", or ""."""
         if len(self._view.leader_terms) < 2 or not self._open_chapters:
             return ""
         leaderless = bool(self._leader_spans) and not self._leader_spans[-1].term
+        # Measure from the loss of the previous leader. If that leader has not stepped down, measure from the operator
+        # action that preceded the election, such as a partition.
         since_us = self._leader_spans[-1].at_us if leaderless else self._open_chapters[-1].cause_us
         if not since_us or (not leaderless and at_us - self._open_chapters[-1].last_us >= QUIET_US):
             return ""
@@ -306,10 +309,7 @@ class _OutlineBuilder:
         return f" after {delay}{' without a leader' if leaderless else ''}"
 
     def _describe_late_step_down(self, before: ClusterView) -> str:
-        """Describe an old leader that has just stepped down, although its successor was elected earlier.
-
-        Return "" unless that election is in the current chapter.
-        """
+        """Describe an old leader that stepped down after its successor's election in this chapter, or return ""."""
         if len(self._view.leader_terms) < 2:
             return ""
         old, new = self._view.leader_terms[-2:]
@@ -333,11 +333,9 @@ def _describe_role_change(before: ClusterView, view: ClusterView, event: e.RoleR
 
 
 def _describe_fault_began(before: ClusterView, view: ClusterView, event: e.FaultBegan) -> str:
-    """Describe a new fault, or the restart of some of the nodes that one `crash` command killed.
-
-    Such a restart is reported as another `FaultBegan` for the same fault, with fewer targets.
-    """
+    """Describe a new fault, or the restart of some of the nodes that a `crash` command killed."""
     if previous := before.faults.get(event.id):
+        # A partial restart is reported as another `FaultBegan` for the same fault, with fewer targets.
         restarted = tuple(node for node in previous.fault.targets if node not in event.targets)
         return _describe_restart(restarted, view) if restarted and event.kind == "crash" else ""
     subject, are = _subject_and_verb(event.targets, view)

@@ -1,15 +1,11 @@
-"""The checks of a lab of user-supplied nodes: safety, availability, and whether the run tested anything.
+"""Checks a run of a user's own nodes, and decides whether the run tested anything.
 
-- The workload's check verifies the client history (see `history_checks`).
-- `PROTOCOL` is violated if a node breaks the Maelstrom protocol.
-- `ELECTION_SAFETY` is violated if the messages show two leaders in one term.
-- `AVAILABILITY`, if requested, is violated if too small a share of the operations succeeds.
+The nodes are either programs that use the Maelstrom protocol, or servers such as etcd. A separate process, the
+*router*, carries their traffic and runs the clients. The checks use what the router observes, never a node's own
+assessment of its safety.
 
-The nodes are either *message nodes*, which use the Maelstrom protocol, or *servers*, such as etcd. The *router* process
-carries their traffic and runs the clients. A run is *vacuous* if it proves nothing, for example because too few
-operations succeeded.
-
-Invariant: safety is checked from the client history and from observed messages, never from a node's own assessment.
+The main check verifies the client history, for example for linearizability (see `history_checks`). The constants below
+name the other checks. A run is *vacuous* if it proves nothing, for example because too few operations succeeded.
 """
 
 from __future__ import annotations
@@ -36,17 +32,17 @@ from cluster.telemetry.traffic import RunChecked, TrafficCounted
 from cluster.telemetry.view import LINE_CHARS_MAX
 from cluster.telemetry.violations import ViolationDetail
 
-PROTOCOL: Final = "protocol"
-NO_CRASHES: Final = "no crashes"  # for servers; the crash of a message node violates `PROTOCOL`
-AVAILABILITY: Final = "availability"
-ELECTION_SAFETY: Final = "election safety"
-NEMESIS: Final = "nemesis"  # the name under which the injector of random faults submits its commands
+PROTOCOL: Final = "protocol"  # violated if a Maelstrom node breaks the protocol or crashes
+NO_CRASHES: Final = "no crashes"  # violated if a server crashes
+AVAILABILITY: Final = "availability"  # optional; violated if too small a share of the operations succeeds
+ELECTION_SAFETY: Final = "election safety"  # violated if two leaders are observed in one term
+NEMESIS: Final = "nemesis"  # not a check: the issuer name of randomly injected faults
 SUCCESSES_MIN: Final = 10  # a run with fewer successful operations is vacuous
 
 _PARTITION_KINDS = ("cut", "isolate", "reject")
 _CHECK_BY_SEVERITY = {Severity.VIOLATION: PROTOCOL, Severity.TWO_LEADERS: ELECTION_SAFETY, Severity.CRASH: NO_CRASHES}
 _READ_OPERATIONS = ("read", "poll", "list_committed_offsets")
-# An `every` command repeats another command, and submits it under a name that starts with this prefix.
+# The prefix of the issuer name of a fault that an `every` command repeats.
 _EVERY_CLIENT_PREFIX = repetition_client_name(0).removesuffix("0")
 _LATENCIES_MAX = 2_000_000
 _WITNESS_LINES_MAX = 60
@@ -55,10 +51,7 @@ _OVERLOAD_RATIO = 0.1
 
 
 class OwnCheckers(LiveCheckers):
-    """Reuses the operation counters of `LiveCheckers`, and replaces its checks.
-
-    The router sends the whole history in real-time order, so lines need no sorting.
-    """
+    """The checks of one run. It inherits the operation counters of `LiveCheckers`, but none of its checks."""
 
     def __init__(
         self, options: OwnSpec, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock
@@ -81,6 +74,7 @@ class OwnCheckers(LiveCheckers):
         self._has_nemesis_acted = False
 
     def add_history(self, history: History, now: Micros) -> None:
+        # The router sends the whole history in real-time order, so the lines need no sorting.
         for line in history.lines:
             self._record_line(line)
             # In lab time, a freeze is neither an outage nor a slow read. Witnesses show the time since the lab opened.
@@ -142,10 +136,7 @@ class OwnCheckers(LiveCheckers):
         self._set_status(check, status.state, status.evidence[:LINE_CHARS_MAX], status.checked, now, status.detail)
 
     def _count_checked(self) -> dict[str, int]:
-        """Return how many items each check has examined, such as the number of messages for `PROTOCOL`.
-
-        The result covers only the checks that `report_problem` can fail and that apply to this run.
-        """
+        """Return how many items each check has examined: messages for `PROTOCOL`, terms for `ELECTION_SAFETY`."""
         checked = {PROTOCOL: self._traffic.messages}
         if self._terms_seen:
             checked[ELECTION_SAFETY] = self._terms_seen
@@ -200,7 +191,7 @@ class OwnCheckers(LiveCheckers):
         return CheckStatus(OK if succeeded / invoked >= required else VIOLATED, invoked, evidence)
 
     def _explain_vacuity(self, checker_reason: str) -> str:
-        """Return why the run proves nothing, or "". `checker_reason` is the reason that the workload's checker gave."""
+        """Return why the run is vacuous, or "". `checker_reason` is the history check's own reason, if it has one."""
         if self._unsupported:
             return self._unsupported
         if self._counts["ok"] < SUCCESSES_MIN:
@@ -208,10 +199,7 @@ class OwnCheckers(LiveCheckers):
         return checker_reason or self._find_ineffective_partition()
 
     def _find_ineffective_partition(self) -> str:
-        """Describe a partition that dropped no message, or return "".
-
-        The result is also "" if the nodes never sent each other a message, because no partition could then drop one.
-        """
+        """Describe a partition that dropped no message although the nodes exchanged messages, or return ""."""
         number = self._find_partition_without_drops() if self._traffic.node_messages else None
         return "" if number is None else f"partition #{number} dropped no message between nodes"
 
