@@ -1,8 +1,11 @@
-"""The connection behind a `Lab`: matches commands with their responses, runs the final checks and stops the lab.
+"""The connection between a `Lab` object and its *supervisor*, the process that runs the cluster and the checkers.
+
+For example, `Lab.run("crash leader")` sends its command through a `LabClient` and waits for the response. The client
+also receives the lab's events, runs the final checks and stops the lab.
 
 Invariants:
 - Every wait ends when the lab stops.
-- Once `stop` has returned or raised, even because of a cancellation, the supervisor process has exited.
+- Once `LabClient.stop` has returned or raised, even because of a cancellation, the supervisor has exited.
 """
 
 from __future__ import annotations
@@ -28,8 +31,8 @@ __tracebackhide__ = is_deliberate
 
 _EXIT_TIMEOUT_S = 6.0
 _CHECKER_TIMEOUT_S = 10.0
-# An operation has reached the live checker after this time. The checker holds each operation back for 100 ms, so that
-# it can sort the operations of all clients by time; the rest is a margin.
+# The time allowed for a completed operation to reach the linearizability checker: the 100 ms for which operations are
+# buffered to be sorted by time, plus a margin.
 _CHECKER_LAG_US: Micros = 150 * MS
 
 
@@ -108,11 +111,8 @@ class LabClient(LabDriver):
             raise self.describe_end()
 
     def describe_end(self) -> BaseException:
-        """Return the exception to raise because the lab has stopped, normally `LabStopped`.
-
-        If the task that receives events failed, return its exception instead. For example, the signal handler of
-        pytest-timeout can raise an exception inside that task.
-        """
+        """Return the exception that explains why the lab has stopped, normally `LabStopped`."""
+        # The receiving task itself can fail, for example if pytest-timeout's signal handler raises inside it.
         if not self._receiver.cancelled() and (error := self._receiver.exception()) is not None:
             return error
         reason = self.view.traffic.failure or self.connection_error or self.view.closed or "it was terminated"
@@ -137,7 +137,7 @@ class LabClient(LabDriver):
         del self._responses[request]
 
     def are_faults_applied(self) -> bool:
-        """Return whether the processes and the network match the active faults. A node may still be starting."""
+        """Return whether the processes and the network match the active faults. Restarts need not have finished."""
         view = self.view
         faults = [active.fault for active in view.faults.values()]
         crashed = {node for fault in faults if fault.kind == "crash" for node in fault.targets}
@@ -182,16 +182,14 @@ class LabClient(LabDriver):
             await self.wait_until(lambda: self._has_checked_history(checked_by_us), _CHECKER_TIMEOUT_S)
 
     async def _complete_short_workload(self) -> None:
-        """If too few operations have succeeded for a verdict, heal all faults and let the workload continue.
-
-        Return once enough operations have succeeded, or the workload is turned off.
-        """
+        """Let the workload run without faults until enough operations have succeeded for a verdict."""
         from cluster.supervisor.own.checkers import SUCCESSES_MIN
 
         began_us = now_us()
 
         def is_complete() -> bool:
             ops = self.view.ops
+            # If the workload is turned off, no more operations can succeed.
             return ops is not None and (ops.ok >= SUCCESSES_MIN or (not ops.rate and ops.at_us > began_us))
 
         if not is_complete():
@@ -200,14 +198,12 @@ class LabClient(LabDriver):
             await self.wait_until(is_complete, _CHECKER_TIMEOUT_S)
 
     def _has_checked_history(self, by_us: Micros) -> bool:
-        """Return whether the linearizability checker has caught up with the time `by_us`.
-
-        While the workload is on, the checker must also have examined at least one operation.
-        """
+        """Return whether the linearizability checker has caught up with the time `by_us`."""
         ops = self.view.ops  # emitted after each second run of the checker
         check = self.view.checks.get("linearizable")
         if ops is None or check is None or ops.at_us < by_us:
             return False
+        # While the workload is on, the checker must also have examined at least one operation.
         return not ops.rate or bool(ops.ok and check.checked)
 
     async def stop(self) -> None:

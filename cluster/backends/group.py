@@ -1,16 +1,15 @@
-"""The interface through which the incident runner manages the servers of any backend.
+"""The interface through which the incident runner starts and controls the servers that an incident depends on.
 
-A *backend* is a set of servers that an incident depends on, such as a Redis primary and its replicas. The runner forks
-every server from one parent process, the *zygote*. The runner can also *freeze* a run: stop its processes and its
-clock.
+Such a set of servers is a *backend*: for example, a Redis primary and its replicas. Each *kind* of backend, such as
+"redis", has a module that is listed in `KINDS` and implements `Kind`. For each run, the runner passes a `GroupSpec` to
+that module's `prepare` function and receives a `Group`, which represents the servers.
 
-A *kind* is a type of backend, such as "redis". Each has a module that is listed in `KINDS` and implements the `Kind`
-protocol. The module's `prepare` function returns a `Group`: the servers of that backend in one run.
+The runner can *freeze* a run, which stops the run's processes and its clock until it resumes.
 
 Invariants:
-- `prepare` starts no process and opens no socket. It writes configuration, or raises `EnvironmentFailed`.
+- `prepare` only writes configuration. It starts no process and opens no socket.
+- The runner starts, signals and reaps the server processes. A group is only notified.
 - A server is ready when it responds to a request, not when its port is open.
-- The runner starts, signals and reaps the processes. A group is only notified, and never sends signals itself.
 """
 
 from __future__ import annotations
@@ -50,13 +49,12 @@ class GroupSpec(msgspec.Struct, frozen=True):
 
     Attributes:
         names: One process name per server.
-        ports: Ports on 127.0.0.1. `ports[i]` is the main port of `names[i]`; any additional ports follow those.
+        ports: Ports on 127.0.0.1: first each server's main port, in the order of `names`, then any additional ports.
         folder: A directory reserved for this backend.
-        options: Options from the incident spec, with references to the incident's settings replaced by their values.
-        scale: The run's time scale. The backend multiplies the timers in `options` by it.
-        registry: For a ring store, the URLs of the key-value backend in which a starting node looks up a peer to
-            contact.
-        clock: The path of the run's shared clock (see `run_clock`) if the run can be frozen, or else "".
+        scale: The factor by which the backend multiplies the timers in `options`.
+        options: The backend's options from the incident spec, with the incident's settings substituted.
+        registry: Only for the kind "ringstore": the URLs of a key-value store in which a starting node finds a peer.
+        clock: The path of the file that holds the run's clock, or "" if the run cannot be frozen.
     """
 
     names: tuple[str, ...]
@@ -70,26 +68,26 @@ class GroupSpec(msgspec.Struct, frozen=True):
 
 
 class Launch(msgspec.Struct, frozen=True):
-    """A request for the zygote to fork a process that calls `entry` ("module:function") with `payload`."""
+    """A request to fork a server process that calls `entry` ("module:function") with `payload`."""
 
     entry: str
     payload: bytes
 
 
 def pid_file(folder: Path, name: str) -> Path:
-    """Return the path of a server's PID file. A proxy reads these files to identify which server connected to it."""
+    """Return the path of a server's PID file. Fault injection proxies read it to identify a connecting server."""
     return folder / f"{name}.pid"
 
 
 class Group:
     """Base class for the servers of one backend. The defaults suit independent servers."""
 
-    # One URL per server, in the order of `GroupSpec.names`. Processes see them as `process.backends[NAME]`.
+    # One URL per server, in the order of `GroupSpec.names`. The incident's processes connect to these.
     urls: tuple[str, ...]
-    # Whether the servers have built-in fault injection for their server-to-server links (see `apply`).
+    # Whether the servers themselves inject faults into the links between them (see `apply`). If not, the runner does
+    # so, by putting a proxy in front of each address in `peers`.
     injects_link_faults = False
-    # The server-to-server addresses, if `injects_link_faults` is false. The runner then injects link faults through
-    # one proxy in front of each address.
+    # The addresses at which the servers connect to each other.
     peers: tuple[str, ...] = ()
     # Whether the servers keep running while the run is frozen, because their clocks cannot be stopped.
     runs_while_frozen = False
@@ -100,9 +98,9 @@ class Group:
         """Set up resources in the runner's process, before the first server starts."""
 
     def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
-        """Return the request to start or restart a server, which keeps its data on disk.
+        """Return the request to start or restart the server `name`. A restart keeps the server's data on disk.
 
-        If the servers connect to each other through proxies, `urls` are the addresses of those proxies.
+        `urls` are the addresses of the proxies in front of `peers`, if the runner uses proxies.
         """
         raise NotImplementedError
 
@@ -144,7 +142,7 @@ class Kind(Protocol):
 
     Attributes:
         REQUIRED_PACKAGES: Python packages that must be installed.
-        PRELOAD_MODULES: Modules to import once, before processes are forked.
+        PRELOAD_MODULES: Modules to import once, in the parent process from which all servers are forked.
         URL_FORMAT: The URL format of an external server that can replace the built-in ones, or None if there is none.
         CHECK_FUNCTION: The "module:function" that verifies an external server (see `cluster.backends.probe`).
         PORTS_PER_SERVER: The number of ports that each server needs.
@@ -156,6 +154,7 @@ class Kind(Protocol):
     CHECK_FUNCTION: str
     PORTS_PER_SERVER: int
 
+    # Raises `EnvironmentFailed` if this machine cannot run the servers.
     def prepare(self, spec: GroupSpec, trace: Trace) -> Group: ...
 
 

@@ -1,14 +1,11 @@
-"""Exports a trace in Chrome's Trace Event Format for Perfetto, with a track per node and an arrow per message.
+"""Exports a trace as JSON in Chrome's Trace Event Format, which the Perfetto trace viewer displays as a timeline.
 
-A *slice* is a bar on a track. There is one for each turn (one node's handling of one input), leader term and fault. A
-*marker* is an event without a duration, and shows lost messages or a violation.
+Each node has a horizontal *track*. Each *turn*, the node's handling of one input, is a bar on that track, called a
+*slice*. For example, a vote request is an arrow from the slice that sent it to the slice that received it. Leader terms
+and faults are slices too. Lost messages and violations are *markers*, which have no duration.
 
-Invariants:
-- Perfetto attaches each end of an arrow to the innermost open slice. For that to be the slice of the right turn, slices
-  on a track never partly overlap, and events with the same timestamp are written in `_PHASE_ORDER`.
-- Arrow ids are message ids, so they are unique.
-- A turn has no duration in the trace. To make its name readable, its slice extends to the node's next turn, but is at
-  most `_SLICE_MAX_US` long.
+Invariant: slices on a track never partly overlap. Perfetto attaches each end of an arrow to the innermost slice at that
+time, which must be the slice of the right turn.
 """
 
 from __future__ import annotations
@@ -33,11 +30,12 @@ from cluster.text.escaping import escape_controls
 
 ChromeEvent = dict[str, Any]
 _SLICE_SEPARATION_US: Final = 0.001  # separates two inputs of one node in the same microsecond
-_SLICE_MAX_US: Final = 100.0
+_SLICE_MAX_US: Final = 100.0  # the maximum length of a turn's slice
 _PROCESS_ID: Final = 1_000  # differs from every track id, or Perfetto would label that track as the main thread
 _FIRST_FAULT_TRACK: Final = _PROCESS_ID + 1  # the id of the first fault track
-_N0_TRACK: Final = _PROCESS_ID - 1  # other nodes use their number as the track id, but Perfetto reserves 0
-# The order of events with the same timestamp, by Chrome's phase code: slice, arrow start, arrow end, marker.
+_N0_TRACK: Final = _PROCESS_ID - 1  # a node's track id is its number, except for node n0: Perfetto reserves id 0
+# Chrome's codes for a slice, an arrow start, an arrow end and a marker. Events with the same timestamp are written in
+# this order, so that a slice exists before an arrow attaches to it.
 _PHASE_ORDER: Final = ("X", "s", "f", "i")
 
 
@@ -80,6 +78,7 @@ def _compute_slice_bounds(turns: list[Turn]) -> list[_SliceBounds]:
         at = float(turn.at_us)
         begins.append(max(at, round(begins[before[-1]] + _SLICE_SEPARATION_US, 3)) if before else at)
         before.append(position)
+    # A turn has no duration in the trace. To make its name readable, extend its slice towards the node's next turn.
     ends = [begin + _SLICE_MAX_US for begin in begins]
     for node_positions in positions_by_node.values():
         for position, following in pairwise(node_positions):
@@ -132,11 +131,12 @@ def _turn_events(turns: list[Turn], slices: list[_SliceBounds], trace: RunTrace)
 
 
 def _leader_term_events(turns: list[Turn], slices: list[_SliceBounds], trace: RunTrace) -> Iterator[ChromeEvent]:
-    """Yield a slice for each leader term. It ends when the leader steps down, or at its last input before a crash."""
+    """Yield a slice for each period in which a node is the leader."""
     spans: dict[
         NodeId, tuple[int, _SliceBounds]
     ] = {}  # node -> the term that it leads (0 if none), and the slice so far
     for turn, bounds in zip(turns, slices, strict=True):
+        # A slice ends when the leader steps down, or at its last turn before a crash.
         term = _term_as_leader(trace, turn)
         term_led, span = spans.get(turn.node, (0, bounds))
         if term_led == term:
@@ -173,6 +173,7 @@ def _arrow_events(trace: RunTrace, turns: list[Turn], slices: list[_SliceBounds]
     for turn, bounds in zip(turns, slices, strict=True):
         for sent in turn.sent:
             if sent.number in received_slices and trace.sending_turn(sent.number) is turn:  # an edit resends
+                # The message id serves as the arrow id, which must be unique.
                 common: ChromeEvent = {"cat": "message", "name": sent.kind, "id": sent.number, "pid": _PROCESS_ID}
                 yield {**common, "ph": "s", "ts": bounds.begin_us, "tid": _track_id(sent.sender)}
                 yield {
@@ -185,11 +186,8 @@ def _arrow_events(trace: RunTrace, turns: list[Turn], slices: list[_SliceBounds]
 
 
 def _loss_events(turns: list[Turn], trace: RunTrace) -> Iterator[ChromeEvent]:
-    """Yield markers for lost messages.
-
-    Messages that are lost at the same node, at the same time and for the same cause share one marker, because a crash
-    can lose hundreds.
-    """
+    """Yield markers for lost messages."""
+    # A crash can lose hundreds of messages, so losses with the same node, time and cause share one marker.
     lost: dict[tuple[NodeId, Micros, str], list[SentMessage]] = {}
     for turn in turns:
         for sent in turn.sent:

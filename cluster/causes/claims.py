@@ -1,16 +1,15 @@
-"""The claims that apply to every protocol. A claim is one checkable statement, and one line, of a `why` answer.
+"""The protocol-independent statements (*claims*) that make up the answer to the debugger's `why` command.
 
-A step is one numbered event of the run, and a turn is one node's handling of one input. Messages and faults are
-referred to by id: an integer field named `message`, `messages` or `fault` holds ids.
+Each claim is one line of the answer, stored as data. For example, `MessageLost` states that message m906 was lost
+because of a partition.
 
-Invariants:
-- Every claim has a `step` that the debugger can go to, which the docstrings below call "this step". A claim describes
-  the run just after that step. Some claims also refer to other steps, in fields such as `until`.
-- A claim states only what the trace shows. Where data is missing, the answer has a `TraceIncomplete` claim instead.
-- The tests in `tests/cluster/causes` verify every subclass of `Claim` against the simulator's state.
+A run consists of numbered *steps*. Every claim has a `step`, called "this step" below, and describes the run just after
+it. The debugger can jump to that step. A *turn* is one node's handling of one input.
 
-Fields named `reason`, `command`, `evidence` and `observation` quote text from the lab or a checker. They are displayed,
-never parsed.
+Integer fields named `message`, `messages` or `fault` hold ids. Fields named `reason`, `command`, `evidence` or
+`observation` hold text for display, which is never parsed.
+
+Invariant: a claim states only what the run's trace shows. Missing data is reported as `TraceIncomplete`.
 """
 
 from __future__ import annotations
@@ -28,14 +27,17 @@ def _snake_case(name: str) -> str:
 
 
 class Tagged(msgspec.Struct, frozen=True, tag_field="type", tag=_snake_case):
-    """A record with several variants. In JSON, `type` is the class name in snake case."""
+    """The base class of records whose JSON has a `type` field: the class name in snake case."""
 
 
 # ---- parts of claims -------------------------------------------------------------------------------------------------
 
 
 class MessageSummary(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A message without its payload. `id` is 0 if its sending was not traced. A protocol adds fields in a subclass."""
+    """A message without its payload. `id` is 0 if the trace does not show it being sent.
+
+    Protocols add their own fields in subclasses.
+    """
 
     id: int
     kind: str  # the name of a `MessageKind`
@@ -44,7 +46,7 @@ class MessageSummary(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Operation(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A client operation. `name` is the name of its class."""
+    """A client operation. `name` is its type, such as "Put"."""
 
     name: str
     key: str | None = None
@@ -124,12 +126,13 @@ class TuneInput(Input, frozen=True):
 
 
 class Effects(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The changes that one input caused and that other nodes can notice. A protocol adds fields in a subclass."""
+    """The base class for the externally visible results of a turn, such as a new role. Protocols add the fields."""
 
 
 # ---- claims about nodes ----------------------------------------------------------------------------------------------
 
 
+# The tests in `tests/cluster/causes` verify every subclass against the simulator's state.
 class Claim(Tagged, frozen=True):
     """One checkable statement about the run. Its text is produced by `rendering.render`."""
 
@@ -142,15 +145,12 @@ class Claim(Tagged, frozen=True):
 
     @property
     def subject_node(self) -> NodeId:
-        """The node that the claim is about, or "" if there is none. For a suspicion, it is the suspected node.
-
-        A search compares it with `Pattern.subjects`.
-        """
+        """The node that a search by node matches for this claim, such as the suspected node of a suspicion, or ""."""
         return ""
 
 
 class Handled(Claim, frozen=True):
-    """`node` handled one input. `effects` is None if the trace does not show them."""
+    """`node` handled one input. `effects` is None if the trace does not show the results."""
 
     node: NodeId
     input: Input

@@ -1,13 +1,13 @@
-"""The read-only debugger, which navigates, searches, explains and exports a run. Other debuggers extend it.
+"""The base debugger, which navigates, searches, explains and exports a run without changing it.
 
-A step is one numbered event of the run. A pattern is a search expression (see `patterns`), and a `Hit` is one match of
-a pattern. A branch is an alternative continuation of a simulated run, for example with one message dropped. A claim is
-one checkable statement in the answer to a `why` question.
+For example, `to role leader` moves to the next time that a node becomes leader, and `why` then lists the causes.
 
-Invariants:
-- No command here changes the run.
-- Every command uses the same notation for positions: `877` is step 877, and `m906` is the message with id 906.
-- A simulated run advances on demand. Any other run has only the steps that were recorded.
+A run is a sequence of numbered *steps*, and the debugger is always at one of them. In commands, `877` is step 877 and
+`m906` is the message with id 906. A *pattern* is a search expression, such as `role leader`, and a `Hit` is one match
+of it. The output of `why` is a list of *claims*, one per line.
+
+A simulated run is computed on demand, whereas other runs have only their recorded steps. Subclasses add commands that
+change a run. In a simulated run, such a change creates a *branch*: an alternative continuation from the current step.
 """
 
 from __future__ import annotations
@@ -41,8 +41,9 @@ from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.turns import DISK, ORDER, REQUEST, TIMER
 
 LISTED_MATCHES_MAX: Final = 10  # matches that `find` lists; the rest are only counted
-_SEARCH_BATCH_STEPS: Final = 1_000  # steps to simulate between two checks of a search
+_SEARCH_BATCH_STEPS: Final = 1_000  # a search simulates this many more steps each time it finds nothing
 NO_TURN_TEXT: Final = "no protocol event at this step (only client, timer or disk activity)"
+# How an error message describes an input that is not a message, as in "m12 is a timer on n1".
 _NON_MESSAGE_INPUT_PHRASES: Final = {
     TIMER: "a timer on",
     DISK: "a disk write on",
@@ -50,7 +51,7 @@ _NON_MESSAGE_INPUT_PHRASES: Final = {
     ORDER: "a command to",
 }
 Exporter = Callable[[RunTrace, int, int], Export]  # (trace, first step, last step)
-WriteFile = Callable[[str, bytes], None]
+WriteFile = Callable[[str, bytes], None]  # (file name, content)
 
 
 class NotReached(UsageError):
@@ -74,15 +75,17 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
     text: tuple[str, ...]
     reasons: tuple[Reason, ...] = ()
     hits: tuple[Hit, ...] = ()
-    # The index of the first line of `text` that the UI displays. Its diagram already shows what the earlier lines say.
+    # The UI displays `text` from this line index on, because its sequence diagram already shows the earlier lines.
     summary_line: int = 0
 
 
 class ViolationEvidence(Protocol):
-    """An invariant violation and its evidence.
+    """An invariant violation, as a checker reported it.
 
-    `evidence` is the checker's summary. `observations` are the records that it cites, each with a node and a time.
-    `witness` has supporting lines of text, which are shown if there are no observations.
+    Attributes:
+        evidence: The checker's summary of the violation.
+        observations: The records that the checker cites, each with a node and a time.
+        witness: Supporting lines of text, which are shown if there are no observations.
     """
 
     @property
@@ -160,7 +163,7 @@ RunT = TypeVar("RunT", bound=DebuggableRun)
 
 
 class ReadOnlyDebugger(Generic[RunT]):
-    """Executes debugger commands at a current step of `run`. `write(name, data)` must write a file atomically."""
+    """Executes commands on `run`, and tracks the current step. Exports use `write`, which must be atomic."""
 
     def __init__(self, run: RunT, write: WriteFile) -> None:
         self.run = run
@@ -182,12 +185,13 @@ class ReadOnlyDebugger(Generic[RunT]):
 
     @property
     def step(self) -> int:
-        """The current position: the last step that has happened. Setting it clears the selected match."""
+        """The current step, which is the last one that has happened."""
         return self._step
 
     @step.setter
     def step(self, step: int) -> None:
         self._step = step
+        # After a move, a bare `why` must no longer explain the match that the user went to earlier.
         self._current_hit = self._current_pattern = None
 
     def answer(self, text: str) -> Answer:
@@ -232,7 +236,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         )
 
     def _go_to_step(self, step: int, description: str = "") -> Answer:
-        """Move to a step, and print `description` or, by default, the events of that step."""
+        """Move to a step. The answer contains `description` or, by default, what happened at that step."""
         self.step = step
         heading = f"step {step}, {format_seconds(self.run.at_us(step))}"
         if description:
@@ -352,7 +356,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         return self._answer_with(*(f"{reason.step:>{width}}  {reason.text}" for reason in reasons), reasons=reasons)
 
     def explain(self, command: debug_commands.Why) -> list[Claim]:
-        """Answer a `why` question as claims. Return an empty list if the run lacks the event that it asks about."""
+        """Return the claims for a `why` command, or an empty list if the run lacks what the command asks about."""
         trace = self.run.trace
         if command.violation:
             return self._explain_violation()
@@ -378,7 +382,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         return explain_step(trace, self.step)
 
     def _explain_violation(self) -> list[Claim]:
-        """Explain the violation at the current step. If there is none, call `go_to_violation` first."""
+        """Explain a violation, after moving to one if the current step has none."""
         trace = self.run.trace
         if self.step not in dict(list_violations(trace)):
             self.go_to_violation()
@@ -411,18 +415,15 @@ class ReadOnlyDebugger(Generic[RunT]):
         return f"step {self.step if command.step is None else command.step}: {NO_TURN_TEXT}"
 
     def _no_message_text(self, message_id: int) -> str:
-        """Return the error text for an id that does not belong to a message.
-
-        Timers, disk writes and client requests take their ids from the same sequence as messages. If `message_id`
-        belongs to one of those, the text says so.
-        """
+        """Return the error text for an id that does not belong to a message."""
+        # Timers, disk writes and client requests take their ids from the same sequence as messages.
         turn = self.run.trace.handling_turn(message_id)
         if turn is None or turn.input_kind not in _NON_MESSAGE_INPUT_PHRASES:
             return f"there is no message m{message_id} in {self.run.steps_available:,} steps"
         return f"m{message_id} is {_NON_MESSAGE_INPUT_PHRASES[turn.input_kind]} {turn.node}, not a message"
 
     def _suggest_later_step(self, pattern: Pattern) -> str:
-        """Return a suffix for a `why` question that has no answer yet. It names a later step to try, if one exists."""
+        """Return the end of the error text for a `why` with no match so far. It suggests a later step, if any."""
         trace = self.run.trace
         for explainer in trace.protocols.explainers:
             find_subject = explainer.subject_finder(trace, pattern, self.run.nodes, self.step)
@@ -455,7 +456,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         return f"{node}  {field} {value}"
 
     def _show_part(self, nodes: Sequence[NodeId], part: str) -> Answer:
-        """List one part of each node's state at the current step, as far as the trace provides it."""
+        """Execute a command such as `show n1 log`, where "log" is the `part` of the node's state to list."""
         trace = self.run.trace
         lines: list[str] = []
         reasons: list[Reason] = []

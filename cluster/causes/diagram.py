@@ -1,17 +1,16 @@
-"""Lays out a trace as the rows of the debugger's sequence diagram, in which time runs down and each node is a column.
+"""Groups the records of a trace into the rows of the debugger's sequence diagram.
 
-Related messages, such as those of one broadcast, share a row even if other messages arrived in between.
+The diagram has one column per node, and time runs down. Related messages share a row: for example, the four vote
+requests of one broadcast are one row, even if other messages arrived between them.
 
-Terms:
-- *Step*: one numbered event of the run.
-- *Turn*: one node's handling of one input.
-- *Routine message*: a message that has no visible effect on its receiver and is also unimportant. Unimportant means
-  that its kind is not `Prominence.NOTABLE`, or that the receiver no longer waits for it.
-- *Background message*: a routine message of a very frequent kind, such as gossip. It appears only inside a fold.
-- *Fold*: one row that replaces consecutive rows of routine messages.
+A trace consists of numbered *steps*, and records each *turn*: one node's handling of one input.
+
+A message is *routine* if it has no visible effect on its receiver, and either is of an unimportant kind or arrives
+late. Consecutive rows of routine messages are collapsed into one summary row, a *fold*. The most frequent routine
+messages, such as gossip, are *background* messages, which appear only in folds.
 
 Invariants:
-- Every received or lost message appears in exactly one row. A fold counts the messages in it.
+- Every received or lost message is in exactly one row.
 - Rows are in causal order: no cause is below its effect, and each node's inputs keep their order.
 """
 
@@ -45,27 +44,26 @@ GATHER = "gather"  # similar responses to one node
 LOSS = "loss"  # lost messages
 NOTE = "note"  # a local event of one node
 FAULT = "fault"  # a fault, a process change or a violation
-FOLD = "fold"  # collapsed routine traffic
-HELD = "held"  # a message at which a live cluster has stopped
-FOLD_MESSAGES_MIN = 3  # the minimum number of messages in a fold, not counting background traffic
+FOLD = "fold"  # collapsed routine messages
+HELD = "held"  # an undelivered message on which a live cluster has hit a breakpoint
+FOLD_MESSAGES_MIN = 3  # the minimum number of messages in a fold, not counting background messages
 ROW_SPAN_MAX_US = 20 * MS  # the maximum time between the first and the last message of a row
 
 
 class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
-    """One row, which covers steps `step` to `last_step`.
+    """One row of the diagram, which covers steps `step` to `last_step`.
 
     Attributes:
-        messages: Message ids, in the order in which they were received or lost.
-        turns: The turns that received those messages or, in a note, the node's local event.
-        events: In a fault row, the faults, process state changes and violations.
+        messages: Message ids, in the order in which the messages were received or lost.
+        turns: The turns that received those messages. A `NOTE` row has the one turn that it shows.
+        events: In a `FAULT` row, the faults, process state changes and violations.
         folded_rows: In a fold, the rows that it collapses.
         message_kind: The kind of all messages in the row.
         count_by_kind: In a fold, the number of messages of each kind.
-        lost_count: In a fold, how many of those messages were lost.
-        early_role_changes: Role changes, as (node, step), that are drawn above this row but happened after it began. A
-            message can join an earlier row of related messages, and its role change is then drawn in that row. The rows
-            below must show the new role too, or the node would appear to return to its old role.
-        is_background: Whether the row's messages are background traffic, such as gossip.
+        lost_count: In a fold, the number of lost messages.
+        early_role_changes: The role changes, as (node, step), that happen after `step` but are drawn in a row above.
+            This row must already show the new roles.
+        is_background: Whether the row consists of background messages.
     """
 
     kind: str
@@ -139,7 +137,7 @@ class _OpenRow:
         self._cached: DiagramRow | None = None
 
     def add_early_role_change(self, node: NodeId, step: int) -> None:
-        """Record that an earlier row already shows the role change that `node` makes at the later `step`."""
+        """Add an entry to the row's `DiagramRow.early_role_changes`."""
         self._early_role_changes[node] = step
         self._cached = None
 
@@ -201,13 +199,14 @@ class Diagram:
         return self._older.rows_with(self._rows)
 
     def _new_records(self) -> Iterable[Turn | LostMessage | ExternalEvent]:
-        """Return the unprocessed records by step. Within a step: faults, node inputs, losses, then violations."""
+        """Return the records that are not laid out yet, sorted by step."""
         events = self.trace.events[self._events :]
         turns = self.trace.turns[self._turns :]
         losses = self.trace.losses[self._losses :]
         self._events += len(events)
         self._turns += len(turns)
         self._losses += len(losses)
+        # The order within a step is: faults, turns, losses, violations.
         records: list[tuple[int, int, Turn | LostMessage | ExternalEvent]] = [
             (item.step, 3 * isinstance(item.event, CheckStatusChanged), item) for item in events
         ]
@@ -229,7 +228,7 @@ class Diagram:
     # ---- turns --------------------------------------------------------------------------------------------------
 
     def _add_turn(self, turn: Turn) -> None:
-        """Add a turn to a message row, or as a note if it is a significant local event. Skip other local events."""
+        """Add a turn to a message row or, if it received no message but did something notable, to a `NOTE` row."""
         protocols = self.trace.protocols
         role = turn.change("role")
         before = self._role_of.get(turn.node, "follower")
@@ -273,14 +272,15 @@ class Diagram:
     def _join_related_row(
         self, turn: Turn, sent: SentMessage, broadcast_key: object, responses_key: object
     ) -> _OpenRow | None:
-        """Add the turn's step to a row of related messages and return the row, or None if none fits in causal order.
+        """Extend an existing row of related messages to `turn`, and return it. Return None if no row can be used.
 
-        Only one key is set: `responses_key` if `sent` is a response, and `broadcast_key` otherwise.
+        A response is looked up by `responses_key`, and any other message by `broadcast_key`. The unused key is None.
         """
         last_index = self._row_of.get(turn.node, -1)
         row = self._joinable_row(broadcast_key or responses_key, turn.at_us)
         if row is None:
             return None
+        # Joining a row must preserve causal order.
         if broadcast_key is not None:
             fits = last_index < row.index
         else:
@@ -290,6 +290,8 @@ class Diagram:
         row.kind = GATHER if broadcast_key is None else FAN
         row.is_routine = row.is_routine and not _has_visible_effect(self.trace.protocols, turn)
         row.add_step(turn.step)
+        # The role change is drawn in the row that the message joined. The rows below must show the new role too, or the
+        # node would appear to return to its old role.
         if turn.change("role") is not None:
             for newer in self._rows[row.index + 1 - self._older_count :]:
                 newer.add_early_role_change(turn.node, turn.step)
@@ -321,10 +323,8 @@ class Diagram:
             self._row_of[sent.receiver] = max(row.index, self._row_of.get(sent.receiver, 0))
 
     def _add_event(self, external_event: ExternalEvent) -> None:
-        """Add a fault, a process state change or a violation.
-
-        Events of the same step share a row. So do consecutive events for which `is_first_start` is true.
-        """
+        """Add a fault, a process state change or a violation to a `FAULT` row."""
+        # Events of the same step share a row, and so do consecutive first starts of processes.
         row = self._rows[-1] if self._rows else None
         if (
             row is None
@@ -362,7 +362,7 @@ def _has_visible_effect(protocols: ProtocolSet, turn: Turn) -> bool:
 
 
 class _FoldBuilder:
-    """Collapses consecutive routine rows into folds. Background traffic is shown only inside folds."""
+    """Collapses consecutive routine rows into folds. They wait in a queue until a non-routine row follows."""
 
     def __init__(self) -> None:
         self._rows: list[DiagramRow] = []
@@ -414,19 +414,14 @@ class _FoldBuilder:
         self._lost += len(row.messages) * (row.kind == LOSS)
 
     def _flush(self, *, is_lull: bool) -> None:
-        """Move the queued rows to the output, as a fold or individually.
+        """Output the queued rows as one fold or, if they have too few messages for a fold, individually.
 
-        - If they have at least `FOLD_MESSAGES_MIN` non-background messages, all queued rows become one fold.
-        - If they have fewer, the non-background rows are output individually, and the background rows stay queued.
-        - If they have none, the background rows become a fold if `is_lull` is set, and otherwise stay queued.
-
-        Args:
-            is_lull: Whether the trace ends here, or more than `ROW_SPAN_MAX_US` separates the previous non-routine row
-                from the next one.
+        `is_lull` means that the trace ends here, or has no non-routine row for more than `ROW_SPAN_MAX_US`.
         """
         waiting = self._waiting
         routine = self._routine
         background = sum([self._kinds[kind] for kind in self._kinds if kind in self._background_kinds])
+        # Background messages do not count towards the minimum. They form a fold by themselves only in a lull.
         if self._kinds.total() - background >= FOLD_MESSAGES_MIN or (is_lull and waiting and not routine):
             timed = routine or waiting
             kinds = tuple([(kind, number) for kind, number in self._kinds.items() if number])
@@ -445,6 +440,7 @@ class _FoldBuilder:
             )
             waiting = []
         elif routine:
+            # Background rows are never output individually, so they stay queued.
             self._rows += routine
             waiting = [row for row in waiting if row.is_background]
         else:

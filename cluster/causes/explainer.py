@@ -1,16 +1,13 @@
-"""The interface through which a protocol adds its messages, events and explanations to the debugger.
+"""The interface through which a protocol, such as Raft or gossip, plugs into the debugger.
 
-To make a protocol debuggable, subclass `Explainer`, register the text of its claims with `rendering.render`, and give
-the trace a `ProtocolSet` that contains the explainer. Every member has a default, so a protocol that only lists its
-message kinds already gets searches, causal chains, the diagram and the exports.
+For example, Raft's `Explainer` lets the user search for `role leader` and ask `why commit 21`.
 
-A turn is one node's handling of one input, a step is one numbered event of the run, and a claim is one checkable line
-of an answer. A pattern is a search expression such as `role leader` (see `patterns`).
+The debugger reads a *trace*, the record of a run, which is divided into numbered *steps*. A *turn* is one node's
+handling of one input, such as a message or a timer. A *pattern* is a search expression, such as `role leader`. A
+*claim* is one line of the answer to a `why` command.
 
-A node's *fields* are the state variables whose changes the trace records (`Explainer.fields`). The debugger itself uses
-three fields, if a protocol has them:
-- "role" and "term" determine which nodes the targets `leader` and `followers` select.
-- A pattern that is only a node name, such as `n3`, matches any change of that node's "role" or "leader".
+To add a protocol, subclass `Explainer`, register the text of its claims with `rendering.render`, and include the
+explainer in the trace's `ProtocolSet`.
 """
 
 from __future__ import annotations
@@ -33,23 +30,23 @@ if TYPE_CHECKING:
 
 
 class Prominence(Enum):
-    """How prominently a kind of message is shown when it changes nothing important, from most to least prominent."""
+    """How the debugger displays messages of one kind, unless they change something important at the receiver."""
 
-    NOTABLE = auto()  # always has its own row in the diagram
-    ROUTINE = auto()  # collapsed in the diagram
-    PERIODIC = auto()  # like ROUTINE; in addition, a Mermaid export only counts these messages
-    BACKGROUND = auto()  # like PERIODIC; also omitted from other exports and from a step's list of sent messages
+    NOTABLE = auto()  # drawn in the sequence diagram
+    ROUTINE = auto()  # collapsed into a summary row in the diagram
+    PERIODIC = auto()  # collapsed in the diagram, and only counted in a Mermaid export
+    BACKGROUND = auto()  # like PERIODIC, and omitted from other exports and from lists of sent messages
 
 
 class MessageKind(msgspec.Struct, frozen=True):
-    """A kind of message.
+    """A kind of message, such as Raft's `VoteResponse`.
 
     Attributes:
         alias: Another name that patterns accept.
-        is_response: Whether this kind is a response. In the diagram, similar responses to one node share a row. For
-            other kinds, the messages of one broadcast share a row.
-        awaited_by: The role in which a node waits for this kind of message, or "". If the receiver has another role,
-            the message arrived too late to matter, and the diagram may collapse it.
+        is_response: Whether the message is a response. The diagram groups responses by receiver, and other messages by
+            broadcast.
+        awaited_by: The role that waits for this message, such as "candidate", or "". If the receiver has another role,
+            the message is late, and the diagram may collapse it.
     """
 
     name: str
@@ -60,26 +57,25 @@ class MessageKind(msgspec.Struct, frozen=True):
 
 
 class ArgumentType(Enum):
-    """The type of the optional word after an event's name."""
+    """The type of the value that may follow an event's name in a pattern, such as the number in `commit 21`."""
 
     NUMBER = auto()
     KEY = auto()
 
 
 class EventType(msgspec.Struct, frozen=True):
-    """An event that `to`, `find`, `break` and `why` accept, by default as `NAME [VALUE] [of NODES]` or `NODE NAME`.
+    """Something that a pattern can search for, such as a commit or a crash.
+
+    The default syntax is `NAME [VALUE] [of NODES]` or `NODE NAME`.
 
     Attributes:
-        matches: A function that checks whether a turn contains the event. It is None for an event that is not part of
-            any turn, such as a crash.
-        is_input: Whether the event is a node's input, such as a timer. The `to` command stops just before an input, but
-            just after any other event.
-        choices: The valid values, if the event's value is one of a few words.
-        shorthands: Words that stand for the event with a value, as (word, value).
-        parse_arguments: A custom parser for the words after the event's name. It receives a partial pattern and returns
-            the complete one. The partial pattern has `event` set, and also `at_nodes` if a node preceded the name.
-        check_trace: A function that raises `UsageError` if a trace cannot contain the event, for example because an
-            older release recorded the trace.
+        matches: Checks whether the event occurred in a turn. None if it occurs outside turns, as a crash does.
+        is_input: Whether the event is a node's input. The `to` command stops before inputs, and after other events.
+        argument: The type of VALUE, if it is a number or a key.
+        choices: The valid words for VALUE, if it is one of a fixed set.
+        shorthands: Pairs of (word, value). The word alone stands for NAME followed by that value.
+        parse_arguments: Replaces the default syntax. It parses the words after NAME and returns the completed pattern.
+        check_trace: Raises `UsageError` if a trace cannot contain the event, as when an older release recorded it.
     """
 
     name: str
@@ -90,15 +86,17 @@ class EventType(msgspec.Struct, frozen=True):
     choices: tuple[str, ...] = ()
     aliases: tuple[str, ...] = ()
     shorthands: tuple[tuple[str, str], ...] = ()
+    # The pattern that it receives has `event` set, and also `at_nodes` if a node preceded the name.
     parse_arguments: Callable[[WordReader, Pattern], Pattern] | None = None
     check_trace: Callable[[RunTrace], None] | None = None
 
 
 class Causes(msgspec.Struct, frozen=True):
-    """The causes of a turn.
+    """The direct causes of a turn, which are one link in a causal chain.
 
-    `continues_at` is where the causal chain continues, if anywhere: an earlier turn, or a gap (a period that is missing
-    from the trace).
+    Attributes:
+        continues_at: The earlier turn to explain next, a `Gap` if that part of the trace is missing, or None if the
+            chain ends here.
     """
 
     claims: Sequence[Claim]
@@ -106,7 +104,7 @@ class Causes(msgspec.Struct, frozen=True):
 
 
 class StateListing(msgspec.Struct, frozen=True):
-    """The output of `show NODE PART`. `claims` repeats the lines as structured data, if the part has such a form."""
+    """The output of a command such as `show n1 log`. `claims` is the same content as structured data, if available."""
 
     lines: Sequence[str]
     claims: Sequence[Claim] = ()
@@ -131,23 +129,29 @@ class TraceIndex(Protocol):
 
 
 class Explainer:
-    """What the debugger knows about one protocol. A method that returns None leaves the answer to the generic code.
+    """The base class for a protocol's debugger support.
+
+    Override only what the protocol needs. Listing `message_kinds` is enough for searches, causal chains, the diagram
+    and the exports. When a method returns None, the debugger uses its default behaviour.
 
     Attributes:
-        message_fields: The payload fields that a pattern can compare, as in `with term > 1`.
-        fields: The node fields whose changes are traced, with their initial values.
-        notable_fields: The fields whose change gives a message its own row in the diagram.
-        durable_fields: The fields that survive a restart. If a process starts with a non-initial value in one of them,
-            the node must have run before.
-        state_parts: The parts of a node's state that `show NODE PART` can list, such as "log".
+        message_fields: The parts of a message's payload that a pattern can compare, as in `with term > 1`.
+        fields: The node's state variables that the trace records, such as "role", with their initial values.
+        notable_fields: Those of `fields` whose change is important. The diagram always draws a message that changes
+            one.
+        durable_fields: Those of `fields` that survive a restart.
+        state_parts: The listings that `show` offers for a node, such as "log" in `show n1 log`.
         invariants: The invariants that `explain_violation` handles.
     """
 
     message_kinds: ClassVar[Sequence[MessageKind]] = ()
     message_fields: ClassVar[Sequence[str]] = ()
     events: ClassVar[Sequence[EventType]] = ()
+    # The debugger itself uses three of these, if present. "role" and "term" determine which nodes `leader` and
+    # `followers` select. A pattern that is only a node name matches any change of its "role" or "leader".
     fields: ClassVar[Mapping[str, Value]] = {}
     notable_fields: ClassVar[Sequence[str]] = ()
+    # If a process starts with a non-initial value in one of these, the node must have run before.
     durable_fields: ClassVar[Sequence[str]] = ()
     state_parts: ClassVar[Sequence[str]] = ()
     invariants: ClassVar[Sequence[str]] = ()
@@ -156,19 +160,19 @@ class Explainer:
     # ---- single records -----------------------------------------------------------------------------------------
 
     def summarize(self, summary: MessageSummary, payload: object) -> MessageSummary:
-        """Add the important fields of one of this protocol's messages to its summary."""
+        """Return `summary` with the important values from the message's payload added."""
         return summary
 
     def grouping_key(self, sent: SentMessage) -> Hashable:
-        """Return a value that is equal for this protocol's messages if they may share a row in the diagram."""
+        """Return a key for the message's content. Only messages with equal keys can share a row in the diagram."""
         return None
 
     def refine_description(self, handled: Handled, turn: Turn) -> Handled:
-        """Add details of the input, or the effects, to the description of a turn."""
+        """Return `handled`, the generic claim about `turn`, with protocol-specific details added."""
         return handled
 
     def event_claims(self, turn: Turn) -> Sequence[Claim]:
-        """List the events of a turn that deserve a line of their own, and a row in the diagram."""
+        """Return a claim for each notable occurrence in a turn, such as a new suspicion. The diagram draws them."""
         return ()
 
     # ---- causes -------------------------------------------------------------------------------------------------
@@ -178,9 +182,9 @@ class Explainer:
         return None
 
     def find_decision(self, trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
-        """Find the turn that decided to send `sent`, if sending was deferred to the later turn `sending_turn`.
+        """Return the earlier turn that decided to send `sent`, if the node delayed sending until `sending_turn`.
 
-        For example, a Raft node sends its vote only after the disk write of that vote has completed.
+        For example, a Raft node decides on a vote, but sends it only after writing it to disk.
         """
         return None
 
@@ -197,11 +201,10 @@ class Explainer:
     def subject_finder(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> Callable[[], tuple[int, str] | None] | None:
-        """Return a search function for a `why` question that was asked too early, or None to use the default search.
+        """Return a function that finds a step to suggest when `why PATTERN` has no answer yet at `step`.
 
-        For example, `why commit 21` has no answer before entry 21 exists. The search function looks in the trace for
-        the first step at which the question has an answer, so that the debugger can suggest that step. The function
-        returns (step, description), or None if the trace has no such step yet.
+        For `why commit 21`, that function finds the step that appends entry 21. Its result is (step, description), or
+        None if the trace does not reach that step yet. Without a function, the pattern's next match is suggested.
         """
         return None
 
@@ -222,24 +225,21 @@ class Explainer:
         return ()
 
     def list_state(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
-        """List one part of a node's state (see `state_parts`).
-
-        Raise `UsageError` if the trace does not have that part.
-        """
+        """Return the listing named `part`, one of `state_parts`. Raise `UsageError` if the trace lacks the data."""
         raise NotImplementedError(part)
 
     def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
-        """Return a snapshot of a node's protocol state at `step`. It replaces the earlier steps in a trimmed trace."""
+        """Return a snapshot of a node's state at `step`, so that the earlier steps can be removed from the trace."""
         return ()
 
 
 class ProtocolSet:
-    """The explainers of a run's protocols. If several of them can answer a question, the first one is used.
+    """The explainers of all protocols in a run. If several can answer a question, the first one is used.
 
     Attributes:
-        is_observed: Whether the nodes are user-supplied programs, which can be observed only from outside. Their
-            messages are arbitrary JSON, and most of their state is unknown.
-        chain_turns_max: The number of turns after which a causal chain is cut off, or 0 to follow it to its end.
+        is_observed: Whether the nodes are a user's programs, whose messages are arbitrary JSON and whose state is
+            mostly unknown.
+        chain_turns_max: The maximum number of turns in a causal chain, or 0 for no limit.
     """
 
     is_observed = False

@@ -1,13 +1,14 @@
-"""Runs faultline's own Raft cluster as the key-value backend of an incident.
+"""Runs faultline's own Raft cluster in place of etcd, as the key-value store of an incident.
 
-The incident runner starts and signals the node processes. This module stands in for the lab's supervisor: it receives
-the nodes' telemetry and tracks their state. Nodes call themselves `n1`, `n2`, and so on, as in a lab. Outside this
-module, only their process names (`kv1`, `kv2`, ...) are used.
+The incident runner starts and signals the node processes. This module receives their telemetry and tracks their state,
+so that the runner can ask, for example, which process is the leader now.
+
+Each node has two names: a node ID inside the cluster (`n1`), and a process name in the incident (`kv1`). This module
+translates between them.
 
 Invariants:
-- The backend is up once a linearizable read through each node has succeeded, which needs a leader and a majority.
-- A role such as `leader` is resolved when it is used, from what the running nodes last reported.
-- A link fault is active once every running node has confirmed the new *fault plan*, the list of all link faults.
+- The cluster is ready once a linearizable read through each node has succeeded.
+- A network fault is in effect once every running node has confirmed the new *fault plan*, the list of all such faults.
 """
 
 from __future__ import annotations
@@ -52,8 +53,8 @@ from cluster.telemetry.events import (
 from cluster.telemetry.roster import build_roster
 from cluster.workload.run_clock import to_run_time_us
 
-# The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
-# aetcd is needed only for an external etcd. It is not in `PRELOAD_MODULES`: gRPC must not be imported before a fork.
+# The attributes of a backend module, as documented in `cluster.backends.group.Kind`. The user may replace this cluster
+# with an external etcd, which needs the gRPC client aetcd. That client is not preloaded, as gRPC is not fork-safe.
 REQUIRED_PACKAGES = ("aetcd",)
 PRELOAD_MODULES = ("cluster.node.process", "cluster.backends.etcd.raft_client")
 URL_FORMAT = ETCD
@@ -71,11 +72,7 @@ def prepare(spec: GroupSpec, trace: Trace) -> RaftGroup:
 
 
 class RaftGroup(Group):
-    """The nodes of the Raft cluster.
-
-    A `Collector` receives the nodes' telemetry. It looks the nodes up through the `ProcessRegistry` interface, which
-    this class implements with `nodes`, `clients`, `epoch` and `ready`.
-    """
+    """The nodes of the Raft cluster, as the incident runner controls them."""
 
     injects_link_faults = True
 
@@ -99,6 +96,8 @@ class RaftGroup(Group):
         clock = LabClock()
         self._connected = ConnectedNodes(clock)
         no_clients = WorkloadClients(clock, lambda history: None)
+        # The collector receives the nodes' telemetry. It looks the nodes up through the `ProcessRegistry` interface,
+        # which this class implements with `nodes`, `clients`, `epoch` and `ready`.
         self._collector = Collector(self, self._event_hub, self._connected, no_clients, _reject_attached_client)
         self.urls = tuple(format_node_url(node, port, self._secret) for node, port in self._members.items())
 
@@ -170,6 +169,7 @@ class RaftGroup(Group):
                 pass
 
     def resolve(self, role: str) -> tuple[str, ...]:
+        """Return the processes that have a role such as `leader`, according to the running nodes' latest reports."""
         return tuple(self._process_of_node[node] for node in resolve((role,), build_roster(self._event_hub.view)))
 
     def _emit_process_state(self, node: NodeId, at_us: Micros, state: str, reason: str) -> None:
@@ -231,7 +231,7 @@ class RaftGroup(Group):
         self._emit_process_state(event.node, event.at_us, "up", "serves")
 
     def _on_event(self, event: Event) -> None:
-        """Write the events that incidents use to the node's trace, and wake the waiters."""
+        """Write role, fault plan and state reports to the node's trace file, and wake `_wait_for_event`."""
         match event:
             case RoleReported():
                 fields = {
@@ -258,10 +258,8 @@ class RaftGroup(Group):
     def _trace_event(
         self, event: RoleReported | FaultPlanApplied | NodeState, kind: str, fields: dict[str, object]
     ) -> None:
-        """Write an event to its node's trace file.
-
-        The timestamp is converted to the run's clock, which does not advance while the run is frozen.
-        """
+        """Write an event to its node's trace file."""
+        # Trace files use the run's clock, which does not advance while the run is frozen.
         self._trace(self._process_of_node[event.node], kind, {"mono_ns": to_run_time_us(event.at_us) * 1_000, **fields})
 
     async def _wait_for_event(self) -> None:
@@ -278,5 +276,5 @@ async def _serves_reads(kv: RaftKv) -> bool:
 
 
 def _reject_attached_client(connection: ControlConnection, hello: Hello) -> ConnectionHandler:
-    """Reject a UI client: a run is watched through its records, not through its backends."""
+    """Reject a dashboard that tries to attach to this cluster. Incidents are viewed on the incidents screen."""
     raise ProtocolError("cannot attach: this Raft cluster belongs to an incident run; view it on the incidents screen")

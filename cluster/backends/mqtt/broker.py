@@ -1,21 +1,16 @@
-"""Patches amqtt's broker to meet the session guarantees of MQTT 3.1.1. Only the broker process imports this module.
+"""Runs amqtt's MQTT broker, with fixes that make it meet the session guarantees of MQTT 3.1.1.
 
-A *persistent* session keeps a client's subscriptions and messages while it is offline. A *clean* session does not.
-A *message flow* is the exchange of packets that delivers and acknowledges one message.
+For example, amqtt 0.12.1 loses a message if the subscriber disconnects before acknowledging it. This broker resends it.
+Only the broker process imports this module.
 
-amqtt 0.12.1 has these defects:
-- It discards an unacknowledged message (in a `finally`) when the subscriber disconnects, or after five seconds.
-- It delivers queued messages as retained ones, and serves no SUBSCRIBE until all of them are acknowledged.
-- It treats a client as offline if it reconnects before its old connection is seen to close.
-- It resumes clean sessions.
+A *persistent* session keeps a client's subscriptions and messages while the client is offline. A *clean* session does
+not. A *message flow* is the exchange of packets that delivers and acknowledges one message.
 
 Invariants:
-- When a persistent session reconnects, unacknowledged messages are resent with DUP set, before any queued messages
-  [MQTT-4.4.0-1].
+- When a persistent session reconnects, its unacknowledged messages are resent first, marked as duplicates
+  [MQTT-4.4.0-1]. The messages that were queued while it was offline follow.
 - A pending acknowledgement blocks only its own message.
-- A session counts as connected while its newest connection is open. A clean session ends when that connection closes
-  [MQTT-3.1.2-6].
-- Clients must present the run's password.
+- A session is connected while its newest connection is open. A clean session ends with that connection [MQTT-3.1.2-6].
 """
 
 from __future__ import annotations
@@ -45,19 +40,17 @@ class PersistentHandler(BrokerProtocolHandler):
     tasks: asyncio.TaskGroup
 
     async def start(self) -> None:
+        # amqtt treats a client as offline if it reconnects before its old connection is seen to close.
         if not self.session.transitions.is_connected():  # the old connection closed in the meantime
             self.session.transitions.connect()
         await super().start()
 
     async def _handle_message_flow(self, app_message: Any) -> None:
-        """Run the message flow of one message.
-
-        An outgoing message stays in the session's in-flight list until it is fully acknowledged, so that it can be
-        resent if the connection closes first.
-        """
+        """Run the message flow of one message. Keep an outgoing message for resending until it is acknowledged."""
         if app_message.direction == INCOMING or app_message.qos == _QOS_0:
             await super()._handle_message_flow(app_message)
             return
+        # amqtt discards an unacknowledged message (in a `finally`) on a disconnect, or after five seconds.
         in_flight = self.session.inflight_out
         packet_id = app_message.packet_id
         in_flight[packet_id] = app_message
@@ -111,18 +104,18 @@ class PersistentBroker(Broker):
     async def _handle_disconnect(
         self, client_session: Session, handler: BrokerProtocolHandler, disconnect_waiter: Any
     ) -> None:
-        """Mark the session as disconnected, unless a newer connection has replaced this one.
-
-        Unlike amqtt's method, this one does not publish the client's last-will message or notify plugins.
-        """
+        """Mark the session as disconnected, unless a newer connection has replaced this one."""
+        # Unlike amqtt's method, this one does not publish the client's last-will message or notify plugins.
         await self._stop_handler(handler)
         if self._get_handler(client_session) is handler:
             client_session.transitions.disconnect()
             if client_session.clean_session:
+                # amqtt would resume the clean session on the next connection.
                 await self._delete_session(client_session.client_id or "")
 
     async def _publish_session_retained_messages(self, session: Session) -> None:
         """Deliver the messages that were queued while the subscriber was offline."""
+        # amqtt delivers them as retained messages, and serves no SUBSCRIBE until all of them are acknowledged.
         handler = self._get_handler(session)
         while handler is not None and not session.retained_messages.empty():
             queued = session.retained_messages.get_nowait()

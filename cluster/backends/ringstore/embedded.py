@@ -1,11 +1,13 @@
-"""Manages the nodes of a ring store (`db1`, `db2`, …) for the incident runner. The nodes inject link faults themselves.
+"""Lets the incident runner control a ring store: faultline's Cassandra-style replicated database.
 
-Node IDs equal process names, so that logs match the UI. The fault plan is the versioned list of active link faults. A
-seed is a node through which a starting node joins the ring, and the registry is a key-value store that names the seed.
+Each node is a process, such as `db1`, with a control connection to the runner. The process name is also the node ID, so
+that logs match the UI.
 
-Invariants:
-- A node is ready once it has coordinated a successful test read.
-- A link fault is in effect once every running node has confirmed the fault plan.
+The nodes inject network faults themselves. To partition `db1`, for example, the runner sends every node a new *fault
+plan*, the versioned list of all link faults. The partition is in effect once every running node has confirmed the plan.
+
+A restarted node may have to contact a *seed* node to rejoin the ring. The seeds are either configured, or looked up in
+a key-value store, the *registry*.
 """
 
 from __future__ import annotations
@@ -105,10 +107,7 @@ class StoreGroup(Group):
             connection.abort()
 
     def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
-        """Return the request to start a node.
-
-        At its first start, a node is given the complete ring, so it needs no seed. After a restart, it may need one.
-        """
+        """Return the request to start or restart a node."""
         layout = self._layout
         self._start_counts[name] += 1
         is_restart = self._start_counts[name] > 1
@@ -124,6 +123,7 @@ class StoreGroup(Group):
             control_path=str(self._spec.folder / "control.sock"),
             seed=self._spec.seed,
             plan=self._plan,
+            # At its first start, a node is given the complete ring, so it needs no seed.
             seeds=layout.seeds if is_restart else None,
             registry=self._registry,
             start_delay_us=round(SECOND * self._spec.scale) if is_delayed else 0,
@@ -132,14 +132,11 @@ class StoreGroup(Group):
         return Launch(_NODE_ENTRY_POINT, msgspec.msgpack.encode(spec))
 
     async def wait_ready(self, name: str) -> None:
-        """Wait until the node has coordinated a successful test read.
-
-        At the node's first start, the read uses consistency level ALL, so every replica of the test key must respond.
-        After a restart, it uses level ONE, because other nodes may be down.
-        """
+        """Wait until a test read through the node succeeds."""
         while name not in self._plan_versions:
             await self._state_changed.wait()
         client = StoreClient(self.urls, f"wait.{name}")
+        # At the first start, every replica of the test key must respond. After a restart, other nodes may be down.
         probe = Read("", ALL if self._start_counts[name] == 1 else ONE)
         try:
             while (await client.request(name, probe, _READINESS_READ_TIMEOUT_US)).outcome != "ok":

@@ -1,14 +1,11 @@
-"""Runs one ring store node: drives its `RingStoreNode` state machine with real sockets, timers and storage.
+"""Runs one node of the ring store, faultline's Cassandra-style database, with real sockets, timers and storage.
 
-The node works in *steps*. Socket callbacks only queue their input, and the next step handles all of it.
+The node's logic is the state machine `RingStoreNode`, which does no I/O. This module feeds it *inputs*, such as a
+client request, and performs the *effects* that it returns, such as a message to a replica or a disk write.
 
-Invariants:
-- A step first checks whether the process has been paused. It then handles TCP input (peer messages and client
-  requests), the first gossip datagram, due timers, and the other datagrams, in that order.
-- Because of this order, client requests that arrived during a pause are handled before the node learns from gossip that
-  its peers have marked it down.
-- The state machine's effects (messages, replies and disk writes) are performed in order. A step's disk writes are
-  committed together at its end.
+Socket callbacks only queue inputs. A *step* then handles everything that is queued.
+
+Invariant: effects are performed in order, except that a step's disk writes are committed together at its end.
 """
 
 from __future__ import annotations
@@ -48,14 +45,15 @@ from cluster.node.transport import Transport
 from cluster.node.warning_log import WarningLog
 from cluster.workload.run_clock import now_us, wall_us
 
-INBOX_MAX = 8_192  # queued inputs
+INBOX_MAX = 8_192  # peer messages and gossip datagrams are dropped when their queue reaches this length
 
 
 class LiveNode:
-    """A running ring store node, which reports to the incident runner through `send_to_runner`.
+    """A running node. It sends reports to the incident runner, the process that controls the run.
 
-    The node's `Transport` calls `add_peer_messages` and `add_gossip` with incoming messages. `on_fatal_error` receives
-    any exception that a step raises.
+    Args:
+        send_to_runner: Sends one report.
+        on_fatal_error: Receives any exception that a step raises.
     """
 
     def __init__(
@@ -74,6 +72,7 @@ class LiveNode:
             spec.node, ring, spec.policy, rng, spec.incarnation, self._file.rows(), self._file.hints(), spec.seeds
         )
         self._shim = FaultShim(spec.node, rng)
+        # In the trace file, a warning is an event named "complaint".
         warnings = WarningLog(lambda text: self._trace("complaint", text=text), now_us)
         identity = Identity(spec.node, spec.incarnation, spec.ports, spec.secret)
         self._transport = Transport(identity, self._shim, self, self._create_client_session, warnings, rng, PEER)
@@ -97,10 +96,7 @@ class LiveNode:
         self.wake()
 
     def apply(self, plan: FaultPlan) -> None:
-        """Apply a fault plan (the versioned list of link faults to inject), unless a newer one is active.
-
-        In either case, confirm the active version to the runner.
-        """
+        """Inject the link faults in `plan`, unless a newer plan is active. Report the active version to the runner."""
         self._shim.apply(plan, now_us())
         self._send_to_runner(PlanApplied(self._spec.node, self._shim.version))
         self.wake()
@@ -110,21 +106,21 @@ class LiveNode:
         self._node.store.retune(policy)
 
     def on_seed_discovered(self, seed: NodeId) -> None:
-        """Queue a seed (a node to join the ring through) that was found by `registry.follow_seed_registry`."""
+        """Queue the discovery of `seed`, a peer through which this node can join the ring."""
         self._waiting_inputs.append(SeedsDiscovered((seed,)))
         self.wake()
 
     # ---- input --------------------------------------------------------------------------------------------------
 
     def add_peer_messages(self, sender: NodeId, messages: Sequence[Message]) -> None:
-        """Queue peer messages. Drop those that exceed `INBOX_MAX`, so that the sender's requests time out."""
+        """Queue messages from a peer, and drop those that do not fit. Dropped requests time out at the sender."""
         self._waiting_inputs.extend(
             [MessageReceived(sender, message) for message in messages[: INBOX_MAX - len(self._waiting_inputs)]]
         )
         self.wake()
 
     def add_gossip(self, sender: NodeId, message: GossipMessage) -> None:
-        """Queue a gossip datagram, or drop it if the inbox is full."""
+        """Queue a gossip datagram, or drop it if the queue is full."""
         if len(self._datagrams) < INBOX_MAX:
             self._datagrams.append(FromGossip(sender, message))
             self.wake()
@@ -168,6 +164,9 @@ class LiveNode:
         self._waiting_inputs = deque()
         datagrams = self._datagrams
         self._datagrams = deque()
+        # The order is: TCP input (peer messages and client requests), the first gossip datagram, due timers, and the
+        # other datagrams. Client requests that arrived during a pause are therefore handled before the node learns from
+        # gossip that its peers have marked it down.
         while inputs:
             self._feed_state_machine(inputs.popleft(), now)
         if datagrams:
@@ -211,7 +210,7 @@ class LiveNode:
                 self._trace("verdict", of=effect.subject, dead=effect.convicted, phi=round(effect.phi, 1))
 
     def _trace(self, event: str, **fields: Any) -> None:
-        """Send an event to the runner for this node's trace file. The event "complaint" is a warning."""
+        """Send an event to the runner, which writes it to this node's trace file."""
         self._send_to_runner(Traced(self._spec.node, now_us(), event, fields))
 
     def _schedule_next_step(self) -> None:
@@ -228,7 +227,7 @@ class LiveNode:
 
 
 class ClientSession:
-    """The node's side of one client connection. It implements the listener's `Session` protocol."""
+    """The node's side of one client connection."""
 
     def __init__(self, node: LiveNode, transport: asyncio.Transport) -> None:
         self._node = node

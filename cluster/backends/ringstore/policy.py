@@ -1,33 +1,35 @@
-"""Builds the `Policy` (protocol settings) of a ring store from the backend options in an incident spec.
+"""Converts the options in an incident spec to the `Policy` of a ring store, faultline's Cassandra-style database.
 
-A node *convicts* a peer when its failure detector decides that the peer is down. A *seed* is a node that a restarted
-node must reach before it serves requests. A *hint* is a write that a node keeps for a replica that is down.
+The options are two tables of strings, `policy` and `timers_ms`. For example, `policy.factor = "3"` keeps three replicas
+of each key. `policy` accepts each boolean field of `RingstorePolicy`, as "on" or "off". The other keys follow by topic.
 
-The option `policy` accepts every boolean field of `RingstorePolicy`, as "on" or "off", and these keys:
-    factor: The replication factor: "3", or "eu:3 us:3" per data center.
-    placement: "topology" places replicas per data center; "simple" ignores data centers.
-    hints: Where hints are stored: "memory", "durable" (on disk) or "off".
-    read_repair: "blocking", "background" or "off".
-    on_suspect: What happens to a convicted peer: "mark_down", or "decommission" to remove it from the ring.
-    detector: The failure detector: a fixed "timeout", or the φ accrual detector "phi_exponential", "phi_normal" or
-        "akka".
-    phi: The suspicion level at which a φ detector convicts a peer.
-    local_pause: Whether a node convicts no peers for a while after it was paused itself.
-    racks: Racks per data center. By default each node has its own.
-    tokens: Tokens per node.
-    seeds: Which nodes are seeds: "none", "one" or "each_rack". With "registry", nodes look the seed up in a key-value
-        backend.
-    on_no_seed: What a node does if it cannot reach a seed: "exit" or "wait".
-    order: The restart order. With "seeds_first" or "seeds_last", the seeds restart one second before or after the other
-        nodes. With "together", no node is delayed.
+Replication:
+    policy.factor: The number of replicas: "3", or "eu:3 us:3" per data center.
+    policy.placement: "topology" places replicas per data center; "simple" ignores data centers.
+    policy.racks: The number of racks per data center. By default, each node has its own rack.
+    policy.tokens: The number of positions that each node has on the hash ring.
+    timers_ms.write_timeout, timers_ms.read_timeout: The request timeouts.
 
-The option `timers_ms` accepts `write_timeout`, `read_timeout`, `hint_every`, `hint_window`, `gossip`, and:
-    repair_every: The anti-entropy interval, or "off".
-    ring_delay: How long a node searches for seeds.
-    suspect: The silence after which the "timeout" detector convicts a peer. Setting it makes "timeout" the default
-        detector.
+Repair (a *hint* is a write that a node keeps for a replica that is down):
+    policy.hints: Where hints are stored: "memory", "durable" (on disk) or "off".
+    policy.read_repair: "blocking", "background" or "off".
+    timers_ms.hint_every: The interval between attempts to deliver hints.
+    timers_ms.hint_window: How long a replica may be down before no more hints are kept for it.
+    timers_ms.repair_every: The anti-entropy interval, or "off".
 
-The run's time scale multiplies all timers equally, including the defaults.
+Failure detection (a node *suspects* a peer that appears to be down):
+    policy.detector: A fixed "timeout", or a φ accrual detector: "phi_exponential", "phi_normal" or "akka".
+    policy.phi: The threshold of a φ detector.
+    policy.local_pause: With "on", a node that was paused itself suspects no peer for a while.
+    policy.on_suspect: "mark_down" marks a suspected peer as down; "decommission" removes it from the ring.
+    timers_ms.suspect: The timeout of the "timeout" detector.
+    timers_ms.gossip: The gossip interval.
+
+Restarts (a *seed* is a node that a restarted node must reach before it serves requests):
+    policy.seeds: "none", "one", "each_rack", or "registry" to look the seed up in a key-value store.
+    policy.on_no_seed: What a node does if it reaches no seed: "exit" or "wait".
+    policy.order: Whether nodes restart "together", or one second apart: "seeds_first" or "seeds_last".
+    timers_ms.ring_delay: How long a node searches for a seed.
 """
 
 from __future__ import annotations
@@ -91,9 +93,9 @@ _TIME_SUFFIX: Final = "_us"
 
 
 def build_policy(options: Mapping[str, Any], scale: float) -> Policy:
-    """Build the scaled policy from backend options.
+    """Build the policy from `options`, with every timer multiplied by `scale`, including the default timers.
 
-    Raise `UsageError` for an unknown field, an invalid value, or more replicas than the `count` of nodes.
+    Raise `UsageError` for an unknown key, an invalid value, or more replicas than nodes.
     """
     fields = options.get("policy", {})
     timers = options.get("timers_ms", {})
@@ -187,7 +189,8 @@ def _parse_replication_factors(text: str) -> tuple[tuple[str, int], ...]:
 
 
 def _check_node_count(factors: tuple[tuple[str, int], ...], node_count: int) -> None:
-    """Raise `UsageError` if a data center has fewer nodes than replicas. Nodes are assigned as in the layout."""
+    """Raise `UsageError` if a data center has fewer nodes than replicas."""
+    # Divide the nodes among the data centers in the same way as `build_layout`.
     per_dc = -(-node_count // len(factors))
     for number, (dc, replicas) in enumerate(factors):
         available = max(0, min(per_dc, node_count - number * per_dc))

@@ -1,9 +1,10 @@
-"""The claims about the failure detector. Each is one checkable line of a `why` answer.
+"""The statements (*claims*) that the debugger's `why` command can make about the failure detector.
 
-`node` is the observer, and `subject` the node that it monitors. Durations are measured on the observer's clock.
-The subject's *heartbeat* is a counter that it increments and spreads by gossip. The *silence* is the time since the
-observer last received a heartbeat. The observer suspects the subject when φ, a suspicion level that grows with the
-silence, reaches a threshold.
+An example is "n1 began to suspect n3". There, n1 is the observer (the field `node`), and n3 is the `subject`.
+
+The subject regularly increments a counter, its *heartbeat*, which spreads by gossip. The *silence* is the time since
+the observer last received a heartbeat. The observer suspects the subject when φ, a suspicion level that grows with the
+silence, reaches a threshold. All durations are measured on the observer's clock.
 """
 
 from __future__ import annotations
@@ -34,15 +35,14 @@ class SuspicionEnded(_PairClaim, frozen=True):
 
 
 class PhiReading(_PairClaim, frozen=True):
-    """The observer's φ for `subject`, as of the last gossip message or timer that the observer handled.
+    """The observer's φ for `subject` when it last handled a gossip message or a timer.
 
     Attributes:
-        detector: The detector algorithm in effect at that time.
+        detector: The name of the algorithm that computed φ.
         phi: None before the first heartbeat.
-        silence_us: The silence at that time.
         limit_us: The silence at which φ reaches `threshold`.
-        suspended_us: After the observer has been paused, it starts no suspicion for a while. This is the time left.
-        grace_us: What remains of the startup grace period.
+        suspended_us: The remaining time in which the observer starts no suspicion, because it was paused itself.
+        grace_us: The remaining time of the startup grace period.
     """
 
     is_suspected: bool
@@ -56,11 +56,11 @@ class PhiReading(_PairClaim, frozen=True):
 
 
 class ArrivalStatistics(_PairClaim, frozen=True):
-    """The window of heartbeat intervals from which φ is computed.
+    """Statistics of the recent intervals between heartbeats, from which φ is computed.
 
     Attributes:
-        samples: The number of intervals in the window, including the two estimates with which the window starts.
-        effective_std_us: The deviation that φ uses: `std_us`, or the configured minimum if that is larger.
+        samples: The number of intervals. The detector starts with two estimated intervals, which are counted too.
+        effective_std_us: The standard deviation that φ uses: `std_us`, raised to a configured minimum.
     """
 
     samples: int
@@ -71,7 +71,7 @@ class ArrivalStatistics(_PairClaim, frozen=True):
 
 
 class StaleHeartbeatCounted(_PairClaim, frozen=True):
-    """A message from `sender` had no newer heartbeat of `subject`, but the detector counted it as a heartbeat."""
+    """The detector ended the silence on a message from `sender`, although it had no new heartbeat of `subject`."""
 
     sender: NodeId
     message: int
@@ -82,9 +82,12 @@ class StaleHeartbeatCounted(_PairClaim, frozen=True):
 
 
 class SuspectedBy(Claim, frozen=True):
-    """The running nodes that suspect `subject` (`observers`).
+    """Lists the nodes that suspect or have suspected `subject`.
 
-    The nodes in `earlier` suspected it before but no longer do. For those in `unknown`, the trace lacks the state.
+    Attributes:
+        observers: The running nodes that suspect it now.
+        earlier: The nodes that suspected it before, but no longer do.
+        unknown: The nodes whose detector state is missing from the trace.
     """
 
     subject: NodeId

@@ -1,4 +1,8 @@
-"""Connects the failure detector to the debugger: `why n3 suspected`, `show n1 phi` and the detector's invariants."""
+"""Adds the failure detector to the debugger, for commands such as `why n3 suspected` and `show n1 phi`.
+
+Users can search for two events: `suspected`, when a node begins to suspect that another is down, and `cleared`, when it
+stops. A search expression such as `n3 suspected by n1` is parsed into a `Pattern`.
+"""
 
 from __future__ import annotations
 
@@ -34,11 +38,9 @@ from cluster.telemetry.gossip_invariants import DETECTOR_INVARIANTS, SILENT_SUSP
 from cluster.telemetry.gossip_trace import DetectorUpdate
 from cluster.telemetry.turns import TraceReport, Turn
 
-# The names of two events in search patterns: a node begins to suspect another, and it stops suspecting it.
 SUSPECTED: Final = "suspected"
 CLEARED: Final = "cleared"
-# The patterns `cleared` and `not suspected` are both parsed as the event `CLEARED`. To distinguish them, the parser
-# sets `Pattern.value` to `NEGATED` for `not suspected`.
+# The `Pattern.value` that distinguishes `not suspected` from `cleared`. Both are parsed as the event `CLEARED`.
 NEGATED: Final = "negated"
 
 
@@ -152,13 +154,11 @@ class DetectorExplainer(Explainer):
 
 
 def _explain_newest_recovery(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
-    """Explain the most recent end of a suspicion that matches `pattern`.
-
-    Other suspicions that ended in the same turn (the node's handling of one input) are not explained.
-    """
+    """Explain the last `cleared` event that matches `pattern`, at or before `step`."""
     hits = [hit for hit in find_hits(trace, pattern, 0) if hit.step <= step]
     turn = matching_turn(trace, pattern, hits[-1]) if hits else None
     if turn is None:
         return []
+    # One input can end several suspicions. Explain only the first that the pattern asks about.
     ended = [verdict.subject for verdict in reports_of(turn, VerdictChanged) if not verdict.convicted]
     return explain_recovery(trace, turn, next(subject for subject in ended if subject in pattern.subjects))

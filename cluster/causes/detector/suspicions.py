@@ -1,10 +1,14 @@
-"""Answers `why n3 suspected`: explains a current suspicion, a past suspicion, or the absence of one.
+"""Explains why a node is or is not suspected of being down, for debugger commands such as `why n3 suspected`.
 
-The *observer* is the node whose failure detector monitors the *subject*. Its *verdict* is whether it suspects the
-subject, and a *conviction* is the start of a suspicion. A turn is one node's handling of one input.
+In that example, n3 is the *subject*, and each node that monitors it is an *observer*. The *silence* is the time since
+an observer last received a heartbeat of the subject. The observer's failure detector computes a suspicion level, φ,
+from the silence, and suspects the subject when φ reaches a threshold.
 
-Every number comes from the detector's recorded state at the step that is explained, so later changes of the settings
-do not affect an answer.
+An explanation is a list of *claims*, one per line of output. It is built from the trace, which records each *turn* (one
+node's handling of one input) under a step number.
+
+Invariant: all numbers come from the detector's state as recorded at the explained step, so a later change of settings
+does not alter an explanation.
 """
 
 from __future__ import annotations
@@ -47,7 +51,7 @@ class _Suspicion(msgspec.Struct, frozen=True):
 
 
 def verdict_claims(turn: Turn, subject: NodeId = "") -> list[Claim]:
-    """List the suspicions that a turn started or ended. If `subject` is given, list only suspicions of that node."""
+    """Return a claim for each suspicion that began or ended in `turn`, optionally only for one `subject`."""
     return [
         (SuspicionStarted if verdict.convicted else SuspicionEnded)(
             turn.step, turn.node, verdict.subject, verdict.silence_us
@@ -74,7 +78,7 @@ def _newest_suspicions(trace: RunTrace, subject: NodeId, step: int) -> dict[Node
 
 
 def summarize_suspicions(trace: RunTrace, subject: NodeId, nodes: Sequence[NodeId], step: int) -> SuspectedBy:
-    """Say which nodes suspect `subject` after `step`, and which did earlier."""
+    """Return a claim that lists the nodes that suspect `subject` after `step`, and those that did earlier."""
     views = {node: detector_at(trace, node, step) for node in nodes if node != subject}
     observers = [node for node, view in views.items() if view is not None and view.suspects(subject)]
     running = [node for node in views if trace.process_state(node, step) != "down"]
@@ -87,17 +91,14 @@ def summarize_suspicions(trace: RunTrace, subject: NodeId, nodes: Sequence[NodeI
 def explain_suspected(
     trace: RunTrace, subject: NodeId, nodes: Sequence[NodeId], step: int, *, negated: bool = False
 ) -> list[Claim]:
-    """List the nodes that suspect `subject`, then explain the verdict of one observer.
+    """List the observers that suspect `subject`, then explain the view of the most relevant observer.
 
-    The observer is chosen by the first rule that applies:
-    1. If some nodes suspect the subject now, choose the one whose suspicion began first.
-    2. If the subject was suspected earlier and is healthy now, use `_first_observer_of_newest_outage`.
-    3. Choose the node that is closest to suspecting the subject.
-
-    `negated` is set for the question `why n3 not suspected`, which always uses the last rule.
+    `negated` means that the question was `why n3 not suspected`.
     """
     summary = summarize_suspicions(trace, subject, nodes, step)
     suspicions = _newest_suspicions(trace, subject, step)
+    # Prefer the current suspicion that began first. If there is none and the subject is healthy, explain a past one.
+    # Otherwise, and always for a negated question, choose the observer that is closest to suspecting the subject.
     if summary.observers and not negated:
         observer = min(
             summary.observers, key=lambda node: suspicions[node].started.step if node in suspicions else step
@@ -120,20 +121,14 @@ def _is_faulty(trace: RunTrace, subject: NodeId, step: int) -> bool:
 
 
 def _first_observer_of_newest_outage(suspicions: Sequence[_Suspicion]) -> NodeId:
-    """Return the observer that was the first to suspect the subject in its newest outage.
-
-    The *newest outage* consists of the suspicion that began last, and the other suspicions that overlap it in time.
-    """
+    """Return the observer whose suspicion began first, among the newest suspicion and those that overlap it."""
     newest = max([suspicion.started.step for suspicion in suspicions])
     concurrent = [each.started for each in suspicions if (each.ended or each.started).step >= newest]
     return min(concurrent, key=lambda turn: turn.step).node
 
 
 def _silence_fraction(trace: RunTrace, observer: NodeId, subject: NodeId, step: int) -> float:
-    """Return how close `observer` is to suspecting `subject`, or -1 if that is unknown.
-
-    The result is the subject's silence so far, divided by the silence at which the observer would suspect it.
-    """
+    """Return the silence as a fraction of the silence that would trigger a suspicion, or -1 if it is unknown."""
     view = detector_at(trace, observer, step)
     if view is None or subject not in view.subjects:
         return -1
@@ -146,7 +141,7 @@ def explain_verdict(
 ) -> list[Claim]:
     """Explain why `observer` does or does not suspect `subject` after `step`.
 
-    A suspicion that has ended is explained too, unless the question was `not suspected` (`negated`).
+    With `negated`, explain only the current φ, and not how a suspicion began.
     """
     view = detector_at(trace, observer, step)
     suspicion = None if negated else _newest_suspicions(trace, subject, step).get(observer)
@@ -157,13 +152,14 @@ def explain_verdict(
     if suspicion is not None and reading.is_suspected and suspicion.ended is None:
         hidden = gap_claims(trace, (observer,), suspicion.started.step, step)
         return [*_move_faults_first(explain_conviction(trace, suspicion.started, subject)), *hidden]
+    # The suspicion has ended and the subject is healthy, so the question is about that past suspicion.
     if suspicion is not None and not reading.is_suspected and not _is_faulty(trace, subject, step):
         return [*_explain_past_suspicion(trace, suspicion, subject, step), reading]
     return explain_phi_reading(trace, observer, subject, step)
 
 
 def explain_phi_reading(trace: RunTrace, observer: NodeId, subject: NodeId, step: int) -> list[Claim]:
-    """Explain the current φ of `subject` at `observer`, regardless of earlier verdicts."""
+    """Report the observer's current φ for `subject`, and explain the silence behind it."""
     view = detector_at(trace, observer, step)
     if view is None or subject not in view.subjects:
         return _explain_missing_verdict(trace, observer, step)
@@ -176,7 +172,7 @@ def explain_phi_reading(trace: RunTrace, observer: NodeId, subject: NodeId, step
 
 
 def _explain_missing_verdict(trace: RunTrace, observer: NodeId, step: int) -> list[Claim]:
-    """Explain why an observer has no known verdict: its process is down, or its trace is incomplete."""
+    """Explain why the observer's view is unknown: its process is down, or its trace is incomplete."""
     if trace.process_state(observer, step) != "down":
         return gap_claims(trace, (observer,), 0, step)
     last_turn = next(trace.turns_back_from(observer, step), None)
@@ -226,9 +222,9 @@ def explain_recovery(trace: RunTrace, turn: Turn, subject: NodeId) -> list[Claim
 
 
 def _explain_silence(trace: RunTrace, turn: Turn, subject: NodeId, until_step: int) -> list[Claim]:
-    """Explain the silence of `subject` at the node that handled `turn`.
+    """Explain why the node that handled `turn` had no recent heartbeat of `subject`.
 
-    List the last heartbeat that the node had counted, the nodes that relayed it, and why no newer one arrived.
+    The claims show the last heartbeat that it received, and why no newer one arrived.
     """
     observer = turn.node
     pauses: list[Claim] = []
@@ -254,13 +250,11 @@ def _counts_heartbeat(turn: Turn, subject: NodeId) -> bool:
 
 
 def _heartbeat_origin(trace: RunTrace, arrival: Turn, subject: NodeId) -> list[Claim]:
-    """List the nodes that relayed the heartbeat that the detector counted in the turn `arrival`.
-
-    If that heartbeat was stale (not newer than the previous one), report that, and list the relays of the last new
-    heartbeat instead.
-    """
+    """Trace the heartbeat that was received in the turn `arrival` back to `subject`, through the relaying nodes."""
     if new_heartbeat_in(arrival, subject) is not None:
         return list(trace_relay_path(trace, arrival, subject))
+    # The detector counted a heartbeat that was not newer than the previous one. Report that, and trace the last new
+    # heartbeat instead.
     stale = StaleHeartbeatCounted(
         arrival.step, arrival.node, subject, arrival.sender, received_message_id(trace, arrival)
     )

@@ -1,7 +1,7 @@
-"""Finds what prevented a heartbeat, key or rumor from reaching a node: lost gossip, delayed gossip and faults.
+"""Finds out why gossip did not bring a heartbeat, key or rumor to a node, for the debugger's `why` command.
 
-A node is *informed* once it has the heartbeat, key or rumor in question. The results are claims: the checkable lines of
-an answer to the debugger's `why` command.
+For example, a partition may have dropped the gossip between n3 and the nodes that knew a rumor. A node that has the
+heartbeat, key or rumor in question is called *informed*.
 """
 
 from __future__ import annotations
@@ -34,13 +34,12 @@ def find_obstacles(
     until_step: int,
     receivers: Collection[NodeId] = (),
 ) -> list[Claim]:
-    """List what hindered gossip to and from `nodes` between steps `since_step` and `until_step`.
+    """Report the lost gossip, delayed gossip and faults that affected `nodes` in a range of steps, in that order.
 
-    The result has, in order:
-    - Lost gossip that one of `nodes` sent or should have received, if its loss may have kept one of `receivers`
-      uninformed. By default, `receivers` is `nodes`.
-    - The oldest gossip message from an informed node that is still in flight to `nodes[0]`.
-    - The faults that caused those losses or targeted one of `nodes`.
+    Args:
+        nodes: The nodes whose lost gossip and faults are reported. Delayed gossip is reported only for the first.
+        receivers: The nodes that should have become informed, by default `nodes`. Lost gossip is reported only if it
+            could have informed one of them.
     """
     period = trace.losses[
         bisect_left(trace.losses, since_step, key=_step) : bisect_right(trace.losses, until_step, key=_step)
@@ -48,6 +47,7 @@ def find_obstacles(
     messages = [message for lost in period if (message := trace.find_message(lost.number)) is not None]
     messages = [message for message in messages if _could_inform(message.sent, is_informed, receivers or nodes)]
     found: list[Claim] = []
+    # Report the faults that targeted one of the nodes, and also those that caused the losses.
     faults = {fault.id for _, fault in faults_on(trace, nodes, since_step, until_step)}
     for node in nodes:
         own = [message for message in messages if node in (message.sent.sender, message.sent.receiver)]
@@ -76,16 +76,14 @@ def _could_inform(sent: SentMessage, is_informed: IsInformed, receivers: Collect
 def _find_oldest_delayed(
     trace: RunTrace, node: NodeId, is_informed: IsInformed, since_step: int, until_step: int
 ) -> SentMessage | None:
-    """Find the oldest gossip message from an informed node that is still in flight to `node`.
-
-    Return None if there is none, or if `node` was paused or down during the period.
-    """
+    """Return the oldest gossip message from an informed node that is still in flight to `node`, or None."""
     turns = trace.turns[
         bisect_left(trace.turns, since_step, key=_step) : bisect_right(trace.turns, until_step, key=_step)
     ]
     stops = [
         fault for _, fault in faults_on(trace, (node,), since_step, until_step) if fault.kind in ("pause", "crash")
     ]
+    # Report no delay if the node was paused or down during the period.
     if stops or trace.process_state(node, until_step) != "up":
         return None
     for turn in turns:
