@@ -1,17 +1,12 @@
-"""Detects the *key layout* of a history: where its records store the key of an operation.
+"""Detects where the records of a history store the key of an operation. This is the history's *key layout*.
 
-There are three layouts:
-- The key is in the `key` field.
-- The key is in the value, which is `[key value]`, `[key [expected new]]` or `[key expected new]`.
-- There is no key, because the history has a single register.
+For example, a write of 1 to the key x can be recorded in three layouts:
+- Key field: the record's `key` is x and its `value` is 1.
+- Key in value: the record's `value` is `[x 1]`. A compare-and-set has `[x [expected new]]` or `[x expected new]`.
+- No key: the record's `value` is 1, and the whole history is about a single register.
 
-The second layout is chosen if every invocation's value has one of its shapes. It is also chosen if one invocation fits
-no other layout: a read of `[key nil]`, or a compare-and-set with three elements.
-
-Invariants:
-- A history uses one layout. An invocation in another layout is rejected, because it would be checked as a separate key.
-- With the key in the value, a read result that is a sequence must be a pair. Commas are whitespace in EDN, so a decimal
-  comma, as in `[key 1,5]`, gives three elements and is rejected.
+Invariant: a history has one layout. An invocation in another layout is rejected, because it would otherwise be checked
+as an operation on a different key.
 """
 
 from __future__ import annotations
@@ -26,11 +21,11 @@ from cluster.check.formats.entry import HistoryEntry, Malformed
 
 
 class KeyLayout(msgspec.Struct, frozen=True):
-    """The key layout of a history. At most one attribute is nonzero.
+    """The key layout of a history, identified by a line number that error messages can cite.
 
     Attributes:
-        key_field_line: The first line that has a `key` field, or 0.
-        key_in_value_line: The first line that shows the key to be part of the value, or 0.
+        key_field_line: In the "key field" layout, the first line that shows it. Otherwise 0.
+        key_in_value_line: In the "key in value" layout, the first line that shows it. Otherwise 0.
     """
 
     key_field_line: int = 0
@@ -47,11 +42,13 @@ class KeyLayout(msgspec.Struct, frozen=True):
         return _split_key_from_value(entry) or self._reject_unpaired(entry)
 
     def split_completion(self, entry: HistoryEntry, f: str) -> tuple[Any, Any]:
-        """Return the key (None if not repeated) and the value of an `ok` completion.
+        """Return the key and the value of an `ok` completion of the operation `f`, such as "read".
 
-        Raise `Malformed` if keys are part of the value and a read returned a sequence that is not a pair.
+        The key is None if the completion omits it. Raise `Malformed` if a read's result does not fit the layout.
         """
         parts = _split_key_from_value(entry) if self.key_in_value_line else None
+        # A sequence must be a `[key value]` pair. Commas are whitespace in EDN, so a decimal comma, as in `[key 1,5]`,
+        # gives three elements and is rejected here.
         if parts is None and self.key_in_value_line and f == "read" and type(entry.value) is tuple:
             self._reject_unpaired(entry)
         return parts or (entry.key, entry.value)
@@ -67,7 +64,7 @@ class KeyLayout(msgspec.Struct, frozen=True):
 def detect_key_layout(entries: Iterable[HistoryEntry], operation_kinds: Mapping[str, str]) -> KeyLayout:
     """Detect the key layout from the invocations.
 
-    `operation_kinds` maps the history's operation names to the model's, such as "get" to "read".
+    `operation_kinds` maps the history's operation names to the standard ones, such as "get" to "read".
     """
     key_field_line = key_in_value_line = unambiguous_line = 0
     all_paired = True
@@ -87,13 +84,15 @@ def detect_key_layout(entries: Iterable[HistoryEntry], operation_kinds: Mapping[
         key_in_value_line = key_in_value_line or entry.line
         if len(value) == 3 or (value[1] is None and operation_kinds[entry.f] == "read"):
             unambiguous_line = unambiguous_line or entry.line
+    # The key is in the value if every invocation has that shape. A single invocation is enough if it fits no other
+    # layout: a read of `[key nil]`, or a compare-and-set with three elements.
     if unambiguous_line or (all_paired and key_in_value_line):
         return KeyLayout(key_in_value_line=unambiguous_line or key_in_value_line)
     return KeyLayout(key_field_line=key_field_line)
 
 
 def is_key_value_pair(value: tuple[Any, ...], f: str) -> bool:
-    """Return whether the value of an `f` operation has a shape that can include a key."""
+    """Return whether `value` fits the "key in value" layout for the operation `f`, such as "write" or "cas"."""
     if f == "cas":
         return len(value) == 3 or (len(value) == 2 and type(value[1]) is tuple and len(value[1]) == 2)
     return len(value) == 2 and f != ""

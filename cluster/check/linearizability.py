@@ -1,21 +1,18 @@
-"""An online linearizability checker that models each key as a compare-and-set register.
+"""Checks the linearizability of a history while a lab or a simulation is still producing it.
 
-"Online" means that it checks the history while a lab or a simulation produces it. `LiveChecker` is the entry point.
-Keys start absent (None). `fail` means that the operation had no effect, and an `ok` compare-and-set swapped the value.
+For example, it reports a read that returns 1 although a later write of 2 completed before the read began. Each key is a
+register with read, write and compare-and-set (CAS), and starts absent (None).
 
-For each key, the checker tracks every *configuration*: every way in which the history so far can be linearized (see
-`register`). If there are too many, the key enters *burst mode*, which searches for just one (see `burst`).
+The caller feeds *records* to a `LiveChecker`. A record is the invocation or the completion of an operation. A
+completion is `ok` (the operation took effect), `fail` (it had no effect) or `info` (its outcome is unknown).
 
-A *record* is an invocation or a completion in the history, and an *event* is a record after parsing. An operation is
-*indeterminate* if its outcome is unknown. A *witness* is the list of operations that is shown as proof of a violation.
-A *retired* key is an idle key of which only the value is kept.
+For each key, a `KeyHistory` tracks the *configurations*: all the ways in which the records so far can be linearized. If
+there are too many, the key enters *burst mode*, in which it buffers records and searches for just one linearization.
 
 Invariants:
-- A violation names the first completion that cannot be linearized. Its witness is the key's history up to that point.
-- Reaching a limit makes that key unknown, never a guess. Other keys are unaffected.
-- Memory is bounded per key and in the number of keys. History is dropped whenever a single configuration remains.
-- While a read is pending, the later records of its key are buffered, because `register` needs a read's result at its
-  invocation. A verdict can therefore be delayed by the latency of that read.
+- A violation names the first completion that cannot be linearized, and lists the key's operations that led up to it.
+- A key that exceeds a limit gets the result "unknown". Other keys are unaffected.
+- Both the memory per key and the number of keys are bounded.
 """
 
 from __future__ import annotations
@@ -35,17 +32,19 @@ from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.violations import ViolationDetail
 
 CHECK_NAME = "linearizable"
+# The most operations that a violation lists as its evidence, the *witness*.
 WITNESS_OPS_MAX = 64
 VIOLATIONS_MAX = 16
 
 
 class KeyHistory:
-    """The checker state of one key: buffered records, possible configurations and recent operations for a witness.
+    """Checks the records of one key.
 
     Attributes:
-        configurations: The configurations (see `register`) that the history checked so far allows.
+        configurations: The configurations that the records checked so far allow (see `register`).
         step_counter: The search steps spent on this key.
-        state: "ok", "violated" or "unknown". `reason` explains the last two.
+        state: "ok", "violated" or "unknown".
+        reason: Why `state` is not "ok".
         checked: The number of completions checked.
     """
 
@@ -109,7 +108,11 @@ class KeyHistory:
         return self.advance(line.at_us)
 
     def check_event(self, kind: str, op: Op) -> Violation | None:
-        """Check one event without buffering. The `outcome`, `value` and `returned_us` of `op` must already be set."""
+        """Check the invocation or completion of `op` without waiting for pending reads.
+
+        This replaces `add_record` when the whole history is known, so `op` must already hold its result: `outcome`,
+        `value` and `returned_us`.
+        """
         if kind == "invoke":
             self.pending[op.process] = op
         else:
@@ -125,7 +128,7 @@ class KeyHistory:
         return self._advance_burst(is_final=False)
 
     def forget(self, process: int) -> None:
-        """Drop the failed or indeterminate operation of `process`. No later operation may depend on its effect."""
+        """Drop the operation of `process`. The caller guarantees that no later operation depends on its effect."""
         if not self.in_burst:
             self.pending.pop(process, None)
             self.configurations.forget(process)
@@ -138,9 +141,9 @@ class KeyHistory:
         return not (self.in_burst or other.in_burst) and self.configurations.is_equivalent(other.configurations)
 
     def advance(self, now: Micros, is_final: bool = False) -> Violation | None:
-        """Check the buffered records that no pending read blocks.
+        """Check the buffered records up to the first read whose result has not arrived.
 
-        Set `is_final` at the end of the history. Pending reads then count as lost and block nothing.
+        Set `is_final` at the end of the history, to skip such reads instead of waiting for them.
         """
         if self.in_burst:
             return self._advance_burst(is_final)
@@ -148,6 +151,8 @@ class KeyHistory:
         while buffered:
             kind, op = buffered[0]
             if not op.outcome and op.f == "read" and kind == "invoke":
+                # `Configurations` needs a read's result at its invocation. The records behind a pending read therefore
+                # wait, which can delay a verdict by the latency of that read.
                 lost = (
                     is_final
                     or now - op.invoked_us > self.bounds.read_timeout_us
@@ -169,7 +174,10 @@ class KeyHistory:
         return None
 
     def _apply_event(self, kind: str, op: Op) -> bool:
-        """Apply one event; return False if it is not linearizable. `SearchLimitExceeded` leaves the state unchanged."""
+        """Update the configurations with an invocation or a completion. Return False if none remains.
+
+        If this raises `SearchLimitExceeded`, the configurations are unchanged.
+        """
         if kind == "invoke":
             if op.f == "read" and op.outcome != "ok":
                 op.is_checked = True
@@ -229,12 +237,10 @@ class KeyHistory:
         return self._record_violation(events[at][1])
 
     def _is_value_certain(self) -> bool:
-        """Return whether the key's value is known after the buffered records.
-
-        It is known if the last operation succeeded, no other record came between its invocation and its completion, and
-        no write or CAS has an unknown outcome.
-        """
+        """Return whether the key can have only one value after the buffered records."""
         events = self.buffered
+        # The last operation must have succeeded, with no other record between its invocation and its completion. In
+        # addition, no write or CAS may have an unknown outcome.
         if len(events) < 2 or events[-1][0] != "ok" or events[-2] != ("invoke", events[-1][1]):
             return False
         involved = (*self.configurations.pending, *(op for _, op in events))
@@ -257,9 +263,10 @@ class KeyHistory:
     # ---- verdict ----------------------------------------------------------------------------------------------------
 
     def _record_violation(self, op: Op) -> Violation | None:
-        """Record and return a violation. If configurations were dropped, mark the key unknown and return None."""
+        """Mark the key as violated by `op`, and return the violation. Return None if it cannot be proven."""
         if self.configurations.is_incomplete:
             self.violated_us = op.returned_us
+            # Some configurations were dropped to save time, and one of them might have allowed `op`.
             self.give_up(f"{self.key}: cannot check linearizability: too many operations have unknown outcomes")
             return None
         description = _format_operation(op)
@@ -324,7 +331,7 @@ class LiveChecker:
 
     @property
     def steps(self) -> int:
-        """The search steps spent on keys that have not been retired."""
+        """The search steps spent on the keys that `retire` and `forget` have not freed."""
         return sum(key.step_counter.steps for key in self._keys.values())
 
     @property
@@ -334,7 +341,7 @@ class LiveChecker:
 
     @property
     def key_count(self) -> int:
-        """The number of keys that have not been retired."""
+        """The number of keys that `retire` and `forget` have not freed."""
         return len(self._keys)
 
     def feed(self, line: HistoryLine) -> Violation | None:
@@ -357,9 +364,9 @@ class LiveChecker:
         return None if violation is None and history.state == OK else self._record_verdict(history, violation)
 
     def retire(self, key: str) -> None:
-        """Free an idle key, remembering only its value in case it is used again.
+        """Free the memory of a key that may be used again, keeping only its value.
 
-        A key with pending operations or with more than one possible value is kept.
+        Do nothing if an operation on the key may still take effect, or if more than one value is possible.
         """
         history = self._keys.get(key)
         if history is None or history.state != OK or not history.is_settled:
@@ -378,21 +385,21 @@ class LiveChecker:
         return history is None or not history.pending
 
     def forget(self, key: str) -> Violation | None:
-        """Finish checking an idle key and free it, even if several values are possible.
+        """Finish checking an idle key that will never be used again, and free its memory.
 
-        The caller guarantees that the key is never used again: a later record would be checked as if the key were new.
-        `retire` needs no such guarantee, but cannot free a key that has an indeterminate write.
+        Unlike `retire`, this also works if the key's value is uncertain.
         """
         history = self._keys.get(key)
         if history is None:
             return None
+        # No value is kept, so a later record would be checked as if the key were new.
         violation = self._finish_key(history)
         del self._keys[key]
         self._retired_checked += history.checked
         return violation
 
     def finish(self) -> list[Violation]:
-        """End the history and return any new violations. Pending reads are lost; pending writes are indeterminate."""
+        """End the history and return any new violations. Pending operations count as having an unknown outcome."""
         found = [self._finish_key(history) for history in self._keys.values()]
         return [violation for violation in found if violation is not None]
 
@@ -410,7 +417,7 @@ class LiveChecker:
 
 
 def check(lines: Iterable[HistoryLine], bounds: Bounds = Bounds()) -> LiveChecker:  # noqa: B008 - frozen
-    """Check a complete history. The returned checker has the `state`, `checked`, `violations` and `unknown`."""
+    """Check a complete history, and return the finished checker, which holds the result."""
     checker = LiveChecker(bounds)
     for line in lines:
         checker.feed(line)
@@ -437,7 +444,7 @@ def _format_operation(op: Op) -> str:
 
 
 def _format_witness_line(op: Op, is_culprit: bool) -> str:
-    """Format an operation for a witness: its interval in seconds, its node and its outcome within the prefix."""
+    """Format an operation's start and end in seconds, its node, and its outcome at the time of the violation."""
     end_text = f"{op.returned_us / SECOND:.6f}" if op.is_checked else "…"
     outcome = op.outcome if op.is_checked else "open"
     mark = "  ← not linearizable" if is_culprit else ""

@@ -1,23 +1,15 @@
-"""The graph of partial linearizations of one key's history, for any model (Wing & Gong 1993).
+"""Defines the graph in which `search` looks for a linearization of one key's history (Wing & Gong 1993).
 
-`history_checker` searches this graph with `search` for keys that have appends, and for registers on which
-`register_checker` gives up. Each edge linearizes one more mutation (write, CAS or append). An *observation* (or
-*observer*) is a read or a CAS: an operation that requires the key to have a particular value. The key's value is its
-*state*. An operation is *indeterminate* if its outcome is unknown.
+A node stands for the operations that are linearized so far and the key's resulting value, its *state*. An edge
+linearizes one more *mutation*: a write, an append or a compare-and-set (CAS). For example, two concurrent writes give
+the start node two successors, one for each write that can go first. The history is linearizable if some path linearizes
+every successful operation.
 
-Successful operations are numbered in completion order. A node is `(state, first, done_ahead, done_indeterminate)`:
-- all successful operations before index `first` are linearized;
-- `done_ahead` has a bit, relative to `first`, for each later one that is linearized;
-- `done_indeterminate` has a bit for each indeterminate operation that is linearized.
-The size of a node therefore depends on the concurrency, not on the length of the history.
+Two more terms are used below:
+- An *observer* is a read or a CAS. It can be linearized only in the state that it returned or expected.
+- An *indeterminate* operation has an unknown outcome. It may take effect at any time after its invocation, or never.
 
-An operation takes effect between its invocation and its completion, so it is eligible only if it was invoked before
-operation `first` completed. An indeterminate operation may take effect at any time after its invocation, or never.
-
-Three reductions keep the graph small:
-- A read is linearized as soon as the state matches, because it changes nothing.
-- All states that no remaining operation can observe are merged into one placeholder, `models.UNOBSERVABLE`.
-- A mutation that is never observed is linearized just before the next write, without branching.
+`history_checker` uses this graph for keys with appends, and for registers that `register_checker` cannot decide.
 """
 
 from __future__ import annotations
@@ -38,27 +30,31 @@ from cluster.check.models import (
 from cluster.check.operations import NEVER, Operation
 from cluster.check.search import Search, SearchLimitExceeded
 
+# A node is `(state, first, done_ahead, done_indeterminate)`. Successful operations are indexed in completion order.
+# - `first` is the index of the first successful operation that is not linearized yet.
+# - `done_ahead` has bit `i` set if the successful operation `first + i` is linearized.
+# - `done_indeterminate` has a bit set for each indeterminate operation that is linearized.
 SearchNode = tuple[State, int, int, int]
 
 # Limit on the pairs of overlapping operations. Concurrency 150 over 10,000 operations gives 1.5 million pairs;
 # concurrency 10 over a million gives 10 million, which take 80 MB.
 OVERLAPS_MAX = 12_000_000
-# Before each step, the search *looks ahead*: it tests whether the next observations can still be explained. It tests as
-# many observations as there are concurrent operations, but no more than this.
+# For a key with appends, the search *looks ahead*: it discards a node if an upcoming observer can no longer get the
+# state that it needs. This is the most observers that are tested per node.
 LOOK_AHEAD_MAX = 64
-# For the step limit, examining this many mutations during look-ahead counts as one search step.
+# Work is measured in *steps*. One step is a visit to a node, or the examination of this many mutations in look-ahead.
 LOOK_AHEAD_CANDIDATES_PER_STEP = 50
-# The search steps between two checks of the step limit.
+# How many nodes `LinearizationSearch.advance` visits before it checks its step limit again.
 _SLICE_STEPS = 50
 
 
 class LinearizationGraph:
-    """The state graph of one key. The constructor raises `SearchLimitExceeded` if too many operations overlap.
+    """The graph of one key. The constructor raises `SearchLimitExceeded` if too many operations overlap.
 
     Attributes:
         successful: The successful operations, in completion order.
         indeterminate: The mutations that are pending or have an unknown outcome.
-        completions_covered: The highest `first` of any node so far, which shows how far the search has come.
+        completions_covered: The length of the longest prefix of `successful` that any node has linearized.
     """
 
     def __init__(self, operations: Sequence[Operation]) -> None:
@@ -75,18 +71,16 @@ class LinearizationGraph:
         self._observable_until = self._find_last_observers()
 
     def _index_observations(self) -> dict[str, int]:
-        """Map each observed value to the index of the last read or CAS that observes it.
-
-        Indeterminate operations are numbered after all successful ones.
-        """
+        """Map each observed value to the index of its last observer."""
         found: dict[str, int] = {}
+        # Indeterminate operations are indexed after all successful ones.
         for number, operation in enumerate((*self.successful, *self.indeterminate)):
             if operation.f in ("read", "cas"):
                 found[self._observable_text(operation.value if operation.f == "read" else operation.expect)] = number
         return found
 
     def _observable_text(self, state: State) -> str:
-        """Return the text used to match a state to observations: by equality, or by prefix if the key has appends."""
+        """Return the text of a state, in the form in which it is compared with observed values."""
         return quoted_content(state) if self._has_appends else state or ""
 
     def _is_unobservable(self, state: State, first: int) -> bool:
@@ -94,12 +88,13 @@ class LinearizationGraph:
         return self._find_last_observer(self._observable_text(state), first) < first
 
     def _find_last_observer(self, text: str, stop_at_index: int) -> int:
-        """Return the index of the last read or CAS that may observe the state `text`, or -1 if there is none.
+        """Return the index of the last observer of the state `text`, or -1 if there is none.
 
-        The scan stops once it finds an index of at least `stop_at_index`, so such a result is only a lower bound.
+        The scan may stop early and return any observer's index that is at least `stop_at_index`.
         """
         if not self._has_appends:
             return self._observed.get(text, -1)
+        # Appends can extend the state, so every observed value that starts with `text` counts.
         last = -1
         for index in range(bisect_left(self._texts, text), len(self._texts)):
             if last >= stop_at_index or not self._texts[index].startswith(text):
@@ -152,6 +147,9 @@ class LinearizationGraph:
             listed += len(pending)
             if listed > OVERLAPS_MAX:
                 raise SearchLimitExceeded("too many operations overlap")
+            # These are the operations that can be linearized next while `first` is `number`: an operation takes effect
+            # between its invocation and its completion. A node's size thus depends on the concurrency, not on the
+            # length of the history.
             self._reads.append([n for n in pending if self.successful[n].f == "read"])
             self._mutations.append(sorted(n for n in pending if self.successful[n].f != "read"))
             self._indeterminate_invoked.append(indeterminate_count)
@@ -164,9 +162,10 @@ class LinearizationGraph:
     # ---- state graph ------------------------------------------------------------------------------------------------
 
     def normalize(self, node: SearchNode) -> SearchNode:
-        """Linearize the eligible reads of the current state, advance `first`, and merge an unobservable state."""
+        """Return the node after the simplifications that need no choice, so that equivalent nodes become equal."""
         state, first, done_ahead, done_indeterminate = node
         while first < len(self.successful):
+            # A read changes nothing, so it is linearized as soon as the state matches.
             for number in self._reads[first]:
                 bit = 1 << (number - first)
                 if not done_ahead & bit and self.successful[number].value == state:
@@ -178,6 +177,7 @@ class LinearizationGraph:
             done_ahead = done_ahead >> passed
         self.completions_covered = max(self.completions_covered, first)
         if state != UNOBSERVABLE and self._is_unobservable(state, first):
+            # States that no remaining operation can observe are equivalent, and share one placeholder.
             state = UNOBSERVABLE
         return state, first, done_ahead, done_indeterminate
 
@@ -188,6 +188,7 @@ class LinearizationGraph:
         """Return the nodes reached by linearizing one more mutation. The most promising one is last."""
         state, first, done_ahead, done_indeterminate = node
         goal = self._next_observation(first, done_ahead)
+        # Mutations that no remaining operation observes are linearized just before the next write, without branching.
         hidden = sum(
             1 << (number - first) for number in self._mutations[first] if self._observable_until[number] < first
         )
@@ -221,10 +222,7 @@ class LinearizationGraph:
     def _indeterminate_successors(
         self, state: State, first: int, done_indeterminate: int
     ) -> list[tuple[int, tuple[State]]]:
-        """Return (index, new state) for each eligible indeterminate operation that would change the state.
-
-        If several operations are identical, only the oldest is included.
-        """
+        """Return (index, new state) for each indeterminate operation that can take effect next and change the state."""
         free = ((1 << self._indeterminate_invoked[first]) - 1) & ~done_indeterminate
         found: list[tuple[int, tuple[State]]] = []
         if not free:
@@ -233,6 +231,7 @@ class LinearizationGraph:
             left = kind & free
             after = self._state_after(state, operation) if left else None
             if after is not None and after[0] != state:
+                # Identical operations are interchangeable, so try only the oldest.
                 found.append(((left & -left).bit_length() - 1, after))
         return found
 
@@ -247,11 +246,9 @@ class LinearizationGraph:
         return [(bits, of_kind[kind]) for kind, bits in found.items()]
 
     def _state_after(self, state: State, operation: Operation) -> tuple[State] | None:
-        """Return the state after the operation in a 1-tuple, or None if the operation cannot apply.
-
-        The tuple distinguishes that result from the state None, which means that the key is absent.
-        """
+        """Return `(new_state,)`, or None if the operation cannot take effect in `state`."""
         try:
+            # The tuple is needed because None is also a state: the key is absent.
             return (step(state, operation.f, operation.value, operation.expect),)
         except Impossible:
             return None
@@ -282,10 +279,11 @@ class LinearizationGraph:
         )
 
     def _is_viable(self, node: SearchNode) -> bool:
-        """Return False if an upcoming observation has become unreachable. Valid only for keys with appends."""
+        """Look ahead from `node`, and return False if an upcoming observer can no longer get the state it needs."""
         _, first, done_ahead, _ = node
         index = bisect_left(self._observing_operations, first)
         examined = 0
+        # Test as many observers as there are concurrent operations.
         look_ahead = min(len(self._reads[first]) + len(self._mutations[first]), LOOK_AHEAD_MAX)
         while index < len(self._observing_operations) and examined < look_ahead:
             goal = self._observing_operations[index]
@@ -308,14 +306,12 @@ class LinearizationGraph:
         return any(may_become(base, contributors.observed_text, pieces) for base in bases)
 
     def _find_contributors(self, observer_index: int, first: int) -> _Contributors:
-        """Return the mutations that may contribute to the value that an observer needs.
-
-        Only mutations that were invoked before the observer completed count. Successful ones before index `first` are
-        already linearized and may be omitted.
-        """
+        """Return the mutations that may be part of the value that an observer needs."""
         contributors = self._contributors_by_goal.get(observer_index)
         if contributors is None or contributors.first > first:
             wanted = quoted_content(self._value_to_observe(observer_index))
+            # Only mutations that were invoked before the observer completed count. Successful ones before index `first`
+            # are already linearized.
             returned = [
                 (n, self.successful[n])
                 for n in dict.fromkeys((*range(first, observer_index), *self._mutations[observer_index]))
@@ -336,14 +332,22 @@ class _Contributors(NamedTuple):
 
 
 def may_contribute_to(operation: Operation, observed_text: str) -> bool:
-    """Return whether a mutation may contribute to a value in `quoted_content` form. There are no false negatives."""
+    """Return False if the value that `operation` wrote or appended cannot be part of `observed_text`.
+
+    `observed_text` is a value without its enclosing quotes or brackets (see `models.quoted_content`).
+    """
     if operation.f == "append":
         return quoted_content(operation.value) in observed_text
     return operation.f != "read" and observed_text.startswith(quoted_content(operation.value))
 
 
 class ReachableStates(LinearizationGraph):
-    """An exhaustive traversal that collects all reachable `states`, and the `final_states` among them."""
+    """A graph that makes a search visit every node, in order to collect the values that the key can have.
+
+    Attributes:
+        states: The states of all visited nodes.
+        final_states: The states of the nodes in which every successful operation is linearized.
+    """
 
     def __init__(self, operations: Sequence[Operation]) -> None:
         super().__init__(operations)
@@ -367,11 +371,7 @@ class ReachableStates(LinearizationGraph):
 
 
 class LinearizationSearch:
-    """A resumable search for a linearization that begins with the value `start`, or with one of `other_starts`.
-
-    `steps` counts the visited nodes plus the cost of *look-ahead*: testing whether upcoming observations are still
-    reachable.
-    """
+    """A resumable search for a linearization. The key's initial value is `start` or any of `other_starts`."""
 
     def __init__(self, graph: LinearizationGraph, start: State = None, other_starts: Sequence[State] = ()) -> None:
         self._graph = graph
@@ -380,15 +380,16 @@ class LinearizationSearch:
 
     @property
     def steps(self) -> int:
+        """The work done so far, including look-ahead."""
         return self._search.steps + self._graph.look_ahead_steps
 
     @property
     def blocked_position(self) -> int:
-        """The position of the first completion that the search has not passed."""
+        """The index in the history of the first completion that the search has not been able to linearize."""
         return self._graph.successful[self._graph.completions_covered].returned_at
 
     def advance(self, steps: int) -> bool | None:
-        """Continue like `Search.advance`, possibly exceeding `steps` slightly."""
+        """Search for about `steps` more steps. Return whether a linearization exists, or None if still undecided."""
         limit = self.steps + steps
         while self.steps < limit:
             result = self._search.advance(_SLICE_STEPS)

@@ -1,12 +1,12 @@
-"""The sequential model that the linearizability checker uses: how each operation changes the state of one key.
+"""Defines how a read, write, compare-and-set (CAS) or append changes one key, for the linearizability checker.
 
-States and values are canonical EDN text (`formats.edn.edn_text`), or None for absent, so that 1 and "1" differ. An
-append extends a string or adds an element to a list; the key's values determine which. The text that one append adds is
-a *piece*. For a key with appends, absent, "" and [] are the same state.
+The *state* of a key is its value as text in EDN, Jepsen's data notation, or None if the key is absent. The number `1`
+and the string `"1"` are therefore different states. `step` applies one operation to a state.
 
-`step` is the model itself. `may_become`, `find_last_observations` and `UNOBSERVABLE` let the search in `linearizations`
-skip orders that cannot explain the observed values. A value is *observed* if a read returns it or a compare-and-set
-expects it.
+An append adds a *piece* to a string or a list. For example, the piece `[3]` turns the state `[1 2]` into `[1 2 3]`.
+
+An operation *observes* a value if it is a read that returns the value, or a CAS that expects it. The search in
+`linearizations` uses `may_become` and `find_last_observations` to skip orders that cannot produce the observed values.
 """
 
 from __future__ import annotations
@@ -18,11 +18,12 @@ from cluster.check.formats.entry import Malformed
 from cluster.check.operations import Operation
 
 State = str | None
+# For a key with appends, these values are the same state as absent.
 EMPTY_VALUES = ('""', "[]")
 # Replaces every state that no remaining operation can observe, so that the search visits such states only once.
 # It is not valid EDN, so it matches no value.
 UNOBSERVABLE = "\0"
-# An index after every operation. `find_last_observations` returns it if a piece's last observation is not known.
+# An index that is greater than that of any operation.
 ALWAYS_OBSERVABLE = 1 << 62
 OBSERVED_CHARS_MAX = 1_000_000  # with more observed text than this, the checks that scan it are skipped
 
@@ -72,9 +73,9 @@ def quoted_content(state: State) -> str:
 
 
 def may_become(start: str, target: str, pieces: Iterable[str]) -> bool:
-    """Return whether appending some of `pieces`, each at most once, can turn `start` into `target`.
+    """Return whether appending some of `pieces`, each at most once, may turn `start` into `target`.
 
-    All arguments are in `quoted_content` form. An ambiguous match returns True, so there are no false negatives.
+    All text is in the form that `quoted_content` returns. False is certain, but True is not.
     """
     if not target.startswith(start):
         return False
@@ -83,6 +84,7 @@ def may_become(start: str, target: str, pieces: Iterable[str]) -> bool:
     while at < len(target):
         matching = [piece for piece, count in left.items() if count and target.startswith(piece, at)]
         if len(matching) != 1:
+            # If several pieces match here, assume that one of them leads to `target`.
             return bool(matching)
         left[matching[0]] -= 1
         at += len(matching[0])
@@ -92,10 +94,11 @@ def may_become(start: str, target: str, pieces: Iterable[str]) -> bool:
 def find_last_observations(pieces: Collection[str], observed: Mapping[str, int]) -> dict[str, int]:
     """Map each piece to the index of the last operation that observed a value containing it, or to -1 if none did.
 
-    `observed` maps each observed value to the index of the last operation that observed it. Pieces and values are in
-    `quoted_content` form. If there is too much text to scan, every piece maps to `ALWAYS_OBSERVABLE`.
+    `observed` maps each value to the index of the last operation that observed it. All text is in the form that
+    `quoted_content` returns.
     """
     if sum(map(len, observed)) > OBSERVED_CHARS_MAX:
+        # There is too much text to scan, so assume that every piece is observed until the end.
         return dict.fromkeys(pieces, ALWAYS_OBSERVABLE)
     found = dict.fromkeys(pieces, -1)
     lengths = sorted({len(piece) for piece in pieces})
@@ -111,8 +114,7 @@ def find_last_observations(pieces: Collection[str], observed: Mapping[str, int])
 def normalize_values(operations: Iterable[Operation], model: str) -> bool:
     """Rewrite one key's values in place so that equal states have equal text. Return whether the key has appends.
 
-    If `model` is "kv", a read of "" means absent unless some operation wrote "". Raise `Malformed` if a key with
-    appends mixes lists and strings.
+    Raise `Malformed` if a key with appends mixes lists and strings.
     """
     operations = list(operations)
     has_appends = any(operation.f == "append" for operation in operations)
@@ -122,6 +124,7 @@ def normalize_values(operations: Iterable[Operation], model: str) -> bool:
         operation.f in ("write", "cas") and operation.value == '""' for operation in operations
     ):
         for operation in operations:
+            # In the "kv" model, a read of "" means absent unless some operation wrote "".
             if operation.f == "read" and operation.value == '""':
                 operation.value = None
     return has_appends

@@ -1,14 +1,14 @@
-"""Pairs the invocations and completions of a history into operations, grouped by key.
+"""Turns the entries of a history file into operations, grouped by key, for the linearizability checker.
 
-A *position* is the index of a record (an invocation or a completion) in the history. Keys can be checked independently
-because linearizability is local (Herlihy & Wing 1990, theorem 1). A completion without a key belongs to the key of its
-invocation. `formats.order` defines the order of the records.
+An *entry* is one invocation or completion. For example, the entries "process 0 invokes a read of x" and "process 0 gets
+1" become one `Operation`. A completion is `ok` (the operation took effect), `fail` (it had no effect) or `info` (its
+outcome is unknown). An operation without a completion is *pending*.
 
-Invariants:
-- An operation without a completion stays pending until the end.
-- A process has at most one pending operation, and every completion has an invocation. Anything else is malformed.
-- A `reset` record of the nemesis (the process that injects faults) empties the store: pending operations are abandoned
-  and every key is absent again.
+An entry's *position* is its place in the history, once `formats.order` has sorted the entries. Each key can be checked
+by itself, because a history is linearizable if the history of every key is (Herlihy & Wing 1990, theorem 1).
+
+Invariant: a process has at most one pending operation, and every completion has an invocation. Any other history raises
+`Malformed`.
 """
 
 from __future__ import annotations
@@ -27,8 +27,8 @@ from cluster.check.formats.order import is_in_order, sort_entries
 from cluster.check.key_layout import KeyLayout, detect_key_layout, is_key_value_pair
 
 NEVER = 1 << 62  # a position after every record, for a completion that does not occur
-# A model is the set of operations that a key supports. Each table maps the operation names that a history may use to
-# the model's own names (*model functions*), such as "get" to "read". `delete` is a write that makes the key absent.
+# A *model* is a set of supported operations. Each table maps the operation names that a history may use to the standard
+# names, such as "get" to "read". `delete` is a write that makes the key absent.
 REGISTER_FUNCTIONS = {"read": "read", "write": "write", "cas": "cas"}
 KV_FUNCTIONS = {
     **REGISTER_FUNCTIONS,
@@ -43,15 +43,16 @@ MODELS = {"register": REGISTER_FUNCTIONS, "cas-register": REGISTER_FUNCTIONS, "k
 
 
 class Operation(msgspec.Struct, gc=False, eq=False):
-    """An invocation and its completion. Values are canonical EDN text, or None for absent.
+    """An invocation and its completion. Values are text in EDN, Jepsen's data notation; None means absent.
 
     Attributes:
         number: The operation's index among all operations, in invocation order.
         invoked_at: The position of the invocation.
         line: The line of the invocation in the history file.
-        name: The operation name used in the history, such as "get". `f` is its model function, such as "read".
-        completed_at: The position of the completion record, whether `ok`, `fail` or `info`; `NEVER` while pending.
-        returned_at: The position of an `ok` or `fail` completion; `NEVER` if pending or if the outcome is `info`.
+        name: The operation's name in the history, such as "get".
+        f: Its standard name: "read", "write", "cas" or "append".
+        completed_at: The position of the completion, or `NEVER` while pending.
+        returned_at: The same as `completed_at`, but `NEVER` after `info`, since the operation may still take effect.
         outcome: "ok", "fail" or "info"; "" while pending.
         value: The value written, appended or read.
         expect: The expected value of a compare-and-set.
@@ -104,7 +105,8 @@ class Operations(msgspec.Struct, frozen=True):
     Attributes:
         by_key: The operations of each key, in invocation order.
         completed: How many of the `count` operations returned ok.
-        passed_over: How many records, lines or fields the parser skipped, by reason (a plural noun phrase).
+        passed_over: How much input was skipped, by category, such as "lines of comment".
+        emptied: The keys that are known to start absent, because a `reset` entry had emptied the store.
     """
 
     model: str
@@ -118,10 +120,10 @@ class Operations(msgspec.Struct, frozen=True):
 def build_operations(
     entries: Iterable[HistoryEntry], model: str = "", skipped: SkipReasons | None = None
 ) -> Operations:
-    """Sort the entries and pair them into operations. Raise `Malformed` if they cannot be paired or fit no model.
+    """Sort the entries and pair them into operations.
 
-    An empty `model` selects the smallest model that supports all operations. `skipped` counts what the parser skipped.
-    Entries from an iterator are released as they are consumed, so a long history is not held in memory twice.
+    `model` is a key of `MODELS`, or "" for the smallest model that supports all operations. Skipped input is counted in
+    `skipped`.
     """
     remaining = list(entries)
     model = _select_model(remaining, model)
@@ -129,6 +131,7 @@ def build_operations(
     builder = _OperationBuilder(
         model, detect_key_layout(remaining, KV_FUNCTIONS), SkipReasons() if skipped is None else skipped
     )
+    # Release each entry as it is consumed, so that a long history is not held in memory twice.
     remaining.reverse()
     while remaining:
         entry = remaining.pop()
@@ -140,9 +143,10 @@ def build_operations(
 
 
 def build_operations_streaming(entries: Iterable[HistoryEntry], model: str, skipped: SkipReasons) -> Operations | None:
-    """Build the operations in a single streaming pass.
+    """Do the work of `build_operations` in one pass, without keeping the entries.
 
-    Return None if the history needs `build_operations`: it may need sorting or key layout detection, or is malformed.
+    Return None if the entries may be out of order, may have keys inside their values, or are malformed. The caller must
+    then use `build_operations`.
     """
     known = MODELS[model or "kv"]
     builder = _OperationBuilder(model or "kv", KeyLayout(), skipped)
@@ -236,7 +240,10 @@ class _OperationBuilder:
         self._record_completion(known, entry)
 
     def reset(self) -> None:
-        """Abandon the pending operations, and treat every key as a new one from here on."""
+        """Handle a `reset` entry, with which the fault injector reports that it has emptied the store.
+
+        Pending operations are abandoned, and every key counts as a new, absent key from here on.
+        """
         self._open_operations.clear()
         self._key_names.clear()
         self._resets += 1
@@ -285,6 +292,7 @@ class _OperationBuilder:
         operation.completed_at = self._position
         if entry.kind != "info":
             operation.returned_at = self._position
+        # A completion without a key belongs to the key of its invocation.
         if entry.key is not None and self._key_name(entry.key) != operation.key:
             raise Malformed(
                 entry.line,
@@ -358,7 +366,7 @@ def _misnamed_value_hint(value: Any) -> str:
 
 
 def _is_transaction(value: Any) -> bool:
-    """Return whether the value is an Elle transaction, such as `[[:r 9 nil] [:w 8 1]]`."""
+    """Return whether the value is a list of transaction steps, such as `[[:r 9 nil] [:w 8 1]]`."""
     return (
         type(value) is tuple
         and len(value) > 0

@@ -1,7 +1,8 @@
-"""Finds the cause of a linearizability violation for `witness`, such as a stale read or a read of a failed write.
+"""Finds a simple explanation for a linearizability violation, such as "the value had already been overwritten".
 
-A cause is found only if the *culprit*, the operation that cannot be linearized, is a successful read or CAS. The cause
-explains why the key cannot have held the value that the culprit *observed* (returned or expected).
+The *culprit* of a violation is the operation that cannot be linearized. This module explains only a culprit that is a
+successful read or compare-and-set (CAS). Such an operation *observed* a value: the one that it returned or expected. A
+`Reason` says why the key cannot have held that value at the time.
 """
 
 from __future__ import annotations
@@ -26,12 +27,12 @@ INITIAL = "initial"
 class Reason(msgspec.Struct, frozen=True):
     """Why the culprit cannot have observed `value`.
 
-    `kind` is one of the following. `operation` is None only for "unwritten".
-        "unwritten": No operation wrote the value.
-        "failed": Every write of the value that started in time failed. `operation` is the last of them.
-        "later": Every write of the value was invoked after the culprit returned. `operation` is the first of them.
-        "overwritten": `operation` overwrote the value before the culprit was invoked.
-        "initial": The value can only be the key's initial value, but `operation` observed a different initial value.
+    `kind` selects the explanation, and determines what `operation` is:
+    - "unwritten": No operation wrote the value. `operation` is None.
+    - "failed": Every write of the value that began before the culprit returned failed. `operation` is the last of them.
+    - "later": Every write of the value began after the culprit returned. `operation` is the first of them.
+    - "overwritten": `operation` overwrote the value before the culprit began.
+    - "initial": The value can only be the key's initial value, but `operation` observed a different initial value.
     """
 
     kind: str
@@ -40,14 +41,14 @@ class Reason(msgspec.Struct, frozen=True):
 
     @property
     def failed_write(self) -> Operation | None:
-        """The failed write, if any. It is not part of the proof, but a witness should show it."""
+        """The write that failed if `kind` is "failed", and otherwise None."""
         return self.operation if self.kind == FAILED else None
 
 
 def find_reason(violation: KeyViolation, operations: Sequence[Operation], proof: Sequence[Operation]) -> Reason | None:
-    """Return the cause of a violation, or None if it has no single cause.
+    """Return the explanation of a violation, or None if no single `Reason` applies.
 
-    `operations` is the key's whole history. `proof` is the part of it that proves the violation (see `witness`).
+    `operations` is the key's whole history. `proof` is a small subset of it that is not linearizable by itself.
     """
     culprit = violation.operation
     if culprit.outcome != "ok" or culprit.f not in ("read", "cas"):
@@ -81,7 +82,7 @@ def _find_initial_value_conflict(
 
 
 def _needs_initial_value(observer: Operation, operations: Sequence[Operation]) -> bool:
-    """Return whether no write can have produced the value that `observer` saw."""
+    """Return whether `observer` observed a value that no write explains, and that must thus be the initial value."""
     writes = (o for o in operations if o.number != observer.number and o.f != "read" and o.outcome != "fail")
     return not any(o.invoked_at < observer.returned_at and o.value == observed_value(observer) for o in writes)
 
@@ -95,7 +96,7 @@ def _may_have_written(operation: Operation, value: State) -> bool:
 def _find_overwrite(
     culprit: Operation, value: State, writers: Sequence[Operation], proof: Sequence[Operation]
 ) -> Reason | None:
-    """Find a mutation that ran entirely after every write of `value` and before the culprit."""
+    """Find a write or CAS that replaced `value` after all its `writers` completed and before the culprit began."""
     last_written_at = max((o.returned_at for o in writers), default=-1)
     mutations = [o for o in proof if o.f != "read" and o.outcome == "ok" and o.value != value]
     later = [o for o in mutations if o.invoked_at > last_written_at and o.returned_at < culprit.invoked_at]

@@ -1,26 +1,20 @@
-"""The core of the online linearizability checker: tracks every configuration that a register's history allows.
+"""Tracks all the ways in which the history of one register can be linearized, as its operations start and complete.
 
-A *configuration* is one way in which the history so far can be linearized: `(state, done, maybe_hidden)`.
+Each way is a *configuration*. For example, after concurrent writes of 1 and 2 have completed, there are two: the
+register holds 1, or it holds 2. A later read of 2 eliminates the first. The history is linearizable while at least one
+configuration remains. The algorithm is just-in-time linearization (Lowe 2017, §4): a write or compare-and-set (CAS) is
+linearized only when it completes, or when another completing operation needs its effect.
+
+A configuration is a tuple `(state, done, maybe_hidden)`. Its two masks have one bit per pending operation.
 - `state` is the register's value.
-- `done` is a mask of the pending operations that are already linearized.
-- `maybe_hidden` is a mask of the pending reads and writes that may have taken effect just before the last write, which
-  *hides* their effect.
-The history is linearizable while at least one configuration remains. A configuration is dropped if another one
-*dominates* it, that is, allows every continuation that it allows.
+- `done` marks the operations that are already linearized.
+- `maybe_hidden` marks the reads and writes that can still be linearized just before the last write. That write then
+  *hides* them: they have no effect on `state`.
 
-Algorithm (just-in-time linearization: Lowe 2017, §4):
-- An operation is linearized as late as possible: when it completes, or when another completion needs it.
-- A read is linearized as soon as the state matches. Its result must therefore be known at its invocation, so the caller
-  buffers a read until it returns.
-- Any pending write, with the reads of its value, may take effect just before another write, which then hides it.
-  `maybe_hidden` postpones deciding which ones did. This avoids enumerating the 2ⁿ subsets of n concurrent writes.
-- An *indeterminate* operation (one with an unknown outcome) stays pending forever, and is linearized only where it is
-  needed.
-- Identical indeterminate operations are interchangeable, so they are always linearized in the order of their mask bits.
-  Otherwise each of them would double the number of configurations.
-- With `approximate`, a large set of configurations is reduced to those that have linearized the fewest indeterminate
-  operations, and `is_incomplete` is set. A result of "linearizable" is then still a proof, but "not linearizable" is
-  not. This keeps the check fast for a long history with few distinct values.
+An operation whose outcome is unknown is *indeterminate*. An indeterminate write or CAS stays pending, because it may
+take effect at any later time.
+
+One configuration *dominates* another if it allows every future that the other allows. The other is then dropped.
 
 Invariants:
 - `SearchLimitExceeded` leaves the configurations unchanged.
@@ -46,17 +40,19 @@ from cluster.check.search import SearchLimitExceeded, StepCounter
 from cluster.core.types import Micros
 
 PENDING_MAX = 1_024  # the most pending operations on one register
-# The most configurations that are kept, and the most search steps per completion. With more than `HIGH_CONCURRENCY`
-# pending operations, the lower `HIGH_CONCURRENCY_*` limits apply instead, because the caller's fallback, a search for
-# one linearization (see `burst`), is then cheaper.
+# The most configurations, and the most search steps per completion. Exceeding either raises `SearchLimitExceeded`.
 CONFIGS_MAX = 1_024
 STEPS_MAX = 4_000
+# With more pending operations than this, the lower `HIGH_CONCURRENCY_*` limits apply. It is then cheaper to give up
+# early, so that the caller searches for a single linearization instead (see `burst`).
 HIGH_CONCURRENCY = 32
 # The most configurations with the same state that a new configuration is compared with, to see if one dominates it.
 DOMINANCE_CANDIDATES_MAX = 32
+# The values that replace `CONFIGS_MAX` and `STEPS_MAX` under high concurrency.
 HIGH_CONCURRENCY_CONFIGS_MAX = 64
 HIGH_CONCURRENCY_STEPS_MAX = 500
-# With `approximate`: the most configurations, and the most identical indeterminate operations, before some are dropped.
+# In approximate mode (see `Configurations`), the number of configurations above which some are discarded, and the same
+# threshold for identical indeterminate operations.
 APPROXIMATE_CONFIGS_MAX = 16
 APPROXIMATE_INDETERMINATE_MAX = 16
 
@@ -80,7 +76,11 @@ class Op:
 
 
 class Configurations:
-    """The configurations of one register. Search steps are counted in `step_counter`."""
+    """The configurations of one register.
+
+    With `approximate`, some possible configurations are discarded when there are many, and `is_incomplete` is set. A
+    result of "linearizable" is then still a proof, but "not linearizable" is not.
+    """
 
     __slots__ = (
         *("_cas_from", "_step_counter", "_indeterminate", "_masks", "_ops", "_reads_of", "_approximate"),
@@ -143,6 +143,7 @@ class Configurations:
         index, value = self._find_mask_table(op)
         index[value] = index.get(value, 0) | bit
         if f == "read":
+            # A read is linearized as soon as the state matches, which is why its result must be known already.
             for state, _, _ in self.configs:
                 if state == value:
                     self.configs = {(s, d | bit if s == value else d, t): None for s, d, t in self.configs}
@@ -181,7 +182,7 @@ class Configurations:
         return bool(self.configs)
 
     def complete_indeterminate(self, op: Op) -> None:
-        """Complete `op` as indeterminate. A read is dropped, and a mutation stays pending forever."""
+        """Record that the outcome of `op` is unknown. A read is dropped, and a write or CAS stays pending."""
         if op.f == "read":
             bit = op.bit
             self._remove_pending(op, {(s, d & ~bit, t & ~bit): None for s, d, t in self.configs})
@@ -193,6 +194,8 @@ class Configurations:
                 kinds = self._indeterminate_cas_from.setdefault(op.expect, {})
                 identical = kinds[op.value] = kinds.get(op.value, 0) | op.bit
             if identical != op.bit:
+                # Identical indeterminate operations are interchangeable, so they are always linearized in the order of
+                # their bits. Otherwise each of them would double the number of configurations.
                 self.configs = {canonicalize(config, identical): None for config in self.configs}
             self._forget_linearized_indeterminate(identical)
             self.configs = self._prune(self.configs)
@@ -211,9 +214,9 @@ class Configurations:
         self._remove_pending(op, {(s, d & ~bit, t & ~bit): None for s, d, t in self.configs})
 
     def _forget_linearized_indeterminate(self, identical_mask: int) -> None:
-        """Drop the interchangeable operations that every configuration has linearized.
+        """Drop each operation in `identical_mask` that every configuration has linearized.
 
-        With `approximate`, also limit the number of those that remain.
+        The mask selects a group of identical indeterminate operations. Approximate mode also limits the group's size.
         """
         spent = identical_mask
         for _, done, _ in self.configs:
@@ -268,6 +271,8 @@ class Configurations:
 
     def _apply_write(self, config: Config, bit: int, value: Value) -> Config:
         """Linearize a write. Every other pending read and write may be hidden just before it."""
+        # `maybe_hidden` postpones deciding which of them are hidden. This avoids enumerating the 2ⁿ subsets of n
+        # concurrent writes.
         done = config[1] | bit | self._reads_of.get(value, 0)
         return value, done, (self._masks["read"] | self._masks["write"]) & ~done
 
@@ -346,7 +351,7 @@ class Configurations:
         return False
 
     def _required_values(self, completing_op: Op) -> tuple[Value, ...]:
-        """Return the value that `completing_op` must observe, if any."""
+        """Return the value that a read returned or a CAS expects, in a tuple. The tuple is empty for a write."""
         if completing_op.f == "write":
             return ()
         return (completing_op.value if completing_op.f == "read" else completing_op.expect,)
@@ -354,7 +359,11 @@ class Configurations:
     def _useful_next_configurations(
         self, config: Config, completing_bit: int, cas_candidates: int, required_values: tuple[Value, ...]
     ) -> Iterable[Config]:
-        """Yield the configurations after one candidate CAS, or after one write of a value that is needed next."""
+        """Yield the configurations after one more operation that may have to precede the completing operation.
+
+        That is a CAS in the mask `cas_candidates`, or a write of a value that such a CAS expects or that is in
+        `required_values`.
+        """
         state, done, _ = config
         left = cas_candidates & ~done
         for bit in split_bits(self._cas_from.get(state, 0) & left & ~self._indeterminate):
@@ -434,6 +443,8 @@ class Configurations:
 
     def _with_fewest_indeterminate(self, configs: list[Config]) -> Iterable[Config]:
         """Keep only the first of the configurations that differ only in their indeterminate operations."""
+        # `_prune` sorted `configs`, so the first has linearized the fewest indeterminate operations. Discarding the
+        # others keeps the check fast for a long history with few distinct values.
         known = ~self._indeterminate
         found: dict[Config, Config] = {}
         for state, done, maybe_hidden in configs:

@@ -1,12 +1,11 @@
-"""Checks the complete history of one register for `history_checker`, with the online algorithm (`linearizability`).
+"""Checks the linearizability of one register's finished history, by replaying it through `linearizability.KeyHistory`.
 
-Each candidate initial value gets its own *run* of that algorithm. Runs are merged once they allow the same
-linearizations (the configurations of `register`), so the candidates cost nothing after the first write.
+The register's initial value may be unknown: a history that starts with a read of 5 is valid only if the register
+already held 5. The checker therefore starts one *run* of the replay for each candidate initial value. It drops a run
+that finds a violation, and reports a violation only if no run remains.
 
-A read *observes* the value that it returns, and a compare-and-set (CAS) the value that it expects. A write or CAS that
-failed or has an unknown outcome matters only until its value is observed for the last time. It is dropped at that
-point, or skipped if its value is never observed, so the cost per operation does not grow with the length of the
-history.
+A *position* is the index of an invocation or completion in the history. An operation *observes* a value if it is a read
+that returns the value, or a compare-and-set (CAS) that expects it.
 """
 
 from __future__ import annotations
@@ -31,9 +30,8 @@ class RegisterChecker:
 
     Attributes:
         state: "" while undecided, then "ok", "violated" or "unknown".
-        position: If violated, the position (record index) that ends the non-linearizable prefix. If unknown, a
-            positive value is the position of a possible violation, which is unproven because the checker had dropped
-            some configurations to save time.
+        position: For "violated", the position at which the history stops being linearizable. For "unknown", the
+            position of a suspected violation that could not be proven; it is not positive if there is none.
         valid_initial_values: The initial values from which the history checked so far is linearizable.
     """
 
@@ -48,6 +46,8 @@ class RegisterChecker:
             o for o in operations if o.outcome == "ok" or (o.f != "read" and last.get(o.value, -1) > o.invoked_at)
         ]
         self._irrelevant_after: dict[int, list[int]] = {}  # position -> operations to drop after it
+        # A mutation with an unknown outcome matters only until its value is observed for the last time. Dropping it
+        # there keeps the cost per operation independent of the length of the history.
         for o in self._invocations:
             if o.outcome in ("", "info"):
                 last_relevant = max(last[o.value], -1 if o.completed_at == NEVER else o.completed_at)
@@ -84,9 +84,9 @@ class RegisterChecker:
             self.advance(_SLICE_STEPS)
 
     def _advance_single_run(self, steps: int) -> int:
-        """Like `advance`, but faster, for the usual case that only one run remains.
+        """Do the work of `advance` faster, in the usual case that only one run remains.
 
-        Return how many of `steps` are left if the end of the history was reached, and otherwise 0.
+        Return the unused `steps` at the end of the history, and 0 before it.
         """
         history = self._runs[0].history
         begins = self._invocations
@@ -165,7 +165,8 @@ class RegisterChecker:
             self.state = VIOLATED
 
     def _merge_equal_runs(self) -> None:
-        """Merge runs with equal configurations, which cannot diverge again."""
+        """Merge the runs that have reached the same state, because they cannot differ again."""
+        # This makes additional initial values cost nothing after the first write.
         kept: list[_CandidateRun] = []
         for run in self._runs:
             same = next((n for n, other in enumerate(kept) if other.history.is_equivalent(run.history)), None)
@@ -179,18 +180,14 @@ class RegisterChecker:
 
 
 class _CandidateRun(NamedTuple):
-    """The checker state shared by the initial values in `initial_values`."""
+    """One run of the replay, and the initial values that it stands for. It has several after runs were merged."""
 
     initial_values: tuple[State, ...]
     history: KeyHistory
 
 
 def _find_last_observations(operations: Sequence[Operation]) -> dict[State, int]:
-    """Map each value to the position of its last observation.
-
-    If a CAS failed or has an unknown outcome, it may still explain an observation of its new value. Its expected value
-    therefore counts as observed for as long as its new value does.
-    """
+    """Map each value to the last position at which an operation may depend on the register having held it."""
     last: dict[State, int] = {}
     cas_candidates: list[Operation] = []
     for o in operations:
@@ -202,6 +199,8 @@ def _find_last_observations(operations: Sequence[Operation]) -> dict[State, int]
             elif o.f == "cas":
                 cas_candidates.append(o)
     changed = True
+    # A CAS that failed or has an unknown outcome may still explain an observation of its new value. Its expected value
+    # therefore counts as observed for as long as its new value does.
     while changed:
         changed = False
         for o in cas_candidates:
@@ -213,7 +212,7 @@ def _find_last_observations(operations: Sequence[Operation]) -> dict[State, int]
 
 
 def _to_register_op(operation: Operation) -> Op:
-    """Convert an operation for the online checker, using positions as times and the operation number as process."""
+    """Convert an operation for `KeyHistory`. Positions serve as times, and the operation's number as its process."""
     op = Op(operation.f, operation.number, operation.node, operation.invoked_at, operation.value, operation.expect)
     op.outcome = operation.outcome
     op.returned_us = operation.completed_at

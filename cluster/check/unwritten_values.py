@@ -1,9 +1,11 @@
-"""A shortcut for `history_checker`: finds, without a search, an operation that observed a value that was never written.
+"""Finds an operation that saw a value that was never written, such as a read of 3 after writes of only 1 and 2.
 
-A read *observes* the value that it returns, and a compare-and-set (CAS) the value that it expects.
+Such an operation proves that a key's history is not linearizable, so `history_checker` needs no search to detect it.
+Both reads and compare-and-sets (CAS) are checked: a successful CAS saw the value that it expected.
 
-There are no false positives. A write counts as a possible source of its value from its invocation on, even if it later
-failed. If a value can be split into appends in more than one way, it is assumed to have been written.
+Appends are taken into account. After a write of "a" and an append of "b", the value "ab" counts as written.
+
+Invariant: there are no false positives. In case of doubt, a value counts as written.
 """
 
 from __future__ import annotations
@@ -15,17 +17,21 @@ from collections.abc import Callable, Sequence
 from cluster.check.models import OBSERVED_CHARS_MAX, State, quoted_content
 from cluster.check.operations import Operation
 
-# Converts a value to the text that is matched: `quoted_content` if the key has appends, or else `_full_text`.
+# Converts a value to the text that is compared. For a key with appends, it removes the enclosing quotes or brackets.
 ToText = Callable[[State], str]
 
 
 class _WrittenValues:
-    """An index of one key's written values and *pieces* (the text that one append adds), with invocation positions."""
+    """An index of the values that were written or appended to one key, and of when each operation was invoked.
+
+    Time is given as a *position*: the index of an invocation or completion in the history.
+    """
 
     def __init__(self, operations: Sequence[Operation], initial_values: Sequence[State], to_text: ToText) -> None:
         self._full_values: dict[str, int] = dict.fromkeys(map(to_text, initial_values), -1)
         self._pieces: dict[str, list[int]] = {}
         for operation in operations:
+            # An operation is a possible source of its value from its invocation on, even if it failed later.
             text = to_text(operation.value)
             if operation.f == "append":
                 self._pieces.setdefault(text, []).append(operation.invoked_at)
@@ -56,6 +62,7 @@ class _WrittenValues:
                 if text[offset : offset + length] in self._pieces
             ]
             if len(set(matching)) != 1:
+                # If several appends match here, the split is ambiguous, so assume that the value was written.
                 return bool(matching)
             used[matching[0]] += 1
             if used[matching[0]] > bisect_left(self._pieces[matching[0]], before_position):
@@ -65,7 +72,10 @@ class _WrittenValues:
 
 
 def find_unwritten_read(operations: Sequence[Operation], initial_values: Sequence[State] = (None,)) -> Operation | None:
-    """Return the first completed operation that observed a value that is neither written nor initial."""
+    """Return the first successful read or CAS that saw a value that was never written, or None if none is found.
+
+    `initial_values` are the values that the key may have started with. They count as written.
+    """
     to_text = quoted_content if any(o.f == "append" for o in operations) else _full_text
     written = _WrittenValues(sorted(operations, key=lambda o: o.invoked_at), initial_values, to_text)
     observers = sorted(
@@ -81,5 +91,5 @@ def find_unwritten_read(operations: Sequence[Operation], initial_values: Sequenc
 
 
 def _full_text(state: State) -> str:
-    """Return the text to match for a key without appends."""
+    """Return a value unchanged, or "" if the key is absent."""
     return state or ""

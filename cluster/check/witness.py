@@ -1,18 +1,17 @@
-"""Reduces a linearizability violation to a few operations that a person can read: the *witness*.
+"""Reduces a linearizability violation to a *witness*: a few operations that show the problem to a person.
 
-`history_checker` finds the *culprit*, the operation that cannot be linearized. `build_witness` then explains it:
-1. Find a *proof*: a set of operations that is not linearizable by itself. The candidates are *excerpts*, short parts of
-   the history that include the culprit (see `excerpt`). They start 16 operations before it, then 64, and so on.
-2. Shrink the proof by removing operations. Each smaller set is checked again before it is accepted.
-3. For each successful read or CAS in the proof, list the values that it could have observed. This step also uses the
-   operations that were removed.
+For example, the witness of a stale read in a long history may be just "write 1, write 2, read 1". The operation that
+cannot be linearized, here the read, is the *culprit*. `build_witness` works in three steps:
+1. Take ever longer *excerpts* of the history that end with the violation, until one is not linearizable by itself.
+2. Remove operations from that excerpt for as long as it stays non-linearizable. The result is the *proof*.
+3. For each successful read or compare-and-set (CAS) in the proof, list the values that it could have *observed*, that
+   is, returned or expected.
 
-The linearizability checks in these steps have a *budget*: a limit on search work that does not depend on the length of
-the history. If no proof is found, the witness shows the culprit and the last few operations before it. A *position* is
-the index of an invocation or completion in the history.
+The work is limited by a budget that does not depend on the length of the history. If no proof is found, the witness is
+the culprit and the last few operations before it.
 
-Invariant: shrinking never creates a violation. It removes only reads, and mutations that no remaining operation
-observes.
+Invariant: removing operations never creates a violation, because a write stays while any remaining operation observes
+its value.
 """
 
 from __future__ import annotations
@@ -45,13 +44,14 @@ _SURROUNDING_OPERATIONS = 48
 
 
 class WitnessOperation(msgspec.Struct, frozen=True, kw_only=True):
-    """One operation of a witness, as of the violation.
+    """One operation of a witness, as it stood when the violation occurred.
 
     Attributes:
-        invoked_at: The position of the invocation.
-        returned_at: The position of the completion; None if pending or indeterminate.
-        is_culprit: Whether this operation cannot be linearized.
-        possible_values: The values that a read or CAS could have observed; None if not applicable or not computable.
+        invoked_at: The index of the invocation in the history.
+        returned_at: The index of the completion; None if the operation is pending or its outcome is unknown.
+        is_culprit: Whether this is the operation that cannot be linearized.
+        possible_values: The values that a successful read or CAS could have observed. None for other operations, and if
+            the values could not be computed.
         has_more_values: Whether `possible_values` is incomplete.
     """
 
@@ -142,7 +142,7 @@ def _build_witness_operation(
 
 
 def _find_proof(violation: KeyViolation, history: Sequence[Operation], culprit: Operation) -> list[Operation] | None:
-    """Return a small non-linearizable set of operations, or None if no excerpt gives one within the budget."""
+    """Return a proof of the violation, or None if none is found within the budget."""
     at = next(index for index, o in enumerate(history) if o is culprit)
     if not violation.grows and culprit.outcome == "ok":
         excerpt = prove_stale_read(history, at, violation.starts)
@@ -167,7 +167,7 @@ def _last_operations(history: Sequence[Operation], culprit: Operation) -> list[O
 
 
 def _shrink_proof(excerpt: Excerpt, culprit: Operation, checker: BudgetedChecker) -> list[Operation]:
-    """Shrink a proof by removing halves, then ever smaller chunks (Zeller's ddmin)."""
+    """Reduce a non-linearizable excerpt to a proof, by removing halves, then ever smaller chunks (Zeller's ddmin)."""
     kept = list(excerpt.operations)
     chunk_size = max(1, len(excerpt.operations) // 2)
     while checker.steps_left > 0:
@@ -196,10 +196,8 @@ def _find_value_before(
     violation: KeyViolation,
     checker: BudgetedChecker,
 ) -> State:
-    """Return a value that the key could hold before the witness's first operation, `nearby[first_index]`.
-
-    A value that an operation of the witness observes is preferred.
-    """
+    """Return a value that the key could hold before the witness's first operation, `nearby[first_index]`."""
+    # Prefer a value that an operation of the witness observes.
     wanted = [observed_value(o) for o in witness_operations if o.f in ("read", "cas")]
     if first_index == 0:
         return _choose_initial_value(
@@ -261,9 +259,9 @@ def _find_possible_values(
 def _observable_values(
     values: Iterable[State], others: Sequence[Operation], probe: Operation, excerpt: Excerpt, checker: BudgetedChecker
 ) -> Iterator[State]:
-    """Yield the `values` that `probe` could observe among `others`. Raise `SearchLimitExceeded` if undecided.
+    """Yield each of `values` that the read or CAS `probe` could observe in a history with the operations `others`.
 
-    `probe` is a scratch copy of a read or CAS. It is modified to observe each value in turn.
+    This modifies `probe`, so pass a copy. Raise `SearchLimitExceeded` if the budget runs out.
     """
     for value in values:
         if probe.f == "read":

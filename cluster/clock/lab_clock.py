@@ -1,15 +1,16 @@
-"""The lab clock: shared time that stops while the lab is frozen and runs slower in slow motion.
+"""The clock that all processes of a lab share. It stops while the lab is frozen, and runs slower in slow motion.
 
-All processes of a lab read this clock from one memory-mapped file, the *page*. Nodes and clients measure every duration
-in *lab time* (heartbeats, elections, leases, suspicion, timeouts, delays), so no timeout expires during a freeze. Event
-timestamps use *machine time*, the machine's monotonic clock, which never stops. In a process that has no page, lab time
-equals machine time.
+For example, an election timeout with 100 ms left still has 100 ms left after a one-minute freeze. There are two times:
+- *Machine time* is the machine's monotonic clock, which never stops. Event timestamps use it.
+- *Lab time* is the time of this clock. Nodes and clients use it for every timeout, lease and delay.
+
+The lab's supervisor process records each change of speed in a memory-mapped file, the *page*. The other processes read
+the page to convert machine time to lab time.
 
 Invariants:
-- Lab time never decreases. A reader reads the machine clock first and the page second, so this holds even if the reader
-  is paused between the two reads.
-- Only the supervisor writes the page. It stops the clock before it stops any process, and restarts the clock before
-  it resumes them.
+- Lab time never decreases.
+- Only the supervisor writes the page. It stops the clock before it stops any process, and restarts the clock before it
+  resumes them.
 """
 
 from __future__ import annotations
@@ -25,21 +26,24 @@ from cluster.core.types import SECOND, Micros
 
 # Speeds are in parts per million: 1,000,000 is real time and 0 is stopped.
 REAL_TIME_SPEED: Final = 1_000_000
-# The page consists of 8-byte words: the number of the newest entry, then a ring of entries. An entry is the machine
-# time at which it starts, the lab time at that moment, and the speed. The ring ensures that no reader sees an entry
-# while it is being written.
+# Each change of speed is an *entry* of three 8-byte words: the machine time of the change, the lab time at that moment,
+# and the new speed. The page holds the number of the newest entry, followed by a ring of entries. Because of the ring,
+# no reader sees an entry while it is being written.
 _ENTRY_COUNT: Final = 64
 _ENTRY_WORDS: Final = 3
 _PAGE_BYTES: Final = 8 * (1 + _ENTRY_COUNT * _ENTRY_WORDS)
 _NO_ENTRY: Final = -1
-# The longest wait before the clock is read again.
+# The longest time that `LabClock.wait_for` waits before it reads the clock again.
 _POLL_INTERVAL_S: Final = 0.1
 
 T = TypeVar("T")
 
 
 class LabClock:
-    """A read-only view of the clock page at `path`, or machine time if `path` is empty. Opening raises `OSError`."""
+    """Reads lab time from the page at `path`. The constructor raises `OSError` if the page cannot be opened.
+
+    If `path` is empty, lab time equals machine time.
+    """
 
     def __init__(self, path: str = "") -> None:
         self._words = memoryview(_map_page(path, mmap.ACCESS_READ) if path else _first_page()).cast("q")
@@ -49,6 +53,8 @@ class LabClock:
 
     def now(self, machine_us: Micros) -> Micros:
         """Convert a fresh reading of the machine clock to lab time."""
+        # The machine clock is read before the page, so lab time cannot decrease even if this process is paused between
+        # the two reads.
         number, since_us, offset_us = self._real_time_entry
         if self._words[0] == number and machine_us > since_us:
             return machine_us + offset_us
@@ -59,7 +65,7 @@ class LabClock:
         return self._lab_time_at(offset, machine_us)
 
     def past_lab_time(self, machine_us: Micros) -> Micros:
-        """Convert a past machine time to lab time. The result is exact only as far back as the page's entries go."""
+        """Convert a past machine time to lab time. The result is inexact for a time before the page's oldest entry."""
         number = self._words[0]
         oldest = max(0, number - _ENTRY_COUNT + 2)  # the entry before this one may be being overwritten
         while number > oldest and self._words[_entry_offset(number)] > machine_us:
@@ -123,10 +129,9 @@ class LabClockWriter(LabClock):
 
 
 def create_clock_page(path: str) -> None:
-    """Write the clock page of a new lab.
-
-    Raises `OSError`. A full disk must fail here, because a later write through the mapping would kill the process.
-    """
+    """Create the page of a new lab. Raise `OSError` if it cannot be written."""
+    # Write every byte now. A full disk must fail here, because a later write through the mapping would kill the
+    # process.
     Path(path).write_bytes(_first_page())
 
 

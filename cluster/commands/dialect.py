@@ -1,13 +1,15 @@
-"""Defines the dialects of the command language, which determine the valid targets, settings and verbs.
+"""Defines which targets and settings an operator's command may name in each kind of lab.
 
-All dialects have the same syntax. A *target* is what a command acts on.
+A *target* is what a command acts on, such as `n1` or `leader` in `crash leader`. All labs share one command syntax, but
+they accept different targets and settings. Each such variant is a `Dialect`:
+- `LAB` is for the built-in nodes. A target is a node, numbered from n1, or a role such as `leader`.
+- `OWN_LAB` is for node programs that the user supplies. It also accepts n0.
+- `server_dialect` is for real servers, such as etcd, that the user declares in a *server file*. It also accepts the
+  servers' names.
+- `incident_dialect` is for an *incident run*, which is an on-call exercise. A target is one of the incident's
+  processes.
 
-- `LAB`, for the built-in nodes: targets are nodes, such as n1, and roles, such as `leader`.
-- `OWN_LAB`, for user-supplied nodes: nodes are numbered from n0, and the verbs are `verbs.own.VERBS`.
-- `server_dialect`, for real servers (such as etcd) that a *server file* declares: server names are targets too, and the
-  verbs are `verbs.own.SERVER_VERBS`.
-- `incident_dialect`, for an *incident run* (an on-call exercise): targets are the incident's processes, and
-  `verbs.RUN_VERBS` are added.
+The parser in `grammar` also uses the dialect to decide which verbs are available.
 """
 
 from __future__ import annotations
@@ -32,17 +34,17 @@ class Dialect(msgspec.Struct, frozen=True):
     """The valid targets and settings of a lab or an incident run.
 
     Attributes:
-        target_pattern: The pattern of a single target, such as `n3` or `leader`.
-        target_noun: How errors refer to one target: "a node or a role".
-        target_noun_in_list: The form of `target_noun` for use when more alternatives follow: "a node, a role".
-        target_noun_with_examples: The wording of `target_noun` with examples of valid targets.
+        target_pattern: Matches a single target, such as `n3` or `leader`.
+        target_noun: How an error describes a valid target: "a node or a role".
+        target_noun_in_list: The same text for use before further alternatives: "a node, a role".
+        target_noun_with_examples: The same text with examples: "a node (n1, n2 …) or a role (leader …)".
         suggested_targets: The candidates for "did you mean" hints.
         check_setting: Returns the canonical name and value of a setting, or raises `UsageError`.
         is_incident: Whether this is the dialect of an incident run.
-        failpoints: The places in an incident's code at which `arm` can inject a fault, such as "pay.before_charge@w1".
+        failpoints: The places in an incident's code at which the `arm` command can inject a fault.
         editors: The incident's text editor processes, into which the `type` command can insert text.
-        is_own: Whether this is the dialect of a lab of user-supplied nodes, which includes servers.
-        servers: With a server file, the name of each server and of each group of servers, with its nodes.
+        is_own: Whether the user supplies the nodes, either as node programs or as servers.
+        servers: Pairs of a name from the server file and the nodes that it stands for. A group name has several.
     """
 
     target_pattern: re.Pattern[str]

@@ -1,12 +1,10 @@
-"""Pre-vote quorum (Raft dissertation §9.6): a node starts a term only after a majority has granted it a pre-vote.
+"""Checks that a Raft node starts an election only after a majority has granted it a pre-vote (dissertation §9.6).
 
-Otherwise a partitioned node keeps raising its term and deposes a healthy leader when it reconnects.
+A pre-vote is a voter's statement that it would vote for the node. Without this rule, a partitioned node keeps raising
+its term, and deposes a healthy leader when it reconnects.
 
-The monitor counts the pre-votes that voters report, and must allow for late or lost reports:
-- Each node's reports arrive in order, but can be delayed. A running voter may therefore still report a pre-vote until
-  one of its reports has a time after the election. While such voters could complete the majority, the check waits.
-- A voter that exited may have granted a pre-vote without reporting it (see `REPORT_LOSS_WINDOW_US`). If such voters
-  could complete the majority, the election is skipped.
+The monitor counts the pre-votes that the voters report. Reports can be late or lost, so it reports a violation only if
+the missing reports could not complete the majority.
 """
 
 from __future__ import annotations
@@ -95,17 +93,20 @@ class PreVoteQuorum(Monitor):
         return violation
 
     def _check_pre_votes(self, election: RoleReported, now: Micros) -> Violation | None:
-        """Check one election, unless reports that have not arrived yet could change the result."""
+        """Check one election. Postpone it if late reports could change the result, and skip it if lost ones could."""
         grants = self._pre_votes_granted.get((election.node, election.term), {})
         voters = [voter for voter, at_us in grants.items() if at_us <= election.at_us and voter != election.node]
         missing = self._quorum - 1 - len(voters)
         if missing > 0:
             others = [voter for voter in self._voters if voter != election.node and voter not in voters]
+            # A voter that exited may have granted a pre-vote without reporting it.
             lost = [
                 voter
                 for voter in others
                 if self._process_ended_at.get(voter, -REPORT_LOSS_WINDOW_US) + REPORT_LOSS_WINDOW_US > election.at_us
             ]
+            # Each node's reports arrive in order. A running voter may therefore still report a pre-vote until one of
+            # its reports has a time after the election.
             awaited = [
                 voter
                 for voter in others

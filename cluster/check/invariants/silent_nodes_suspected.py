@@ -1,11 +1,11 @@
-"""Completeness of failure detection: a node (the observer) suspects every peer from which it gets no new heartbeat.
+"""Checks that failure detection is complete: a node eventually suspects every peer whose heartbeats stop arriving.
 
-A crashed node sends no more heartbeats, so every running node must eventually suspect it. The same holds across a
-partition.
+For example, if n2 crashes or is partitioned from n1, then n1 must suspect n2 within the time that its detector settings
+allow. Here n1 is the *observer*, and the time since it last saw a new heartbeat of n2 is the *silence*.
 
-Time is measured in the observer's own gossip rounds, which makes the check independent of freezes, clock faults and
-delayed telemetry. The measurement restarts after a *local pause* (the observer's own process was paused) or a change of
-the detector's settings, because both move the deadline.
+The monitor measures a silence by counting the observer's gossip rounds, so freezes, clock faults and delayed telemetry
+do not distort it. The count restarts when the observer's process was paused or its detector settings change, because
+both move the deadline.
 """
 
 from __future__ import annotations
@@ -25,9 +25,9 @@ from cluster.telemetry.events import ClockGap, TelemetryLost, TuningChanged
 from cluster.telemetry.gossip_invariants import SILENT_SUSPECTED
 from cluster.telemetry.violations import ViolationDetail
 
-# Gossip rounds are normally at least one gossip interval apart. During one measurement, up to three rounds can come
-# sooner:
-# - A round that was already due when the measurement began.
+# Gossip rounds are normally at least one gossip interval apart. This many rounds are subtracted from a silence, because
+# each of the following can come sooner:
+# - A round that was already due when the count began.
 # - The round that follows a late round.
 # - The second round of a process, which starts at a random offset.
 _EARLY_ROUNDS_MAX = 3
@@ -35,16 +35,14 @@ _EARLY_ROUNDS_MAX = 3
 
 @lru_cache(maxsize=64)
 def suspicion_bound_us(settings: DetectorSettings) -> Micros:
-    """Return the longest silence that a correct detector with these settings can tolerate before it suspects a peer.
-
-    The bound holds for any history of heartbeats. The heartbeat intervals that the detector keeps are between 0 and an
-    outlier cutoff, so their mean is at most the cutoff and their standard deviation at most half of it. The bound also
-    includes the grace period after a local pause, during which the observer suspects no peer.
-    """
+    """Return the longest silence that a correct detector with these settings tolerates, after any past heartbeats."""
+    # The heartbeat intervals that the detector keeps are between 0 and this outlier cutoff, so their mean is at most
+    # the cutoff and their standard deviation at most half of it.
     cutoff_us = MAX_INTERVAL_FACTOR * settings.first_estimate_us
     # Below a threshold of about 0.3, the smaller deviation gives the longer limit.
     deviations_us = (settings.std_floor_us, max(settings.std_floor_us, cutoff_us // 2))
     pause_us = settings.acceptable_pause_us
+    # Include the grace period after a pause of the observer's own process, during which it suspects no peer.
     return settings.local_pause_us + max(
         silence_limit_us(settings.decider, settings.threshold, cutoff_us, std_us, pause_us, settings.timeout_us)
         for std_us in deviations_us
@@ -52,7 +50,7 @@ def suspicion_bound_us(settings: DetectorSettings) -> Micros:
 
 
 class _Observer:
-    """The state of the silence measurement for one node process."""
+    """What the monitor remembers about one observer, including when each peer's silence began."""
 
     def __init__(self, sample: GossipSample) -> None:
         self.previous = sample
@@ -77,7 +75,7 @@ class SilentNodesSuspected(Monitor):
         return {GossipSample: self._on_sample, ClockGap: self._restart_measurement, TuningChanged: self._on_tuning}
 
     def on_telemetry_lost(self, lost: TelemetryLost) -> None:
-        """Restart the measurement, because the report of a local pause (`ClockGap`) may have been lost."""
+        """Restart the count, because the lost events may have reported a pause of the observer's process."""
         self._restart_measurement(lost)
 
     def _restart_measurement(self, event: ClockGap | TelemetryLost) -> None:

@@ -1,15 +1,20 @@
-"""Finds dependency cycles, classifies them as Adya's anomalies, and minimizes their witnesses.
+"""Finds cycles in the dependency graph of transactions, and reports a short example of each class of cycle.
 
-The package docstring defines the edge kinds (ww, wr, rw) and the classes of cycles (G0 to G2). Each strongly connected
-component of the dependency graph counts as one instance of the most severe class of cycle that it contains.
+For example, if two transactions each read the other's write, neither can have run first. The edges of the graph are
+write-write (ww), write-read (wr) and read-write (rw) dependencies. They determine the class of a cycle (Adya 1999).
+From most to least severe, the classes are:
+- G0: only ww edges.
+- G1c: ww and wr edges.
+- G-single: exactly one rw edge.
+- G-nonadjacent: several rw edges, no two of them consecutive.
+- G2: two consecutive rw edges.
 
-A *pattern* describes one class of cycles, such as G-single (exactly one rw edge). It is an automaton with at most two
-states, which reads the edge kinds along a path. To follow only matching paths, the search runs on the *product* graph.
-That graph has one *vertex* per pair of graph node and automaton state, numbered `2 * node + state`.
+To find cycles of one class, the search uses a *pattern*: an automaton with one or two states that accepts only the edge
+sequences of that class or a more severe one. It searches the *product* of the graph and the pattern, which has one
+*vertex* for each pair of a graph node and an automaton state.
 
-Invariants:
-- Whether a component has a cycle that a model prohibits is decided exactly, in linear time.
-- Only the search for the shortest witness, and for a G-single cycle among G-nonadjacent ones, has a work limit.
+Invariant: the work limit never hides a cycle. Reaching it can only make the example longer, or cause a G-single cycle
+to be reported as G-nonadjacent.
 """
 
 from __future__ import annotations
@@ -33,21 +38,20 @@ from cluster.check.workloads.txn.graph import (
 )
 from cluster.check.workloads.values import value_of
 
-# The work limit, in vertices and edges visited. Each component gets `_VISITS_PER_VERTEX` times its size, and all
-# components share `_VISITS_RESERVE`.
+# The work limit, in vertices and edges visited. Each strongly connected component gets `_VISITS_PER_VERTEX` times its
+# size, and all components share `_VISITS_RESERVE`.
 _VISITS_PER_VERTEX = 8
 _VISITS_RESERVE = 1_000_000
 
 Pattern = tuple[dict[int, int], ...]  # for each state, the next state by edge kind
-# Each of these two tables describes one automaton state, and maps an edge kind to the next state. The first accepts the
-# edge kinds of a G0 cycle, and the second those of a G1c cycle. Both always lead to state 0.
+# The edge kinds that a G0 cycle and a G1c cycle may contain. Each of them leads to state 0.
 _G0_TRANSITIONS = dict.fromkeys((WW, PROCESS, REALTIME), 0)
 _G1C_TRANSITIONS = {**_G0_TRANSITIONS, WR: 0}
 _G0: Pattern = (_G0_TRANSITIONS,)
 _G1C: Pattern = (_G1C_TRANSITIONS,)
-# State 1: the path has an rw edge.
+# The automaton is in state 1 once the path has an rw edge, and then accepts no second one.
 _G_SINGLE: Pattern = (_G1C_TRANSITIONS | dict.fromkeys(ANTI_DEPENDENCIES, 1), dict.fromkeys(_G1C_TRANSITIONS, 1))
-# State 1: the last edge was rw.
+# The automaton is in state 1 directly after an rw edge, and then accepts only the other kinds.
 _G_NONADJACENT: Pattern = (_G1C_TRANSITIONS | dict.fromkeys(ANTI_DEPENDENCIES, 1), _G1C_TRANSITIONS)
 _ANY_CYCLE: Pattern = (_G1C_TRANSITIONS | dict.fromkeys(ANTI_DEPENDENCIES, 0),)
 
@@ -55,9 +59,10 @@ CycleEdge = tuple[int, Edge, int]  # (source transaction, edge that leaves it, n
 
 
 def find_cycles(graph: Graph, order: str) -> list[Anomaly]:
-    """Return one anomaly per class of cycle found. Its `count` is the number of components of that class.
+    """Return one anomaly for each class of cycle found.
 
-    `order` selects the edges to follow besides ww, wr and rw: "" (none), "process" or "realtime".
+    An anomaly's `count` is the number of strongly connected components whose most severe cycle has that class. `order`
+    adds the edges that order transactions in time: "process" (per client), "realtime" or "" (none).
     """
     search = _CycleSearch(graph, KINDS_BY_ORDER[order])
     cycles: dict[str, list[list[CycleEdge]]] = {}
@@ -85,6 +90,7 @@ class _CycleSearch:
         """Return a short cycle of the most severe class in a strongly connected component."""
         self._visits_left = max(self._visits_left, 0) + _VISITS_PER_VERTEX * len(nodes)
         # Each pattern includes the more severe ones, so each search can be confined to the cycles of the previous one.
+        # This loop is exact and takes linear time; only `_find_shortest_cycle` has a work limit.
         pattern = _ANY_CYCLE
         product = self._build_product(nodes, _ANY_CYCLE)
         for stricter in (_G_NONADJACENT, _G1C, _G0):
@@ -100,6 +106,7 @@ class _CycleSearch:
         return cycle
 
     def _build_product(self, nodes: list[int], pattern: Pattern) -> Successors:
+        """Build the product of the graph's `nodes` and `pattern`. A vertex has the number `2 * node + state`."""
         members = set(nodes)
         product: Successors = {}
         for state, transitions in enumerate(pattern):
@@ -115,10 +122,8 @@ class _CycleSearch:
         return product
 
     def _find_shortest_cycle(self, product: Successors, pattern: Pattern) -> list[CycleEdge]:
-        """Return the shortest cycle matching `pattern` that is found within the work limit.
-
-        The search starts from each transaction in turn. The result can be empty only for the pattern `_G_SINGLE`.
-        """
+        """Return the shortest cycle matching `pattern` that is found within the work limit, or [] if none is found."""
+        # Search from each transaction in turn. The result can be empty only for the pattern `_G_SINGLE`.
         starts = deque(vertex for vertex in product if vertex % 2 == 0 and vertex // 2 < self._first_junction)
         tried: set[int] = set()
         best: list[CycleEdge] = []
@@ -193,12 +198,9 @@ def _trace_back(parents: dict[int, int], end: int) -> list[int]:
 
 
 def _remove_detour(walk: list[CycleEdge]) -> list[CycleEdge]:
-    """Reduce a closed walk to a simple cycle, which visits each transaction once.
-
-    A walk in the product graph can visit a transaction twice, once in each automaton state. In a shortest walk, the
-    first visit arrives by an rw edge and the second by another kind of edge. The loop between the two visits therefore
-    matches the pattern too, and is returned.
-    """
+    """Reduce a cycle that visits a transaction twice to the loop between the two visits."""
+    # A walk in the product can visit a transaction once in each automaton state. In a shortest walk, the first visit
+    # arrives by an rw edge and the second by another kind of edge, so the loop between them matches the pattern too.
     arrivals: dict[int, int] = {}
     for index, (_, _, target) in enumerate(walk):
         if target in arrivals:

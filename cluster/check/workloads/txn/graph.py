@@ -1,9 +1,15 @@
-"""The dependency graph of a transaction history. The package docstring defines the edge kinds ww, wr and rw.
+"""The dependency graph of a transaction history. An edge from A to B means that transaction A must precede B.
 
-Some dependencies would need a quadratic number of edges: a transaction precedes all that begin after it completes, and
-every reader of a version precedes all later writers. To save edges, these dependencies pass through *junctions*, which
-are extra nodes that are not transactions. A path from one transaction through junctions to another is one dependency,
-and all its edges have the same kind.
+The kind of an edge gives the reason:
+- ww: B overwrote a value that A wrote.
+- wr: B read a value that A wrote.
+- rw, also called an anti-dependency: B overwrote a value that A read.
+- process: the same client ran A before B.
+- realtime: A completed before B began.
+
+A *junction* is an extra node that saves edges. For example, if 100 readers must precede 100 writers, routing them
+through one junction takes 200 edges instead of 10,000. A path from one transaction through junctions to another counts
+as one dependency, and all its edges have the same kind.
 
 Invariant: no dependency leads from a transaction to itself.
 """
@@ -17,7 +23,7 @@ from typing import Final, NamedTuple
 from cluster.check.workloads.result import Basis
 from cluster.check.workloads.txn.transactions import Transaction
 
-# Edge kinds. `RW_REALTIME` is an rw dependency that holds only if versions are installed in real-time order.
+# Edge kinds. `RW_REALTIME` is an rw dependency that holds only if writes take effect in real-time order.
 WW: Final = 0
 WR: Final = 1
 RW: Final = 2
@@ -26,7 +32,7 @@ REALTIME: Final = 4
 RW_REALTIME: Final = 5
 KIND_NAMES: Final = ("ww", "wr", "rw", "process", "realtime", "rw")
 ANTI_DEPENDENCIES: Final = (RW, RW_REALTIME)
-# The edge kinds that apply under each `Model.order`.
+# The edge kinds that apply, by the order of transactions that a consistency model requires ("" for none).
 KINDS_BY_ORDER: Final = {
     "": (WW, WR, RW),
     "process": (WW, WR, RW, PROCESS),
@@ -35,9 +41,13 @@ KINDS_BY_ORDER: Final = {
 
 
 class EdgeLabel(NamedTuple):
-    """The key and the two values that a ww, wr or rw edge is based on. `result.Dependency` describes the fields.
+    """The key and the two values that a ww, wr or rw edge is based on.
 
-    If `later` is None, the later value is the target transaction's last write to the key.
+    Attributes:
+        earlier: The value that the source transaction wrote or read.
+        later: The value that the target transaction wrote or read. None stands for its last write to the key.
+        basis: How the order of the two values is known.
+        evidence: The transaction that revealed that order.
     """
 
     key: Hashable
@@ -51,7 +61,7 @@ Edge = tuple[int, int, EdgeLabel | None]  # target, kind, label
 
 
 class Graph:
-    """A multigraph whose first nodes are the transactions."""
+    """The edges that leave each node. Transactions are numbered from 0, and junctions follow them."""
 
     def __init__(self, transactions: Sequence[Transaction]) -> None:
         self.transactions = transactions
@@ -76,12 +86,7 @@ class Graph:
     def add_anti_dependencies(
         self, readers: Sequence[Transaction], writers: Sequence[Transaction], label: EdgeLabel
     ) -> None:
-        """Add rw dependencies from the readers of one version to the writers of later versions.
-
-        If two or more of `readers` are also in `writers`, no edges are added from those readers. They form a lost
-        update, which is reported separately. Every model that prohibits cycles with rw dependencies also prohibits lost
-        updates.
-        """
+        """Add rw dependencies from the readers of one value of a key to the writers of later values."""
         if not readers or not writers:
             return
         nodes = dict.fromkeys(writer.node for writer in writers)
@@ -92,6 +97,8 @@ class Graph:
                 updaters.append(reader)
             else:
                 self.add_edge(reader.node, junction, RW, label)
+        # Two or more readers that also write the key get no edges. They form a lost update, which is reported
+        # separately. Every model that prohibits cycles with rw dependencies also prohibits lost updates.
         if len(updaters) == 1:  # it bypasses the junction, which leads back to it
             for node in nodes:
                 self.add_edge(updaters[0].node, node, RW, label)

@@ -1,9 +1,13 @@
 """Infers the dependencies between transactions that append to lists, and adds them to the dependency graph.
 
-Every read of a key must be a prefix of the longest read, which therefore gives the order of the appends. A committed
-append that is missing from the longest read comes after every element of that read.
+A read reveals the order of appends. For example, a read of [1, 2] shows that the transaction that appended 1 preceded
+the one that appended 2. In a valid history, every read of a key is a prefix of the key's *longest read*, so that read
+gives the whole known order. Committed appends that it lacks come after all its elements.
 
-The package docstring defines the dependency kinds ww, wr and rw.
+Transaction B depends on transaction A in one of three ways:
+- ww (write-write): B appended after A's append.
+- wr (write-read): B read a list that ends with A's append.
+- rw (read-write): A read a list that did not yet have B's append.
 """
 
 from __future__ import annotations
@@ -26,7 +30,7 @@ def observed_elements(history: KeyHistory) -> Iterable[Hashable]:
 
 
 def analyze_list(history: KeyHistory, graph: Graph, log: AnomalyLog) -> UnorderedWrites:
-    """Report the anomalies of one key, and add its dependencies to the graph."""
+    """Report the anomalies of one key, and add its dependencies to the graph. Return the appends of unknown order."""
     if not history.reads:
         return UnorderedWrites(history.committed_writers(), {})
     longest = max(history.reads, key=lambda read: len(read.value))
@@ -56,9 +60,9 @@ def _to_json(elements: Iterable[Hashable]) -> list[Any]:
 
 
 def _check_elements(history: KeyHistory, read: Read, log: AnomalyLog) -> bool:
-    """Report duplicate, reordered, unwritten and aborted elements in a read.
+    """Report the elements of a read that are duplicated, reordered, never written, or from a failed transaction.
 
-    Return False if elements are duplicate or reordered, because the read then gives no order of the appends.
+    Return whether the read still gives a usable order of the appends: it has no duplicated or reordered elements.
     """
     key = history.key
     reader = read.reader.operation
@@ -112,7 +116,10 @@ def _external_reads(history: KeyHistory, log: AnomalyLog) -> Iterator[Read]:
 
 
 def _add_read_dependency(history: KeyHistory, read: Read, graph: Graph, log: AnomalyLog) -> bool:
-    """Add the wr dependency of a read. Return whether it read the initial state or a committed version."""
+    """Add the wr dependency of a read. Return whether the list is empty or ends with a committed final append.
+
+    An append is final if its transaction did not append to the key again.
+    """
     if not read.value:
         return True
     element = read.value[-1]
@@ -152,11 +159,12 @@ def _add_unobserved_order(
 ) -> list[Transaction]:
     """Add the dependencies of the committed appends that the longest read lacks, and return their writers.
 
-    These writers must come after the writer of that read's last element, and after the transactions in `readers`.
+    `readers` are the transactions that read the same list as `longest`.
     """
     key = history.key
     observed = set(longest.value)
     writers = [writer for writer in history.committed_writers() if writer.writes[key][-1] not in observed]
+    # These writers come after the writer of the longest read's last element, and after `readers`.
     for _, element, last_writer in _committed_appends(history, longest)[-1:]:
         label = EdgeLabel(key, element, None, Basis.NOT_IN_LIST, longest.reader)
         for writer in writers:

@@ -1,15 +1,14 @@
-"""Searches for an execution that explains a history in which the order of some writes is unknown.
+"""Searches for a *schedule*: an order of execution that explains what every transaction in a history read.
 
-Such a history can be invalid even if its dependency graph (see `graph`) has no cycle, because every possible order of
-those writes might create one. Deciding this is NP-complete, so the search has a work limit. It follows Biswas & Enea
-(OOPSLA 2019).
+The dependency graph (see `graph`) does not always settle this. For example, if two transactions write a key without
+reading it, their order may be unknown, and either order may create a cycle. The problem is NP-complete, so the search
+has a work limit. It follows Biswas & Enea (OOPSLA 2019).
 
-The search executes *events* one at a time. An event may run once its predecessors in the dependency graph have run. An
-event that writes a key must also wait until every reader of the key's current version has run.
-
-Under serializability, a transaction is one event. Under snapshot isolation it is two: its start, which reads, and its
-commit, which writes. In between, it locks the keys that it writes. A lock is modelled as an extra key, which the
-start writes and the commit reads, so no other start can write it in between.
+A schedule is a sequence of *events*. Under serializability, each transaction is one event. Under snapshot isolation it
+is two: its start, which does the reads, and its commit, which does the writes. An event can run when both of these
+hold:
+- Its predecessors in the dependency graph have run.
+- For each key that it writes, all other readers of the key's current value have run.
 """
 
 from __future__ import annotations
@@ -31,7 +30,10 @@ _WORK_RESERVE = 1_000_000
 def find_schedule(
     graph: Graph, unordered: Iterable[UnorderedWrites], order: str, *, is_snapshot_isolation: bool
 ) -> bool:
-    """Return whether an execution was found. False does not prove that there is none."""
+    """Return whether a schedule was found. False does not prove that there is none.
+
+    `order` adds constraints on the order of transactions: "process" (per client), "realtime" or "" (none).
+    """
     events = _Events(graph, order, is_snapshot_isolation)
     if any(find_cyclic_components(dict(enumerate(events.successors)))):
         return False
@@ -41,13 +43,15 @@ def find_schedule(
 
 
 class _Events:
-    """The events of a history and their constraints. A *slot* is a key or a lock.
+    """The events of a history and their constraints.
+
+    Events read and write numbered *slots*. Each key has one slot for its value, and one that serves as its write lock.
 
     Attributes:
-        reads: The slots that each event reads, as an ordered set.
-        writes: For each event, the slots that it writes, with the number of readers of the new version.
-        initial_readers: The number of readers of each slot's initial version.
-        deadlines: For each event, the history position by which it has probably happened. The search tries earlier
+        reads: The slots that each event reads.
+        writes: For each event, the slots that it writes, each with the number of events that read that write.
+        initial_readers: For each slot, the number of events that read its initial value.
+        deadlines: For each event, an estimate of when it happened, as an index in the history. The search tries earlier
             events first.
     """
 
@@ -93,6 +97,8 @@ class _Events:
             commit = writer.node + self._commit_offset
             self.writes.setdefault(commit, []).append((slot, len(readers)))
             if commit != writer.node:
+                # Under snapshot isolation, a transaction locks the keys that it writes. Its start writes the lock slot
+                # and its commit reads it, so no other start can write that slot in between.
                 self.writes.setdefault(writer.node, []).append((lock, 1))
                 self.reads.setdefault(commit, {})[lock] = None
             if readers and self.deadlines[writer.node] == NEVER:
@@ -100,7 +106,7 @@ class _Events:
 
 
 class _Search:
-    """A depth-first search. The set of executed events determines the state, so failed sets are not retried."""
+    """A depth-first search for a schedule. It remembers each set of executed events that led to a dead end."""
 
     def __init__(self, events: _Events) -> None:
         self._events = events
@@ -179,10 +185,9 @@ class _Search:
         return index
 
     def _update_reader_counts(self, event: int, sign: int) -> None:
-        """Update the search state for an event that is executed (`sign` is 1) or undone (`sign` is -1).
+        """Record that an event was executed (`sign` is 1) or undone (`sign` is -1).
 
-        This updates the hash of the set of executed events and, for each slot, the number of readers of its current
-        version that have not run yet.
+        This updates how many readers each slot is still waiting for, and the hash of the set of executed events.
         """
         self._fingerprint ^= int.from_bytes(blake2b(event.to_bytes(8), digest_size=8).digest())
         for slot in self._events.reads.get(event, ()):
