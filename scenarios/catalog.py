@@ -1,24 +1,20 @@
-"""Discovers and loads incidents.
+"""Finds and loads incidents by slug, their unique name: for example, `load_incident("stale-lock-holder")`.
 
 An incident is a directory with a spec (`incident.toml`), a workload module (`play.py`) and an oracle (`oracle.py`).
-A built-in incident also has a number and a row in `seed.toml`. The row holds the failure report on which the incident
-is based (see `scenarios.original_reports`).
+There are two kinds:
 
-In this module, a *pack* is an incident whose directory is outside the installation (see `scenarios.packs`). A pack is
-*named* if the user gave its path on the command line, and *configured* if it was found in a directory that the user's
-configuration lists.
-
-A slug is an incident's unique name, such as `stale-lock-holder`.
+- A built-in incident ships with faultline. Its row in `seed.toml` has its number and the failure report on which it is
+  based (see `scenarios.original_reports`).
+- A pack is an incident outside the installation (see `scenarios.packs`). The user either registers it by typing its
+  path, or lists a directory that contains it in the configuration.
 
 Invariants:
-- The workload module and the oracle are found by directory name; this module names no incident.
+- The workload module and the oracle are found by directory name; no incident is hard-coded here.
 - An invalid spec disables only its own incident.
-- Loading a built-in incident reads only its spec, and a process parses each spec text once.
-- Only `resolve_incident` and `register_pack` accept a path. The other functions take a slug, which may come from a
-  result file, and find only the packs that the user has named or configured.
-- Packs have no incident number, cannot take the slug of a built-in incident, and are not in `load_specs`. They
-  therefore do not change which incident a number selects, or which one a training drill picks at random.
+- Loading a built-in incident reads no other incident's spec, and a process parses each spec text once.
 - Listing incidents runs no pack code.
+- A slug finds only built-in incidents and the user's own packs, so it is safe to load a slug from a result file.
+- Packs never change which incident a number selects, or which one a training drill picks at random.
 """
 
 from __future__ import annotations
@@ -58,7 +54,7 @@ _SPEC_CACHE_SIZE = 256
 
 
 class UnknownIncident(UsageError):
-    """A slug belongs to no built-in, named or configured incident."""
+    """No built-in incident or pack has the requested slug."""
 
 
 class WorkloadModule(Protocol):
@@ -115,12 +111,12 @@ class CatalogEntry(msgspec.Struct, frozen=True):
 
 
 class SpecScan(msgspec.Struct, frozen=True):
-    """The result of reading specs.
+    """The result of reading the specs of all incidents.
 
     Attributes:
         specs: The valid specs of the built-in incidents.
-        errors: A one-line error for each invalid spec, by directory name.
-        packs: The incidents of the named and configured packs, including invalid ones.
+        errors: A one-line error for each invalid built-in spec, by directory name.
+        packs: An entry for each pack, even if its spec is invalid.
         pack_errors: The errors that belong to no entry of `packs`: missing directories, and duplicate slugs.
     """
 
@@ -135,7 +131,7 @@ class SpecScan(msgspec.Struct, frozen=True):
 
 
 def list_entries(scan: SpecScan | None = None) -> list[CatalogEntry]:
-    """Return an entry for every row of `seed.toml`, implemented or not, followed by the incidents of packs."""
+    """Return an entry for every row of `seed.toml`, implemented or not, followed by the packs."""
     scan = scan or scan_specs()
     return [_build_entry(row, scan) for row in load_report_rows()] + list(scan.packs)
 
@@ -310,11 +306,10 @@ def _display_path(file: Path) -> str:
 def resolve_incident(text: str) -> str:
     """Return the slug for a number, name or path that the user typed. A path is also registered as a pack.
 
-    A known name takes precedence over a directory of that name. Unknown text is returned unchanged, and `find_entry`
-    rejects it later.
-    Never pass text from a file: naming a path allows the code in it to run.
+    Never pass text from a file: registering a pack allows its code to run.
     """
     slug_by_number = {f"{row.n:02}": row.slug for row in load_report_rows()}
+    # A known name takes precedence over a directory of that name.
     if "/" not in text:
         known = (
             slug_by_number.get(text.zfill(2))
@@ -323,13 +318,15 @@ def resolve_incident(text: str) -> str:
         )
         if known:
             return known
+    # Unknown text is returned unchanged, and `find_entry` rejects it later.
     return register_pack(incident_directory(text)) if looks_like_path(text) else text
 
 
 def register_pack(directory: Path) -> str:
-    """Allow this process to load the incident in `directory`, and return its slug.
+    """Allow this process to load the pack in `directory`, and return its slug.
 
-    It takes precedence over a configured incident with the same slug. Raise `UsageError` if its spec is invalid.
+    The pack hides any pack with the same slug in the configured directories. Raise `UsageError` if its spec is invalid
+    or its slug is taken.
     """
     if (builtin := builtin_slug(directory)) is not None:
         return builtin
@@ -349,17 +346,14 @@ def builtin_slug(directory: Path) -> str | None:
 
 
 def pack_directory(slug: str) -> Path | None:
-    """Return the directory of a named or configured incident, or None if the slug is built in or unknown."""
+    """Return the directory of a pack, or None if the slug is built in or unknown."""
     if any(row.slug == slug for row in load_report_rows()):
         return None
     return next((entry.pack for entry in scan_packs()[0] if entry.row.slug == slug), None)
 
 
 def command_argument(slug: str) -> str:
-    """Return the argument that selects the incident in a shell command.
-
-    That is its path if the user named it by its path, and otherwise its slug.
-    """
+    """Return the shell argument that selects an incident: the path of a registered pack, or else the slug."""
     if slug not in REGISTRY.named:
         return slug
     path = display_path(REGISTRY.named[slug])
@@ -367,7 +361,7 @@ def command_argument(slug: str) -> str:
 
 
 def load_pack_specs() -> list[IncidentSpec]:
-    """Return the valid specs of the named and configured packs."""
+    """Return the valid specs of all packs."""
     return [entry.spec for entry in scan_packs()[0] if entry.spec is not None]
 
 
@@ -390,7 +384,7 @@ def _slug_conflict_error(entry: CatalogEntry, directory_by_slug: dict[str, Path]
 
 
 def scan_packs() -> tuple[tuple[CatalogEntry, ...], tuple[str, ...]]:
-    """Read the specs of the named and configured packs.
+    """Read the specs of the registered packs and of the packs in the configured directories.
 
     Return their entries, sorted by family and slug, and the errors that belong to no entry.
     """
@@ -415,7 +409,7 @@ def scan_packs() -> tuple[tuple[CatalogEntry, ...], tuple[str, ...]]:
 
 
 def _read_pack(directory: Path) -> CatalogEntry:
-    """Read the spec of a pack's incident. An invalid one is listed under the name of its directory."""
+    """Read a pack's spec. If the spec is invalid, the entry holds the error and its slug is a guess."""
     file = directory / SPEC_FILE
     try:
         spec = _parse_cached(read_spec_text(file), display_path(file))
@@ -430,13 +424,14 @@ def _read_pack(directory: Path) -> CatalogEntry:
             else ""
         )
         return CatalogEntry(row, None, _summarize_errors(error) + hint, directory)
+    # Packs have no incident number.
     info = msgspec.structs.replace(spec.scenario, n=0)
     row = ReportRow(0, info.slug, info.family, info.mechanism, spec.report)
     return CatalogEntry(row, msgspec.structs.replace(spec, scenario=info), pack=directory)
 
 
 def _load_pack(directory: Path, spec: IncidentSpec) -> Incident:
-    """Import all modules of a pack's incident, so that an error in one is reported before a run starts."""
+    """Import all modules of a pack, so that an error in one is reported before a run starts."""
     for module in dict.fromkeys(proc.module for proc in spec.processes):
         if module_file(directory, module) is not None or not is_builtin_module(module):
             check_process_module(directory, module)

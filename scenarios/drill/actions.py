@@ -1,23 +1,22 @@
-"""Parses the trainee's commands, which are typed at the on-call console or read from a drill script:
+"""Parses the commands of a drill's trainee into actions, which the `console` module then performs.
 
-    at 6 ack                             # seconds after the page
+In a drill, the trainee is paged for an incident in a service. The service runs its workload repeatedly, and each run is
+a batch. Commands are typed at the on-call console, or read from a script that also says when to perform them:
+
+    at 6 ack                             # acknowledge the page, 6 seconds after it
     at 8 severity 2
-    at 10 update Investigating           # a status update
-    at 20 pin ledger/payd order-1003     # pin the latest line with this phrase, or a line by id: 4:ledger/payd:12
-    at 25 diagnose expired_lock          # a root cause's id or letter, or a phrase unique to its text
-    at 26 detail w1                      # the answer to the incident's detail question
-    at 27 note w1 paused with the lock   # the summary of the post-mortem
-    at 28 hint                           # each hint costs points
+    at 10 update Investigating           # post a status update
+    at 20 pin ledger/payd order-1003     # mark this log file's latest line with the phrase as evidence
+    at 25 diagnose expired_lock          # choose one of the offered root causes
+    at 26 detail w1                      # answer the incident's question, such as which node is affected
+    at 27 note w1 paused with the lock   # write the summary of the post-mortem
+    at 28 hint                           # get a hint, which costs points
     at 30 mitigate fencing on            # change a setting of the service
     at 32 restart payd                   # restart a process
-    at 40 status                         # printed, but not recorded
-    batch 9 resolve                      # when the ninth batch (run of the service's workload) starts
+    at 40 status                         # print the state of the drill
+    batch 9 resolve                      # declare the incident over when the ninth batch starts
 
-To pin a log line is to mark it as evidence. The detail question asks the trainee for a fact that only the logs show,
-such as the affected node or order.
-
-`console` performs the parsed actions, and `queries` handles read-only commands such as `log`. All errors in a script
-are reported together, each with its location, before the drill starts.
+Read-only commands such as `log` are handled by the `queries` module.
 """
 
 from __future__ import annotations
@@ -41,7 +40,7 @@ from scenarios.spec.view import KIND_FIELD_BY_FOLDER
 
 
 class Verb(StrEnum):
-    """The kinds of action. Each value is the word that saved drills store, and can also be typed as a command."""
+    """The kinds of action. Saved drills store the value, which may differ from the usual command: "take" is `ack`."""
 
     ACKNOWLEDGE = "take"
     STATUS = "status"  # never recorded
@@ -102,13 +101,12 @@ class LineId(msgspec.Struct, frozen=True):
 
 
 class DrillAction(msgspec.Struct, frozen=True):
-    """A command of the trainee.
+    """A parsed command.
 
     Attributes:
         verb: The value of a `Verb`.
-        argument: Depending on the verb: the text of a root cause, "SETTING=VALUE", a process, a severity or free text.
-            A pin's argument is a `LineId`, a log file, or "FILE PHRASE". The console replaces "FILE PHRASE" with the
-            `LineId` of the matching line.
+        argument: Depends on the verb: a root cause's text, "SETTING=VALUE", a process, a severity or free text. For
+            `pin`, it is a `LineId`, a log file, or "FILE PHRASE", which the console replaces with a `LineId`.
         at_s: In a script, the seconds after the first page at which to perform the action.
         batch: In a script, the batch at whose start to perform the action instead; 0 for none.
         root_cause_id: For a diagnosis, the id of the chosen root cause.
@@ -127,9 +125,9 @@ class DrillAction(msgspec.Struct, frozen=True):
 
 
 def is_basic_script(script: Sequence[DrillAction]) -> bool:
-    """Return whether a script uses only the commands of the first drill format (version 1 of the scoring rules).
+    """Return whether a script uses only commands that version 1 of the scoring rules had.
 
-    Such a script pins only whole files, and gives no detail, severity or status update.
+    Such a script pins only whole files, and never uses `unpin`, `detail`, `severity` or `update`.
     """
     return bool(script) and not any(
         action.verb in (Verb.UNPIN, Verb.DETAIL, Verb.SEVERITY, Verb.UPDATE)
@@ -147,14 +145,14 @@ class InvalidAction(UsageError):
 
 
 def resolve_alias(word: str) -> str:
-    """Lowercase a typed command, and replace an alias with what it stands for, such as `ack` with its `Verb`."""
+    """Lowercase a typed command and replace an alias with its internal word, such as `ack` with "take"."""
     if _SEVERITY_COMMAND.fullmatch(word):
         return Verb.SEVERITY.value
     return _ALIASES.get(word.lower(), word.lower())
 
 
 def command_name(word: str) -> str:
-    """Return the spelling of a command that help and messages use, given its `Verb` or any alias."""
+    """Return the spelling of a command that help and messages show, such as "ack" for `take` or `acknowledge`."""
     verb = resolve_alias(word)
     return _COMMAND_NAMES.get(verb, verb)
 
@@ -162,11 +160,10 @@ def command_name(word: str) -> str:
 def parse_drill_script(
     text: str, name: str, spec: IncidentSpec, choices: Sequence[Choice], former_choices: Sequence[Choice] = ()
 ) -> tuple[DrillAction, ...]:
-    """Parse the script `name`. Raise `UsageError` with one line per invalid command.
+    """Parse the script `name` into actions sorted by `at_s`. Raise one `UsageError` that lists all invalid lines.
 
-    `former_choices` holds the root causes that earlier faultline versions offered, which a script may still name.
-    The actions are sorted by `at_s`, and ties keep their file order. An action scheduled with `batch N` has an `at_s`
-    of 0.
+    `choices` are the root causes that the drill offers. A script may also name one of `former_choices`, which earlier
+    versions of faultline offered.
     """
     actions = list[DrillAction]()
     errors = list[str]()
@@ -179,6 +176,7 @@ def parse_drill_script(
                 errors.append(f"{name}:{number}:{error.column}: {error}")
     if errors:
         raise UsageError("\n".join(errors))
+    # Ties keep their file order. An action scheduled with `batch N` has an `at_s` of 0.
     return tuple(sorted(actions, key=lambda action: action.at_s))
 
 
@@ -254,11 +252,7 @@ def _parse_pin(argument: str, spec: IncidentSpec) -> str:
 def _select_choice(
     argument: str, choices: Sequence[Choice], former_choices: Sequence[Choice], *, scripted: bool
 ) -> Choice:
-    """Select a root cause by its letter, its id, or a phrase that only one root cause contains.
-
-    A script may have been written before a root cause was reworded, so its phrase is matched against the former
-    wordings first. A typed phrase is matched against the current wordings first.
-    """
+    """Select a root cause by its letter, its id, or a phrase that only one root cause contains."""
     phrase = " ".join(argument.strip("\"'“”").lower().split())
     if len(phrase) == 1:
         letters = dict(zip("abcdefgh", choices, strict=False))
@@ -269,6 +263,8 @@ def _select_choice(
     by_former_text = [
         choice for choice in choices if phrase and any(phrase in text.lower() for text in choice.formerly)
     ]
+    # A typed phrase is matched against the current wordings first. A script may predate a rewording, so its phrase is
+    # matched against the former wordings first.
     searches = [_match_id(phrase, choices), by_text or by_former_text]
     if scripted:
         searches = [
@@ -298,12 +294,10 @@ def _match_text(phrase: str, choices: Sequence[Choice]) -> list[Choice]:
 
 
 def _match_former_wordings(phrase: str, choices: Sequence[Choice]) -> Iterator[list[Choice]]:
-    """Yield one list of the choices that contain `phrase` for each earlier version of the wordings, oldest first.
-
-    The versions are searched separately, because a script's phrase is unique only in the version that it was written
-    for. A choice with no former wording for a version is matched by its current text.
-    """
+    """Search each earlier version of the root causes' texts for `phrase`, oldest first, and yield its matches."""
+    # Search the versions separately: a script's phrase is unique only in the version that it was written for.
     for generation in range(max((len(choice.formerly) for choice in choices), default=0)):
+        # A choice with no former wording for this version is matched by its current text.
         wordings = [(*choice.formerly[generation:], choice.text)[0] for choice in choices]
         yield [choice for choice, text in zip(choices, wordings, strict=True) if phrase and phrase in text.lower()]
 

@@ -1,7 +1,11 @@
-"""Pages a drill's trainee when one of the incident's alert rules fires.
+"""Pages a drill's trainee when one of the incident's alert rules fires, such as a rule on the error rate.
 
-A batch is one run of the service's workload. The rules are evaluated against the records of the current batch as they
-are written. Baseline batches run before the incident starts, and supply the normal values that some rules compare with.
+A drill runs the service's workload repeatedly, and each run is a batch. The first batches run before the incident
+starts. These baseline batches supply the normal values that some rules compare with. In later batches, the rules are
+evaluated as the service writes its log records.
+
+Each batch starts with fresh metrics, but an alert that has fired clears only after a whole batch in which it did not
+fire.
 """
 
 from __future__ import annotations
@@ -22,29 +26,24 @@ from scenarios.watch.messages import RecordLines
 def list_alerts(
     pages: Sequence[AlertFired], states: Sequence[AlertState], batches: Sequence[BatchResult]
 ) -> tuple[AlertState, ...]:
-    """Return the state of each alert in `pages`, in the order in which the alerts first fired.
-
-    An alert has no entry in `states` if it last fired before the drill was interrupted and resumed. Such an alert
-    counts as cleared if a whole batch has run since it last fired.
+    """Return the state of every alert that has fired in the drill, in the order in which they first fired.
 
     Args:
-        pages: One entry for each time that an alert fired during the drill.
-        states: The states that the `AlertMonitor` has tracked since this process started.
+        pages: One entry for each time that an alert fired.
+        states: `AlertMonitor.states`. In a resumed drill, it lacks the alerts that fired only before the interruption.
         batches: The completed batches.
     """
     measured = {state.name: state for state in states}
     last_began_s = batches[-1].began_s if batches else 0.0
     return tuple(
+        # An alert that the monitor has not seen counts as cleared if a whole batch has run since it last fired.
         measured.get(name) or AlertState(name, page.at_s >= last_began_s, page.message)
         for name, page in {page.name: page for page in pages}.items()
     )
 
 
 class AlertMonitor:
-    """Tracks one batch at a time and calls `page` for each alert that fires.
-
-    The rules apply only while the batch's workload runs, not during startup or shutdown. Metrics reset with each batch,
-    but an alert clears only after a whole batch in which it did not fire.
+    """Evaluates the alert rules while a batch's workload runs, and calls `page` for each alert that fires.
 
     Attributes:
         baselines: The value of each alert's metric in the last baseline batch, by metric.
@@ -87,12 +86,9 @@ class AlertMonitor:
                 evaluator.add(record)
 
     def check(self, now_ns: int, *, is_final: bool = False) -> None:
-        """Evaluate the rules at `now_ns`. `is_final` means that no more records will arrive.
-
-        The rules are never evaluated at a time after the end of the workload, because the lack of traffic would fire
-        alerts.
-        """
+        """Evaluate the rules at `now_ns`. Set `is_final` if the batch will have no more records."""
         for evaluator in self._evaluators:
+            # Never evaluate past the end of the workload: the lack of traffic would fire alerts.
             alert = evaluator.check(min(now_ns, self._ended_ns or now_ns), is_workload_over=is_final)
             self._update_state(evaluator, is_final=is_final)
             if alert is not None:
@@ -108,9 +104,9 @@ class AlertMonitor:
             self._states[rule.name] = replace(state, is_firing=state.is_firing and not is_cleared, current=value)
 
     def finish(self, *, is_baseline: bool) -> None:
-        """End a batch. Call this after its last record, which can arrive after the end of the workload.
+        """End a batch: update `baselines` if it was a baseline batch, and otherwise check the rules a last time.
 
-        For a baseline batch, store the metrics as the normal values. For any other, check the rules a last time.
+        Call this after the batch's last record, which can arrive after `end_workload`.
         """
         if is_baseline:
             values = (

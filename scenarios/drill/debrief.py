@@ -1,15 +1,14 @@
-"""Builds the plain-text statements about a drill that its debrief screen, text report and post-mortem share.
+"""Explains a finished drill in plain text, for the debrief screen, the text report and the post-mortem.
 
+For example, "10 orders charged twice (batch 3) → clean (batch 4)" shows the effect of a change that the trainee made.
 Numbers come from the drill's log and score, and explanations from the incident spec.
 
-Terms:
-- A batch is one run of the service's workload. It is clean if it had no violations and served enough requests.
-- A release is a setting change that the trainee did not make. A decoy is a release unrelated to the incident.
-- An observed effect of a setting change comes from this drill's batches. A measured effect comes from an earlier test
-  run with only that change (`Effects`).
-- The served share is the completed work relative to the fixed variant.
-- A pin is a log line or log file that the trainee marked as evidence.
-- The detail question asks the trainee for a fact that only the logs show, such as the affected node or order.
+A drill runs the service's workload repeatedly, and each run is a batch. A batch has two measures: its number of
+correctness violations, and its served share, which is the fraction of the expected work that it completed. It is clean
+if it had no violations and a high enough served share.
+
+The service's settings change in two ways. The trainee changes them to mitigate the incident, and the drill itself makes
+scheduled changes, which are called releases.
 """
 
 from __future__ import annotations
@@ -67,13 +66,13 @@ _ASSESSMENT_TEXTS = {
 
 
 class ReleaseEvent(NamedTuple):
-    """Settings that were released together.
+    """Releases that happened at the same time and had the same role in the incident.
 
     Attributes:
+        settings: The releases, each as `SETTING=VALUE`.
         is_trigger: Whether they started the incident.
-        is_unrelated: Whether they are decoys.
-        is_secondary: Whether they were released together with the settings that started the incident, but rolling them
-            back does not reduce the impact.
+        is_unrelated: Whether they are decoys, which have nothing to do with the incident.
+        is_secondary: Whether they came with the trigger, but rolling them back does not reduce the impact.
     """
 
     at_s: float
@@ -84,7 +83,7 @@ class ReleaseEvent(NamedTuple):
 
 
 def build_timeline(log: DrillLog, drill: DrillSpec | None = None) -> list[tuple[float, str]]:
-    """Return the pages, actions, batches, releases and remarks as (seconds, text). `drill` supplies the impact unit."""
+    """Return the drill's events in order, as (seconds, text). With `drill`, impact is in the incident's own unit."""
     meter = ImpactMeter() if drill is None else ImpactMeter.for_drill(log, drill)
     events = [(alert.at_s, f"PAGE {alert.name}: {alert.message}") for alert in list_pages(log)]
     events += [(record.at_s, record.description) for record in log.actions]
@@ -116,11 +115,9 @@ def list_releases(log: DrillLog) -> list[ReleaseEvent]:
 
 
 def name_releases(log: DrillLog, release: ReleaseEvent) -> str:
-    """Format the ID and the setting of each release in the event.
-
-    A drill under version 1 of the scoring rules has no release IDs, so only its settings are listed.
-    """
+    """Format the ID and the setting of each release in the event."""
     if log.rules == 1:
+        # Drills under version 1 of the scoring rules have no release IDs.
         return f"release: {', '.join(release.settings)}"
     names = ", ".join(f"{log.plan.release_id(setting)}: {setting}" for setting in release.settings)
     return f"{'release' if len(release.settings) == 1 else 'releases'} {names}"
@@ -164,7 +161,7 @@ def last_note(log: DrillLog) -> str:
 
 
 def describe_evidence(log: DrillLog) -> str:
-    """Describe the pins and the log files that show the root cause."""
+    """List what the trainee pinned (marked as evidence), and the log files that show the root cause."""
     affected = [batch for batch in log.batches if batch.affected]
     files = {file for batch in affected for file in batch.truth.evidence}
     files = files or {file for batch in affected for file in batch.evidence_files if "/" in file}
@@ -179,11 +176,12 @@ def describe_key_signal(spec: IncidentSpec) -> str:
 
 
 def explain_wrong_diagnosis(spec: IncidentSpec, root_cause_id: str) -> str:
-    """Return the evidence that rules out a root cause, or "". In older drills the id is the root cause's text."""
+    """Return the evidence that rules out a root cause, or "" if the spec has none."""
     return next(
         (
             diagnosis.why_not
             for diagnosis in spec.drill.diagnoses
+            # Older drills stored the root cause's text as its id.
             if root_cause_id in (diagnosis.id, *diagnosis.formerly, diagnosis.text)
         ),
         "",
@@ -191,7 +189,7 @@ def explain_wrong_diagnosis(spec: IncidentSpec, root_cause_id: str) -> str:
 
 
 def format_details(details: Sequence[str]) -> str:
-    """List the accepted answers to a detail question, or the first few of many."""
+    """List the correct answers to a question such as "Which node is affected?", or the first few of many."""
     shown = ", ".join(details[:_DETAILS_SHOWN_MAX])
     hidden = len(details) - _DETAILS_SHOWN_MAX
     return f"{shown} and {hidden:,} more" if hidden > 0 else shown
@@ -201,14 +199,12 @@ def format_details(details: Sequence[str]) -> str:
 
 
 class ObservedEffect(NamedTuple):
-    """The effect of the trainee's mitigations that took effect in the same batch, as observed during the drill.
+    """The measures of the batches before and after a group of the trainee's setting changes.
 
     Attributes:
         settings: The changes, each as `SETTING=VALUE`.
-        violations_before: The violations in the last batch before the change, if there was one.
-        violations_after: The violations in the first batch that started with the change, if there was one.
-        served_before: The share of the expected work that was completed before the change, from 0 to 1.
-        served_after: The same share after the change.
+        violations_before, violations_after: The violation counts; None if there is no such batch.
+        served_before, served_after: The served shares, from 0 to 1.
     """
 
     settings: tuple[str, ...]
@@ -219,13 +215,10 @@ class ObservedEffect(NamedTuple):
 
     @property
     def helped(self) -> bool | None:
-        """True if the change reduced the violations or raised a low served share.
-
-        False if the change increased the violations or caused a low served share, even if the other measure improved.
-        None if the change had no effect, or if a batch to compare with is missing.
-        """
+        """False if either measure got worse, True if one improved and neither got worse, and otherwise None."""
         if self.violations_before is None or self.violations_after is None:
             return None
+        # A change in the served share counts only if the lower of the two shares is below `SERVED_MIN`.
         more_served = self.served_after - self.served_before
         if self.violations_after > self.violations_before or (
             more_served < -SERVED_TOLERANCE and self.served_after < SERVED_MIN
@@ -288,14 +281,14 @@ def group_changes(log: DrillLog) -> list[ChangeGroup]:
 
 
 def measure_effects(log: DrillLog) -> list[ObservedEffect]:
-    """Return the effect of each setting change, grouped by the first batch that ran with it."""
+    """Return the observed effect of each group of setting changes (see `group_changes`)."""
     return [group.effect for group in group_changes(log)]
 
 
 def rate_setting(effects: Effects | None, *settings: str) -> tuple[Rating | None, str]:
-    """Rate the measured effect of a setting change, and describe how the change affects the served share.
+    """Look up what a setting change did when it was tested alone, outside the drill.
 
-    Return (None, "") if the change was not measured.
+    Return its rating and a note on its served share, or (None, "") if `effects` has no such test.
     """
     for measurement in effects.single_settings if effects is not None else ():
         if effects is not None and measurement.settings == settings:
@@ -310,7 +303,7 @@ def was_clean_with(log: DrillLog, setting: str) -> bool:
 
 
 def assess_change(drill: SavedDrill, record: ActionRecord) -> str:
-    """Describe how the score assessed a change, and the change's measured effect; "" if neither is known."""
+    """Describe how the score assessed a setting change, and what the change did when tested alone; "" if unknown."""
     assessed = [
         _ASSESSMENT_TEXTS[change.assessment]
         for change in drill.score.changes
@@ -364,7 +357,7 @@ def explain_penalties(drill: SavedDrill) -> list[tuple[float, str]]:
 
 
 def describe_comparability(drill: SavedDrill) -> str:
-    """Return why a score cannot be compared with others under the same rules, or "" if it can."""
+    """Return why a score cannot be compared with others under the same scoring rules, or "" if it can."""
     if not drill.ended:
         return "the drill was interrupted"
     if drill.log.has_injected_fault:
@@ -401,7 +394,7 @@ def _describe_score_part(part: str, drill: SavedDrill, spec: DrillSpec) -> str:
 
 
 def _target_times_s(log: DrillLog, drill: DrillSpec) -> tuple[float, float]:
-    """Return the target times to acknowledge and to mitigate, under the drill's rules."""
+    """Return the target times to acknowledge and to mitigate, under the drill's version of the scoring rules."""
     if log.rules == 1:
         recovery_s = RECOVERY_TARGET_FACTOR * drill.target_recover_s
         return drill.target_detect_s * log.target_multiplier, recovery_s * log.target_multiplier

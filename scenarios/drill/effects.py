@@ -1,13 +1,11 @@
-"""Stores the measured effect of each mitigation of an incident, and the incident's minimal fix.
+"""Stores what each setting change does to an incident, as measured by `faultline matrix SLUG --save`.
 
-A mitigation is a setting change that a drill's trainee can make. `faultline matrix SLUG --save` measures each one by
-running the incident's broken variant with that change. The measurements have two uses:
-- The debrief after a drill shows what each of the trainee's changes achieves.
-- The drill's plan uses changes that have no effect as decoys: recent changes that did not cause the incident.
+An incident has a broken variant, which shows the failure, and a fixed variant. The command runs the broken variant once
+for each change that a drill's trainee can make, such as `fencing=on`. It records each run's verdict, violation count
+and served share. The served share is the work that the run completed, relative to the fixed variant.
 
-A measurement has the run's verdict, its violation count and its served share. The served share is the work that the run
-completed, relative to the fixed variant. A setting change is written `SETTING=VALUE`, and `Settings` is a tuple of such
-changes.
+A drill's debrief uses the measurements to explain the trainee's changes. The drill also presents changes that have no
+effect as decoys: recent changes that did not cause the incident.
 
 Invariants:
 - Only measured effects are reported; nothing is inferred from the incident spec.
@@ -36,7 +34,7 @@ from scenarios.verdict.metrics import evaluate_metric
 
 FORMAT = 1  # the version of the file format
 SHIPPED_FILE = "effects.json"
-SIGNIFICANT_CHANGE = 0.2  # the relative change that counts as better or worse
+SIGNIFICANT_CHANGE = 0.2  # the smallest relative difference from the unmitigated run that counts as better or worse
 SERVED_TOLERANCE = 0.03  # served shares that differ by no more than this count as equal
 
 Settings = tuple[str, ...]  # `SETTING=VALUE` overrides of the broken variant
@@ -65,12 +63,12 @@ class Effects(msgspec.Struct, frozen=True):
     """The measurements of one incident.
 
     Attributes:
-        unmitigated: The broken variant.
-        single_settings: The broken variant with one setting changed at a time.
-        minimal_fix: The smallest set of setting changes that fixes the incident; empty if none was found.
+        unmitigated: The run of the broken variant without any change.
+        single_settings: The runs with one change each.
+        minimal_fix: The smallest set of changes that fixes the incident; empty if none was found.
         measured_locally: Whether the measurements were taken on this machine.
-        harmless: The changes in `neutral_settings` that also do not interfere with the fix. Drills use them as decoys.
-        repeat_violations: The violation counts of repeated runs of the broken variant, which show its random variation.
+        harmless: The changes that have no effect, either alone or together with the fix. Drills use them as decoys.
+        repeat_violations: The violation counts of repeats of the unmitigated run, which show its random variation.
     """
 
     format: int
@@ -85,10 +83,7 @@ class Effects(msgspec.Struct, frozen=True):
 
     @property
     def neutral_settings(self) -> Settings:
-        """The changes that have no effect on their own, and are not part of the fix.
-
-        No effect means the same violation count and served share as in the broken variant.
-        """
+        """The changes that have no effect alone and are not part of the fix. They are the candidates for `harmless`."""
         fix_names = {setting.partition("=")[0] for setting in self.minimal_fix}
         alone = (
             measurement
@@ -110,6 +105,7 @@ class Effects(msgspec.Struct, frozen=True):
         )
 
     def _matches_unmitigated(self, measurement: Measurement) -> bool:
+        """Return whether a run had the same result as the unmitigated run, allowing for random variation."""
         lowest, highest = self._unmitigated_violation_range
         before = self.unmitigated
         return (
@@ -120,24 +116,15 @@ class Effects(msgspec.Struct, frozen=True):
 
     @property
     def _unmitigated_violation_range(self) -> tuple[int, int]:
-        """The lowest and highest violation counts of the unmodified broken variant."""
+        """The lowest and highest violation counts of the unmitigated run and its repeats."""
         counts = (self.unmitigated.violations, *self.repeat_violations)
         return min(counts), max(counts)
 
     def classify(self, measurement: Measurement) -> Rating:
-        """Rate the run with one setting change against the broken variant. The first matching case applies:
-
-        1. `FIXES`: the change fixes the incident on its own.
-        2. `PART_OF_FIX`: the change belongs to the minimal fix.
-        3. `WORSENS`: the violation count is above the broken variant's highest count, or the served share is below the
-           broken variant's.
-        4. `MITIGATES`: the violation count is below the broken variant's lowest count.
-        5. `NONE`: any other result.
-
-        A difference counts only if it is at least the fraction `SIGNIFICANT_CHANGE`.
-        """
+        """Rate a change by comparing its run with the unmitigated run."""
         if measurement.is_fix:
             return Rating.FIXES
+        # A part of the fix gets this rating even if it makes the incident worse on its own.
         if {*measurement.settings} & {*self.minimal_fix}:
             return Rating.PART_OF_FIX
         lowest, highest = self._unmitigated_violation_range
@@ -149,10 +136,7 @@ class Effects(msgspec.Struct, frozen=True):
         return Rating.MITIGATES if measurement.violations <= (1 - SIGNIFICANT_CHANGE) * max(1, lowest) else Rating.NONE
 
     def describe_served(self, measurement: Measurement) -> str:
-        """Describe a change in the served share, such as "71% served, 41% without it".
-
-        Return "" if the setting change has no effect, or the shares differ by at most `SERVED_TOLERANCE`.
-        """
+        """Describe a change in the served share, such as "71% served, 41% without it"; "" if it is insignificant."""
         if (
             self.classify(measurement) is Rating.NONE
             or abs(measurement.served - self.unmitigated.served) <= SERVED_TOLERANCE
@@ -189,14 +173,11 @@ def fixed_settings(spec: IncidentSpec) -> Settings:
 
 
 def is_measured_fix(spec: IncidentSpec, effects: Effects, settings: Mapping[str, str]) -> bool:
-    """Return whether a configuration (`settings`, values by name) is known to fix the incident.
-
-    The configuration must include a measured fix. Every other setting must have its broken value, its fixed value, or a
-    value that was measured to be harmless.
-    """
+    """Return whether `settings`, the values of all settings by name, include a measured fix and nothing untested."""
     assignments = {f"{name}={value}" for name, value in settings.items()}
     fixes = [effects.minimal_fix, *(run.settings for run in effects.single_settings if run.is_fix)]
     known = {f"{setting.name}={value}" for setting in spec.settings for value in (setting.broken, setting.fixed)}
+    # Each setting outside the fix must have its broken value, its fixed value, or a value measured to be harmless.
     return any(fix and {*fix} <= assignments <= {*fix, *known, *effects.harmless} for fix in fixes)
 
 

@@ -1,12 +1,10 @@
-"""Defines the ground truth of a batch: the facts against which a drill's diagnosis and evidence are scored.
+"""Defines the ground truth of a drill: the facts against which the trainee's diagnosis and evidence are scored.
 
-Terms:
-- A batch is one run of the service's workload.
-- The detail question asks the trainee for a fact that only the logs show, such as the affected node or order. A detail
-  is one correct answer.
-- A release is a setting change that the trainee did not make.
+A drill runs the service's workload repeatedly. Each run is a batch and has its own `GroundTruth`. The trainee sees none
+of it before the debrief.
 
-Invariant: the trainee sees none of this before the debrief.
+Besides the root cause, a drill can ask for one fact that only the logs show, such as "Which worker was paused?". Each
+correct answer, such as "w1", is called a detail. `matches_detail` checks the trainee's free-text answer.
 """
 
 from __future__ import annotations
@@ -45,7 +43,7 @@ class InjectedFault(msgspec.Struct, frozen=True):
 
 
 class EvidenceExample(msgspec.Struct, frozen=True):
-    """The earliest log line of one kind of evidence, such as one `[[drill.evidence]]` table of the incident spec.
+    """A log line that is shown after the drill as an example of evidence. It is the earliest line of its kind.
 
     Attributes:
         number: The line's 1-based position in the log file `file`.
@@ -58,7 +56,7 @@ class EvidenceExample(msgspec.Struct, frozen=True):
 
 
 def distinct_examples(examples: Iterable[EvidenceExample]) -> tuple[EvidenceExample, ...]:
-    """Return the examples without repeats. Of those with the same `shows` text, only the first is kept."""
+    """Return the first example for each distinct `shows` text."""
     first: dict[str, EvidenceExample] = {}
     for example in examples:
         first.setdefault(example.shows, example)
@@ -69,10 +67,9 @@ class GroundTruth(msgspec.Struct, frozen=True, omit_defaults=True):
     """The facts of one batch.
 
     Attributes:
-        evidence: Log file (such as "ledger/payd") -> the numbers of its lines that show the root cause or the impact.
-        details: The correct answers to the drill's detail question. They are release ids if the question asks which
-            release caused the incident.
-        impact: The customer impact in the incident's business unit; None if it has no unit.
+        evidence: The numbers of the lines that show the root cause or the impact, by log file, such as "ledger/payd".
+        details: The correct answers to the drill's question, such as node names or release ids.
+        impact: The customer impact in the incident's own unit, such as orders charged twice; None if it has no unit.
     """
 
     evidence: dict[str, tuple[int, ...]] = {}
@@ -83,24 +80,23 @@ class GroundTruth(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def matches_detail(answer: str, details: Iterable[str], question: str = "") -> bool:
-    """Return whether the trainee's free-text answer names one of the correct `details`, and no wrong answer.
+    """Return whether the trainee's answer names one of the `details` and nothing wrong.
 
-    Case, punctuation and word order are ignored. The number in a detail is enough: "1003" names "order-1003".
-
-    A word that belongs to no correct detail can count as a wrong answer:
-
-    - If every detail contains a number, only a word with a digit can count.
-    - Otherwise any word can count, except for common words and those in the `question`.
+    For the detail "w1", "I think it was worker W1" matches, but "w1 or w2" and "not w1" do not. Case, punctuation and
+    word order are ignored, and the answer may repeat words from the `question`.
     """
     candidates = [_split_words(detail) for detail in details]
     text = _join_spelled_out_names(" ".join(answer.casefold().split()), set[str]().union(*candidates))
     words = _split_words(text)
+    # The number in a detail is enough: "1003" names "order-1003".
     named = set[str]().union(*(parts for parts in candidates if (set(filter(_has_digit, parts)) or parts) <= words))
     terms = _CONTEXT_NUMBER.sub(" ", text).split()
     if all(any(map(_has_digit, parts)) for parts in candidates):
+        # Every detail has a number, so only a word with a digit can be a wrong answer.
         terms = [term for term in terms if _has_digit(term)]
     common = _FILLER_WORDS | {word for word in _split_words(question) if not _has_digit(word)}
     is_denied = not named.isdisjoint(_NEGATED_WORD.findall(text))
+    # Any remaining word that is neither common nor part of a named detail is a wrong answer.
     return bool(named) and not is_denied and _split_words(" ".join(terms)) <= named | common
 
 

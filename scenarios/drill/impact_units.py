@@ -1,9 +1,11 @@
-"""Expresses the customer impact of a drill's batches in the incident's business unit, such as "orders charged twice".
+"""Counts and describes the customer impact of a drill, for example as "10 orders charged twice".
 
-A batch is one run of the service's workload. It is clean if it had no violations and served enough requests.
+A drill runs the service's workload repeatedly, and each run is a batch. The incident's oracle checks each batch and
+reports violations. A batch is clean if it had no violations and completed enough of its expected work.
 
-Invariant: violations are never converted to the business unit. If a drill's batches were saved without a count in that
-unit, the impact is reported in violations.
+An incident can define a business unit for its impact, such as "orders charged twice". Each batch then stores a count in
+that unit. Without such counts, the impact is reported as a number of violations, which is never converted to the
+business unit.
 """
 
 from __future__ import annotations
@@ -39,14 +41,13 @@ def impacted_batches(log: DrillLog) -> list[BatchResult]:
 
 
 class ImpactMeter(msgspec.Struct, frozen=True):
-    """Counts and describes customer impact in one unit.
+    """Counts and describes customer impact, either in a business unit or in violations.
 
     Attributes:
         singular, plural: The name of the unit, such as "order charged twice".
-        is_business_unit: Whether the incident defines the unit. Otherwise the count is the oracle's violations.
-        is_independent_of_violations: Whether the count comes from a metric rather than from the violations. A clean
-            batch can then have a count above 0.
-        work_noun: The name for the service's completed work in descriptions, such as "requests served".
+        is_business_unit: False if the meter counts violations.
+        is_independent_of_violations: Whether the count comes from a metric, so that even a clean batch can have impact.
+        work_noun: What descriptions call the service's completed work, such as "requests served".
     """
 
     singular: str = "violation"
@@ -57,15 +58,12 @@ class ImpactMeter(msgspec.Struct, frozen=True):
 
     @classmethod
     def for_drill(cls, log: DrillLog, drill: DrillSpec) -> ImpactMeter:
-        """Return the meter for a drill: `for_batches` applied to the valid batches after the incident started."""
+        """Return the meter that suits a drill's batches since the start of the incident."""
         return cls.for_batches(log.valid_affected, log.plan.slug, drill)
 
     @classmethod
     def for_batches(cls, batches: Iterable[BatchResult], slug: str, drill: DrillSpec) -> ImpactMeter:
-        """Return a meter in the business unit of the incident `slug`.
-
-        If a batch with violations has no count in that unit, return a meter that counts violations instead.
-        """
+        """Return a meter in the business unit if every batch with violations has such a count, else in violations."""
         unit = drill.impact
         sources = expression_sources(drill.served.expression) if drill.served is not None else []
         work = (
@@ -89,13 +87,9 @@ class ImpactMeter(msgspec.Struct, frozen=True):
         return format_count(count, self.singular, self.plural)
 
     def describe(self, batches: Sequence[BatchResult]) -> str:
-        """Describe the impact of batches. The text has up to three parts:
-
-        - The total count in this unit.
-        - The number of violations in those batches that have a count of 0 in this unit.
-        - The lowest share of the expected work that a batch completed, if that share is below `SERVED_MIN`.
-        """
+        """Describe the total impact of batches, such as "10 orders charged twice, only 40% of requests served"."""
         count = self.count(batches)
+        # The violations of a batch whose count is 0 are reported separately.
         other = sum(batch.violations for batch in batches if not self.count([batch]))
         shares = [batch.served for batch in batches if batch.served < SERVED_MIN]
         parts = [self.format(count)] if count or not (other or shares) else []
@@ -115,13 +109,11 @@ class ImpactMeter(msgspec.Struct, frozen=True):
         return self.describe_clean([batch]) if self.count([batch]) else "clean"
 
     def describe_clean(self, batches: Sequence[BatchResult]) -> str:
-        """Describe clean batches, including their count in this unit if it is above 0.
-
-        With `is_independent_of_violations`, the text never claims "no impact". A count of 0 may then mean that the
-        drill was saved by an earlier version of faultline, which did not measure the impact.
-        """
+        """Describe clean batches, including their impact if they had any."""
         if count := self.count(batches):
             return f"passed the correctness checks, with {self.format(count)}"
+        # If the count comes from a metric, do not claim "no impact": 0 may mean that the drill was saved by an earlier
+        # version of faultline, which did not measure the impact.
         return "passed the correctness checks" if self.is_independent_of_violations else "no impact"
 
 

@@ -1,11 +1,11 @@
-"""The `Driver` that runs the service in a drill of a catalog incident, and applies the trainee's changes to it.
+"""Runs the service during a drill of a catalog incident, such as `stale-lock-holder`, and applies changes to it.
 
-Each batch of the drill is one run of the incident, checked by its oracle. Baseline batches run before the incident
-starts, and affected batches after it.
+A drill consists of batches. For each batch, the driver starts the service, runs its workload once, and collects the
+oracle's verdict. The first batches are baseline batches, in which the service is healthy. The rest are affected
+batches, in which the incident's failure is present.
 
-Invariants:
-- A setting that the spec marks as live changes during the running batch; any other changes with the next batch.
-- A run that ends without a verdict (`LostRun`) invalidates its batch but does not end the drill.
+The trainee can change settings and restart processes, and an instructor can inject faults. A change to a setting that
+the spec marks as live applies at once. Any other setting change applies from the next batch.
 """
 
 from __future__ import annotations
@@ -41,19 +41,20 @@ from scenarios.watch.request import RunOptions, RunRequest
 
 
 def parts_omitted_in_baseline(spec: IncidentSpec) -> tuple[str, ...]:
-    """Return the parts of the spec that a baseline batch omits (`RunOptions.without`): normally its faults.
-
-    Some incidents have no faults and are caused by their settings alone. Their baseline batches run the fixed variant
-    instead, and omit nothing.
-    """
+    """Return the parts of the spec that a baseline batch leaves out to stay healthy: normally ("faults",)."""
+    # Some incidents have no faults and are caused by their settings alone. Their baseline batches run the fixed variant
+    # instead, and omit nothing.
     return ("faults",) if spec.faults or not baseline_uses_fixed_variant(spec) else ()
 
 
 class IncidentDriver:
-    """A `Driver` that starts one run per batch, under the directory `runs`.
+    """The `Driver` for a catalog incident.
 
-    Every run uses the time scale `scale`, and the external servers whose URLs `backends` holds by backend name.
-    With `blind`, no message names the incident or its files.
+    Args:
+        runs: The directory under which each batch writes its files.
+        scale: The time scale of every batch.
+        backends: The URLs of external servers to use, by backend name.
+        blind: Whether messages must hide the incident's name and files.
     """
 
     def __init__(
@@ -136,7 +137,7 @@ class IncidentDriver:
     # ---- batches
 
     async def run_batch(self, batch: Batch) -> BatchResult:
-        """Run the incident once. A run without a verdict gives a batch with the verdict ERROR."""
+        """Run one batch. If the run ends without a verdict, report the batch as ERROR so that the drill continues."""
         journal = self._journal
         settings = self._planned_settings(batch) | self._overrides
         try:
@@ -165,7 +166,7 @@ class IncidentDriver:
         )
 
     def _report_pack_error(self, outcome: Outcome) -> None:
-        """Report a failed run of an incident from a third-party pack. End the drill if nobody has acted yet."""
+        """Report that a third-party incident failed to run. End the drill if the trainee has not acted yet."""
         message = f"{self._spec.slug}: {outcome.error}"
         if self._blind:  # the error names the pack's files, and even a drill that ends here can be resumed
             message = (
@@ -177,14 +178,11 @@ class IncidentDriver:
         self._journal.announce(message)
 
     def _find_ground_truth(self, outcome: Outcome) -> GroundTruth:
-        """Return the facts against which an affected batch is scored.
-
-        If the drill asks the trainee which release (setting change) caused the incident, the correct answers come from
-        the plan, because the run's records do not have them.
-        """
+        """Return the facts against which an affected batch is scored."""
         truth = find_ground_truth(self._spec, outcome)
         detail = self._spec.drill.detail
         if detail is not None and detail.answer == "release":
+            # The trainee is asked which release (setting change) caused the incident. Only the plan has that answer.
             return replace(truth, details=self._plan.trigger_releases)
         return truth
 
@@ -204,10 +202,7 @@ class IncidentDriver:
 
     @property
     def needs_comparison(self) -> bool:
-        """Whether an extra batch must run to measure the unmitigated impact.
-
-        The first affected batch normally provides that number, unless a setting changed before it ended.
-        """
+        """Whether a setting changed before the first affected batch ended, so that no batch ran unmitigated."""
         affected = self._journal.valid_affected_batches
         if not affected:
             return False
@@ -218,7 +213,7 @@ class IncidentDriver:
         return changed_early or first.settings != self._planned_settings(self._first_affected_batch)
 
     async def unmitigated_violations(self) -> int:
-        """Return the violations of the first affected batch, rerunning it unmitigated if `needs_comparison`."""
+        """Return the violation count without mitigations: that of the first affected batch, rerun if necessary."""
         affected = self._journal.valid_affected_batches
         if not affected:
             return 0
@@ -312,12 +307,9 @@ class IncidentDriver:
     # ---- commands
 
     def change_setting(self, setting: str) -> str:
-        """Apply `NAME=VALUE` and describe when it takes effect.
-
-        Raise `UsageError` if the spec forbids the new value in combination with the other settings. The other settings
-        can change when the incident starts, so the check covers both the first and the last planned batch.
-        """
+        """Apply `NAME=VALUE` and describe when it takes effect. Raise `UsageError` if it conflicts with a setting."""
         name, _, value = setting.partition("=")
+        # The other settings can change when the incident starts, so check both the first and the last planned batch.
         for batch in (self._plan.batches[0], self._plan.batches[-1]):
             settings = self._planned_settings(batch) | self._overrides | {name: value}
             self._reject_hidden_conflict(setting, settings)
@@ -330,10 +322,8 @@ class IncidentDriver:
         return f"{APPLIES_NEXT_BATCH}, because no batch is running" if is_live else APPLIES_NEXT_BATCH
 
     def _reject_hidden_conflict(self, change: str, settings: Mapping[str, str]) -> None:
-        """Raise `UsageError` if `settings` has a forbidden combination that involves a hidden setting.
-
-        Settings that configure the failure are hidden from the trainee, so the error message must not name them.
-        """
+        """Raise `UsageError` if `change` conflicts with a setting that the trainee cannot see."""
+        # Settings that configure the failure are hidden, so the error message must not name them.
         hidden = {setting.name for setting in self._spec.settings if setting.configures_failure}
         for conflict in self._spec.conflicts:
             if conflict.settings.items() <= settings.items() and hidden & conflict.settings.keys():

@@ -1,19 +1,17 @@
-"""The state machine of a cluster node, without I/O: a slot map that is spread by faultline's gossip protocol.
+"""A cluster node's state machine: it learns the owner of each slot by gossip. No I/O.
 
 Part of the gossip-storm incident, in which a Redis-style cluster gossips slot moves too slowly during a rolling
 restart.
 
-A slot is a shard of the key space, and the slot map says which node owns each slot. During the rolling restart,
-`rollout.py` moves slots between nodes in ranges of 20. Each move has an epoch, a number that orders it among all moves.
-A claim is the pair of a range's owner and the epoch of the move that assigned the range (see `slotmap.py`).
+A slot is a shard of the key space. Slots move between nodes in ranges of 20, and each move has a sequence number, its
+epoch. Suppose that the move with epoch 12 gives range 3 to n7:
 
-Invariants:
-- Gossip spreads each node's own key-value pairs. The owner of a range publishes its claim as one such pair: the key
-  names the range, and the value is the epoch.
-- Nodes that are not part of a move learn of it only by gossip.
-- The slot map and the gossip state about other nodes survive a restart.
-- With `boost=on`, a node gossips to more peers for a limited time after its map changes (the fanout boost), so extra
-  messages are sent only while there is an update to spread.
+1. The rolling restart (`rollout.py`) sends the claim "n7, epoch 12" to n7 and to the previous owner of range 3.
+2. n7 publishes the claim by gossip, which is the only way that the other nodes learn of it.
+3. Each node stores the claim in its slot map, which holds the newest known claim for each range.
+
+The fanout is the number of peers that a node contacts per gossip round. With the setting `boost=on`, a node raises its
+fanout for a short time after its map changes, so it sends extra messages only while it has an update to spread.
 """
 
 from __future__ import annotations
@@ -71,7 +69,7 @@ def build_gossip_config(settings: Mapping[str, str], scale: float) -> GossipConf
 
 
 class Member:
-    """A node's slot map and gossip state. Creating it counts as one more start of the node (see `SavedState`)."""
+    """A node's slot map and gossip state. Create one each time the node starts, from the state that it last saved."""
 
     def __init__(
         self, node: NodeId, nodes: tuple[NodeId, ...], saved: SavedState, config: GossipConfig, rng: Rng
@@ -143,9 +141,10 @@ class Member:
 
 
 def _range_key(range_number: int) -> str:
+    """Return the gossip key under which a range's owner publishes its claim. The key's value is the epoch."""
     return f"{RUMOUR}/{range_number}"
 
 
 def _parse_claim(key: str, epoch: str, owner: NodeId) -> tuple[int, Claim]:
-    """Return the range number and the claim that a node's gossip key and its value announce."""
+    """Convert a gossip key and value that the node `owner` published into a range number and a claim."""
     return int(key.partition("/")[2]), Claim(int(epoch), owner)

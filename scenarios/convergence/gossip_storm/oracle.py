@@ -1,23 +1,18 @@
-"""Oracle: compare the nodes' slot maps with the actual slot moves, and measure the time to converge.
+"""Oracle: check that every node learns the new owners of the slots within two seconds of the last slot move.
 
 Part of the gossip-storm incident, in which a Redis-style cluster gossips slot moves too slowly during a rolling
 restart.
 
-A slot is a shard of the key space, and a node's slot map says which node owns each slot. Slots move in ranges.
-
-The process `rollout` performs the rolling restart, and writes a "moved" record to its ledger (a log file) for each
-move. It also periodically samples the maps on the nodes' disks. A sample has one "map" record per node, and the
-record's field `look` is the number of the sample.
-
-The maps must converge within two seconds of the last move.
+A slot is a shard of the key space, and slots move between nodes in ranges. Each node keeps a slot map with the owner of
+each range. The maps have converged when all of them show the actual owners. The oracle reads the log of the process
+`rollout`, which has a "moved" record for each move and periodic samples of all maps.
 
 Violations:
-- One for each second, or part of a second, by which convergence misses that deadline.
+- One for each second, or part of a second, by which convergence is late. Convergence after 4.5 s gives three.
 - One for each request after the deadline that does not reach the slot's owner within five redirects or retries.
 
 Coverage (required for a conclusive run): every node was restarted, every range moved, the clients sent requests, and
-all nodes were running after the last move. The last condition ensures that a stale map is caused by slow gossip, and
-not by a node being down.
+all nodes were running after the last move.
 """
 
 from __future__ import annotations
@@ -37,7 +32,7 @@ MAX_REDIRECTED_FRACTION = 0.01  # share of one second's requests; clients notice
 
 
 class MapSample(msgspec.Struct):
-    """The "map" records of all nodes at one point in time."""
+    """The slot maps of all nodes at one point in time, as one "map" record per node."""
 
     sampled_ns: int
     map_by_node: dict[str, Line]
@@ -100,6 +95,7 @@ def _group_samples(map_records: Iterable[Line]) -> list[MapSample]:
     """Group map records into samples, in chronological order."""
     samples: dict[int, MapSample] = {}
     for line in map_records:
+        # The field `look` is the number of the sample.
         samples.setdefault(line["look"], MapSample(line["mono_ns"], {})).map_by_node[line["node"]] = line
     return [samples[number] for number in sorted(samples)]
 
@@ -107,10 +103,9 @@ def _group_samples(map_records: Iterable[Line]) -> list[MapSample]:
 def _overdue_seconds(
     samples: list[MapSample], last_move_ns: int, end_ns: int, second_ns: float
 ) -> Iterator[tuple[int, MapSample]]:
-    """Yield one item for each second between the convergence deadline and `end_ns`.
+    """Yield (1, sample), (2, sample), ... for each second from the convergence deadline to `end_ns`.
 
-    An item is the second's number, counted from 1, and the latest sample at the start of that second. `second_ns` is
-    the length of a second at the run's time scale.
+    Each sample is the latest one at the start of its second. `second_ns` is one second at the run's time scale.
     """
     allowed_ns = CONVERGENCE_DEADLINE_MS * second_ns / 1_000
     second = 0
@@ -176,6 +171,7 @@ def _check_coverage(records: Records, moves: list[Line], last_move_ns: int, end_
         f"each client received at least {MIN_RESPONSES} responses": all(
             count >= MIN_RESPONSES for count in responses.values()
         ),
+        # This ensures that a stale map is caused by slow gossip, and not by a node being down.
         "all nodes were running after the last slot move": last_move_ns > 0
         and all(
             node_events and node_events[-1]["event"] in ("started", "continued") for node_events in events.values()

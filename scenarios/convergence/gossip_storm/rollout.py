@@ -1,21 +1,19 @@
-"""The operator's rolling restart, and a monitor that samples every node's slot map.
+"""Restarts the cluster's nodes one at a time, and records how quickly they learn where the slots have moved.
 
 Runs as the process `rollout` in the gossip-storm incident, in which a Redis-style cluster gossips slot moves too slowly
 during a rolling restart.
 
-A slot is a shard of the key space, and a node's slot map says which node owns each slot. Slots move in ranges.
+A slot is a shard of the key space, and slots move between nodes in ranges. Before a node restarts, its ranges move
+permanently to the node that was restarted before it: those of n2 move to n1, for example. Only this process moves
+ranges, so it always knows the actual owners.
 
-Before a node is restarted, its slots move permanently to the previously restarted node. Only this process moves slots,
-so it always knows the actual owners. It records every node's map every `look_ms`, until all maps are correct after the
-last move. With the setting `sli=on` (service level indicator), it also reports how far the maps lag behind the moves.
+Each node saves a slot map: the owner of each range, as far as that node knows. This process periodically samples all
+maps and compares them with the actual owners. It writes three kinds of record to its ledger, a log file that the
+incident's oracle checks:
 
-Invariants:
-- Maps are read from the nodes' disks, so the result does not depend on what the nodes report.
-- A move is recorded in the ledger once the old and the new owner have persisted it. From then on, a map that lacks the
-  move is stale.
-
-The ledger is a log file that the incident's checker reads. Its record "moved" is a slot move, "map" is one node's map
-in the sample numbered `look`, and "looked" summarizes that sample.
+- "moved": a range has a new owner.
+- "map": one node's map in one sample.
+- "looked": the number of correct maps in one sample.
 
 Process args:
     nodes: The cluster size.
@@ -83,6 +81,7 @@ class Rollout:
             caller = RpcClient(self._process.socket_path(node))
             await caller.call_until_answered("assign", range=range_number, epoch=new_claim.epoch, owner=new_claim.owner)
             caller.close()
+        # Record the move only after both owners have persisted it. From now on, a map that lacks the move is stale.
         self._actual_map.apply_claim(range_number, new_claim)
         self._moved_ns[range_number] = now_ns()
         await self._ledger.append(
@@ -90,7 +89,7 @@ class Rollout:
         )
 
     async def sample_maps(self) -> None:
-        """Sample the maps until all are correct after the rollout, or `at_most_ms` has passed."""
+        """Sample the maps until the rollout has ended and either all maps are correct or `at_most_ms` has passed."""
         args = self._process.args
         for sample in count():
             await asyncio.sleep(args["look_ms"] / 1_000)
@@ -105,6 +104,7 @@ class Rollout:
         actual = self._actual_map.owners
         last_move_ns = max(self._moved_ns)
         async with asyncio.TaskGroup() as appends:
+            # Read the maps from disk, so that the result does not depend on what the nodes report.
             maps = {
                 node: saved.claims
                 for node in self._nodes
@@ -136,12 +136,12 @@ class Rollout:
         return correct_maps
 
     def _trace_lag(self, stale_range_moved_ns: list[int], last_move_ns: int) -> None:
-        """Trace the convergence lag: the age of the oldest move that has not reached every node.
+        """With the setting `sli=on` (service level indicator), trace the age of the oldest move that some map lacks.
 
-        `stale_range_moved_ns` has the time of the last move of each range that some map has wrong. A time of 0 means
-        that the range's first move is still in progress. Such a range is ignored.
+        `stale_range_moved_ns` holds the time of the latest move of each range that is wrong in some map.
         """
         if last_move_ns and self._process.setting("sli") == "on":
             now = now_ns()
+            # Skip times of 0, which mean that the range's first move is still in progress.
             behind_s = (now - min(filter(None, stale_range_moved_ns), default=now)) / 1e9
             self._process.trace("sli", behind_s=round(behind_s, 2))

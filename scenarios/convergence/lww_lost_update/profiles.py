@@ -1,16 +1,17 @@
-"""User profiles (email address and phone number) in the last-write-wins store, as one object or as two columns.
+"""Reads and updates user profiles in a last-write-wins store. A profile has two fields: email and phone.
 
 Part of the lww-lost-update incident, in which last-write-wins conflict resolution drops profile updates.
 
-With `row` granularity (broken), an update reads the profile, changes one field and writes the whole object back. With
-`column` granularity (fixed), it writes only that field.
+The store keeps one row per user. Each column of a row holds a cell: a value and its timestamp. Of two writes to a cell,
+the one with the greater timestamp wins. The `granularity` argument selects how a profile is stored:
 
-The last-write-wins store has no compare-and-set, so conditional updates use a separate key-value store, the Raft store.
-Each cell (one column of one profile) has a `CasRegister` there, which holds the cell's latest conditional update. An
-update has two steps:
+- "row" (broken): one cell holds the whole profile. An email update writes the phone number back too, and can thus undo
+  a concurrent phone update.
+- "column" (fixed): each field has its own cell.
 
-1. Replace the register. This succeeds only if the register is unchanged since it was read.
-2. Write the cell, with a timestamp greater than the cell's previous one.
+An update can also be conditional, which means that it uses compare-and-set. The last-write-wins store cannot do that,
+so a second, Raft-based store keeps a register for each cell. A conditional update first sets the register, provided
+that no other update has changed it, and then writes the cell.
 """
 
 from __future__ import annotations
@@ -30,16 +31,16 @@ TIMEOUT_MS = 2_000.0
 
 
 class CasRegister(msgspec.Struct, frozen=True, array_like=True):
-    """The latest conditional (compare-and-set) update of a cell, as stored in the Raft store."""
+    """A cell's register in the Raft store: the timestamp and value of the cell's latest conditional update."""
 
     timestamp: int
     value: str
 
 
 class ProfileStore:
-    """Reads and updates profiles through one coordinator node of the last-write-wins `store`.
+    """Reads and updates profiles through the node `coordinator` of the last-write-wins `store`.
 
-    `kv` is the Raft store, or None in runs without conditional updates. `granularity` is "row" or "column".
+    `kv` is the Raft store, or None in runs without conditional updates.
     """
 
     def __init__(self, store: RingStoreClient, coordinator: str, kv: Kv | None) -> None:
@@ -62,11 +63,7 @@ class ProfileStore:
         )
 
     async def _compare_and_set(self, user: str, field: str, value: str, granularity: str) -> Reply:
-        """Update a field conditionally, retrying until the compare-and-set succeeds.
-
-        If the register is newer than the cell, an earlier update has replaced the register but not yet written the
-        cell. This method then writes the register's value to the cell before it tries its own update.
-        """
+        """Update a field conditionally, retrying until the compare-and-set succeeds."""
         assert self._kv is not None
         while True:
             cells = await self._read_cells(user, QUORUM)
@@ -75,8 +72,10 @@ class ProfileStore:
             entry = await self._kv.get(key)
             register = None if entry is None else msgspec.json.decode(entry.value, type=CasRegister)
             if register is not None and register.timestamp > _timestamp_of(cells, column):
+                # An earlier update has set the register but not yet written the cell. Complete that update first.
                 await self._write_cell(user, column, Cell(register.timestamp, register.value))
                 continue
+            # The timestamp must exceed the cell's current one, or the write would lose.
             stamp = self._store.next_timestamp(after=_timestamp_of(cells, column))
             unchanged = Compare(key, "mod", "=", 0 if entry is None else entry.mod_revision)
             write_register = Put(key, msgspec.json.encode(CasRegister(stamp, text)).decode())

@@ -1,25 +1,17 @@
-"""The client side of server-ordered operational transformation (OT), without I/O.
+"""Keeps one editor's copy of a shared text in step with the server, by operational transformation (OT). No I/O.
 
 Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
 
-An operation is one edit of the text. Transforming an operation shifts its positions to account for a concurrent edit.
-An editor sends one operation at a time to the server (`operation_log.py`), and buffers later edits until that operation
-is acknowledged:
+An operation is one edit of the text. The server puts all editors' operations in a log (`operation_log.py`), and an
+operation is acknowledged when its author receives it from that log.
 
-- With nothing in flight, a local edit is sent, and a remote operation is applied as it is.
-- With an operation in flight, a local edit is added to the buffer, and a remote operation is transformed first.
-- When the server acknowledges the operation in flight, the buffered edits are sent as the next operation.
+An editor has at most one operation in flight, so the server always knows which text that operation refers to. Further
+edits are buffered, and are sent as one operation after the acknowledgment. In-flight and buffered operations are
+pending.
 
-Local echo shows an edit before the server acknowledges it. Without local echo, the editor shows only acknowledged
-edits, and only the server transforms operations.
-
-Invariants:
-
-- A remote operation and the pending (buffered or in-flight) local operations are transformed against each other before
-  either is used. The broken variant skips this step (see `ClientPolicy`).
-- At most one operation is in flight, so the server always knows which of the author's operations it builds on.
-- A submission names the revision (the length of the server's log) that its positions refer to. Without local echo, that
-  is the revision at the time of the edit, even if more log entries arrive before the submission is sent.
+The editor normally shows pending operations at once, which is called local echo. An operation from another editor must
+then be transformed before it is applied. For example, if a pending operation inserted 3 characters at the start, a
+remote insert at position 10 must move to position 13. The broken variant skips this step.
 """
 
 from __future__ import annotations
@@ -84,10 +76,12 @@ class OtClient:
         return self._in_flight is not None or self._buffered_keystrokes > 0
 
     def edit(self, operation: Operation, policy: ClientPolicy, keystroke_count: int = 1) -> None:
-        """Buffer a local edit. Without local echo, the caller must first wait for all acknowledgments."""
+        """Buffer a local edit. Without local echo, call this only while no operation is pending."""
         assert policy.has_local_echo or not self.has_unacked_edits
         if policy.has_local_echo:
             self.text = apply(self.text, operation)
+        # Without local echo, only the server transforms operations. The edit must therefore be sent with the current
+        # revision, even if more log entries arrive first.
         self._base_revision = None if policy.has_local_echo else self.revision
         self._buffer = compose(self._buffer, operation)
         self._buffered_keystrokes += keystroke_count
@@ -128,7 +122,7 @@ class OtClient:
         return operation
 
     def _transform_against_pending(self, operation: Operation, policy: ClientPolicy) -> Operation:
-        """Transform a remote operation and the pending ones against each other. The remote insert wins ties."""
+        """Return a remote operation transformed against the pending ones, and transform those against it in turn."""
         if self._in_flight is not None:
             in_flight = self._in_flight.operation
             transformed = transform(in_flight, operation, wins_ties=not policy.uses_server_tie_break)

@@ -1,19 +1,17 @@
-"""Peer-to-peer operational transformation, without I/O. Local operations are applied immediately.
+"""Merges concurrent edits of a shared text without a server, by operational transformation. No I/O.
 
 Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
 
-Each editor has a `Peer`, which holds its copy of the text, and broadcasts each of its edits as a `PeerEdit`. The
-literature calls these a site and a request. Transforming an operation shifts its positions to account for a concurrent
-one.
+Each editor has a `Peer` with its own copy of the text. A peer applies a local edit at once and sends it to the other
+peers, together with the version of the text that was edited. A version counts the edits from each editor: (2, 0, 1) is
+the text after two edits by the first editor and one by the third.
 
-Invariants:
-- Each operation carries a version vector and is applied only after everything that its author had seen.
-- Before an operation is applied, it is transformed against each concurrent operation in turn. Each step leads to a
-  version of the text that some editor could have had.
+The receiver waits until it has applied every edit in that version. It then transforms the new edit, which means
+shifting its positions, against each edit that the author had not seen.
 
-Transformation property 2 (TP2) requires that transforming an operation along different paths gives the same result. The
-functions in `operation.py` do not satisfy it, and neither do any others for plain inserts and deletes. Two editors
-never need TP2, but three can diverge permanently.
+With three editors, two peers may perform these transformations in different orders. Their texts are sure to agree only
+if the order does not matter, which is known as transformation property 2 (TP2). No transformation of plain inserts and
+deletes has that property, so three editors can diverge permanently. Two editors cannot.
 
 Sources: Ressel, Nitsche-Ruhland and Gunzenhäuser, "An integrating, transformation-oriented approach to concurrency
 control and undo in group editors" (CSCW 1996), for the path through intermediate states; Randolph, Boucheneb, Imine and
@@ -30,7 +28,7 @@ VersionVector = tuple[int, ...]  # the number of operations applied from each ed
 
 
 class PeerEdit(msgspec.Struct, frozen=True, array_like=True):
-    """One edit as its author made it, before any transformation.
+    """One edit as its author made it, before any transformation. The literature calls this a request.
 
     Attributes:
         author_index: The author's index among the editors.
@@ -46,7 +44,7 @@ class PeerEdit(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Peer:
-    """One editor's copy of the text, and all edits that it has applied."""
+    """One editor's copy of the text, and all edits that it has applied. The literature calls this a site."""
 
     def __init__(self, editor_index: int, editor_count: int, text: str) -> None:
         self.text = text
@@ -63,7 +61,10 @@ class Peer:
         return edit
 
     def receive(self, edit: PeerEdit) -> list[tuple[PeerEdit, Operation]]:
-        """Buffer a remote edit and apply all that are causally ready. Return each with its transformed operation."""
+        """Buffer a remote edit, then apply every buffered edit that no longer waits for another.
+
+        Return the applied edits, each with its transformed operation.
+        """
         self._buffered.append(edit)
         applied: list[tuple[PeerEdit, Operation]] = []
         while (ready := next(filter(self._is_causally_ready, self._buffered), None)) is not None:
@@ -72,7 +73,7 @@ class Peer:
         return applied
 
     def _is_causally_ready(self, edit: PeerEdit) -> bool:
-        """Return whether every operation that causally precedes the edit has been applied."""
+        """Return whether the edit is its author's next one, and everything that the author had seen is applied."""
         is_next_from_author = edit.base_version[edit.author_index] == self.version[edit.author_index]
         return is_next_from_author and all(
             required <= applied for required, applied in zip(edit.base_version, self.version, strict=True)
@@ -95,10 +96,7 @@ class Peer:
         return self._transform_cache[key]
 
     def _transform_last_step(self, edit: PeerEdit, version: VersionVector) -> Operation:
-        """Transform the edit to `version` in two stages.
-
-        First transform it to a version that lacks one operation of `version`. Then transform it against that operation.
-        """
+        """Transform the edit to a version one edit short of `version`, and then against that remaining edit."""
         for author, count in enumerate(version):
             before = _adjust_version(version, author, -1)
             if count > edit.base_version[author] and self._is_causally_closed(before):
@@ -111,7 +109,7 @@ class Peer:
         raise AssertionError("no transformation path to the requested document state")
 
     def _is_causally_closed(self, version: VersionVector) -> bool:
-        """Return whether `version` includes everything that its operations depend on."""
+        """Return whether `version` includes every edit that its edits depend on, so that an editor could have it."""
         newest = (self._edits_by_author[author][count - 1] for author, count in enumerate(version) if count)
         return all(
             required <= applied for edit in newest for required, applied in zip(edit.base_version, version, strict=True)

@@ -1,17 +1,14 @@
-"""An editing session through the server that orders all operations (`topology=server`).
+"""Connects one editor to the document server (`topology=server`): sends its edits and fetches those of all editors.
 
 Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
 
-This module does the networking between one editor and `docserver.py`, and `client.OtClient` transforms and applies the
-operations. An operation is one edit of the text. Transforming an operation shifts its positions to account for
-concurrent edits.
+The server (`docserver.py`) appends each edit to a log, and the session polls that log. An edit is resent until the
+server accepts it, and the server ignores duplicates. The edit is acknowledged only when the session reads it from the
+log. `client.OtClient` applies the edits to the editor's text.
 
-Invariants:
-- A local operation is resent until the server accepts it, and the server applies it only once.
-- A local operation is acknowledged when it appears in the server's log, not when the submit call returns.
-- An editor that applies a remote operation untransformed while it shows unacknowledged edits has diverged.
-- If transformation is then enabled (`client_buffer=on`), a diverged editor reloads the document. The user retypes the
-  edits that the server never received.
+While the text shows unacknowledged edits, the positions of a remote edit must be shifted to account for them. With the
+setting `client_buffer=off` they are not, and the text diverges from the server's. If the setting is then turned on, the
+session reloads the document, and the user retypes the edits that were never sent.
 """
 
 from __future__ import annotations

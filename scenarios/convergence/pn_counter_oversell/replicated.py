@@ -1,23 +1,23 @@
-"""Stock as a CRDT counter: each shop sells from its own replica and syncs with the other shop afterwards.
+"""Keeps a replica of the stock counter in each shop. A shop sells from its own replica and syncs it afterwards.
 
 Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
 
-A CRDT (conflict-free replicated data type) lets replicas change independently and merge later. `PnCounterReplica` (the
-broken variant) only counts additions and sales, so both shops can sell the same unit. `BoundedCounterReplica` (the
-fixed variant) divides the stock into rights, each of which permits one shop to sell one unit (see `counters.py`).
+The counter is a CRDT (conflict-free replicated data type), so a shop can change it without contacting its peer, the
+other shop. There are two kinds (see `counters.py`):
 
-Invariants:
-- A sale needs no coordination, unless the shop has run out of rights and requests more from its peer.
-- A sync that times out is retried, although it may have been delivered. Merging a state is idempotent; adding up
-  increments (`tells=news`) is not.
-- With `saves=each_sale`, a sale is persisted before the response, so a crash cannot restore sold units.
+- A PN-counter (broken variant) only counts additions and sales. With one unit left, both shops can sell that unit.
+- A bounded counter (fixed variant) divides the stock into rights. A right lets one shop sell one unit.
 
 Settings:
-    local_check: "on" stops sales from a PN-counter when the local replica shows no stock.
-    tells: What a PN-counter sync sends: the whole counter ("state"), or the number of new sales ("news").
-    rights_transfer: "on" lets a shop that has run out of rights request more from the other shop (its peer).
-    reclaim: With "when_silent", a shop takes over its peer's rights if a request for rights gets no response.
     saves: When the counter is persisted: with every sale ("each_sale"), or only with a sync ("each_exchange").
+
+Settings for a PN-counter:
+    local_check: "on" stops sales when the local replica shows no stock.
+    tells: What a sync sends: the whole counter ("state"), or the number of new sales ("news").
+
+Settings for a bounded counter:
+    rights_transfer: "on" lets a shop that has run out of rights request more from its peer.
+    reclaim: With "when_silent", a shop takes over its peer's rights if that request gets no response.
 """
 
 from __future__ import annotations
@@ -63,6 +63,8 @@ class Replica(Generic[CounterT]):
                 await self._sync_once()
                 self.sync_count += 1
             except (OutcomeUnknown, RequestNotSent):
+                # The next sync retries, although this one may have been delivered. Merging a whole counter twice is
+                # harmless, but adding the same sales twice (`tells=news`) is not.
                 self._process.trace("sync.failed", peer=self._process.args["peer"])
             await asyncio.sleep(self._process.args["exchange_ms"] / 1_000)
 
@@ -99,6 +101,7 @@ class Replica(Generic[CounterT]):
         self.counter = decremented_counter
         self._process.trace("stock.sold", order=order, stock=decremented_counter.value)
         if self._process.setting("saves") == "each_sale":
+            # Persist before the customer gets a response, so that a crash cannot restore sold units.
             self._saved_state = msgspec.json.encode(decremented_counter)
             self._database.confirm_order(order, self._saved_state)
 

@@ -1,18 +1,16 @@
-"""The `Driver` for the lab drill, in which the trainee diagnoses a fault in one long-lived Raft cluster.
+"""Runs the lab drill: starts a Raft cluster, injects one fault, and performs the trainee's operations.
 
-A batch is a fixed period of the cluster's operation. Baseline batches run before the fault, and affected batches after.
+The fault, such as a hung process on n3, stays until the trainee repairs or mitigates it. The drill console can only
+change settings and restart processes, so three further operations are presented as settings:
 
-The trainee's operations are presented as settings, so that the console works as in an incident drill:
 - `repair` sends a simulated repair crew, which heals the fault only if the trainee's last diagnosis is right.
-  At difficulty levels 2 and 3, the diagnosis must also name the faulty nodes.
 - `transfer` moves the leadership to a node.
 - `replace` replaces a node with a new one.
 
-Invariants:
-- The fault is injected into the real cluster once, and stays until the trainee repairs or mitigates it.
-- A violation is one second during which an alert was firing.
-- A batch's served share is its throughput relative to the best baseline batch. With a low share, a batch does not count
-  as clean even if it has no violations.
+The cluster runs continuously, but is scored in fixed periods called batches. Baseline batches come before the fault,
+and affected batches after it. Each batch has two measures. Its violation count is the number of seconds in which an
+alert was firing. Its served share is its throughput relative to the best baseline batch, and a low share counts as
+impact even without violations.
 """
 
 from __future__ import annotations
@@ -56,9 +54,9 @@ RESTART_DOWNTIME = "300ms"
 
 
 class LabDriver:
-    """A `Driver` that runs a five-node lab. `spec` and `plan` come from `scenarios.drill.lab.faults`.
+    """The `Driver` for a lab drill on five nodes. `spec` and `plan` come from `scenarios.drill.lab.faults`.
 
-    With `requires_detail`, the repair crew also needs the affected nodes from the trainee.
+    With `requires_detail` (difficulty levels 2 and 3), a repair works only if the trainee also names the faulty nodes.
     """
 
     needs_comparison = False
@@ -277,10 +275,11 @@ class LabDriver:
         self._journal.add_remark("inject", line, actor)
 
     async def _repair(self, diagnosis: DrillAction, nodes: str, action_index: int) -> None:
-        """Simulate a repair crew: wait, then heal the lab if the diagnosis is right.
+        """Simulate a repair crew: wait, then heal the fault if the diagnosis is right.
 
-        `nodes` is the trainee's answer to the question of which nodes are affected, or "" if it is not asked.
-        The result is stored in the journal's action number `action_index`.
+        Args:
+            nodes: The nodes that the trainee named as faulty, or "" without `requires_detail`.
+            action_index: The position in the journal of the `repair` action, which receives the result.
         """
         await asyncio.sleep(REPAIR_DURATION_S * self._scale)
         is_right_place = not nodes or matches_detail(nodes, [" ".join(self._fault.nodes)])

@@ -1,8 +1,11 @@
-"""The faults of the lab drill, and the plan, candidate root causes and incident spec generated for each.
+"""Picks the fault of a lab drill from a seed, and builds the drill's plan and incident spec around that fault.
 
-In the lab drill, the trainee diagnoses an undisclosed node or network fault in a five-node Raft cluster. The trainee's
-one-off operations, such as replacing a node, are presented as settings. Choosing a value runs the operation, but does
-not change the setting.
+In the lab drill, the trainee diagnoses an undisclosed fault in a five-node Raft cluster. A fault (`LabFault`) is a kind
+of fault (`FaultKind`) on particular nodes, such as a stalled disk on n2. The trainee picks the root cause from a list
+of choices, one for each of several kinds.
+
+Earlier versions of faultline offered one choice per fault instead of one per kind. These former choices are still
+built, because saved drills and drill scripts refer to them.
 
 Invariants:
 - Only faults that a trainee can notice and tell apart are included. A slow disk, lossy link or skewed clock on one
@@ -34,7 +37,9 @@ from scenarios.spec.processes import ProcessSpec
 
 LAB = "lab"  # used in place of an incident slug
 NODES: tuple[NodeId, ...] = ("n1", "n2", "n3", "n4", "n5")
-IDLE_VALUE = "no"  # the value that the setting for a one-off operation always shows
+# One-off operations, such as replacing a node, are presented as settings. Choosing a value runs the operation, but the
+# setting keeps showing this value.
+IDLE_VALUE = "no"
 INVESTIGATION_HINT = (
     "Compare the nodes: gaps in logging, replication lag, disk latency, peer RTT and suspicion by peers."
 )
@@ -68,7 +73,7 @@ class FaultKind(msgspec.Struct, frozen=True):
     injection_count: int = 1
 
 
-# The kinds of fault. Saved drills and drill scripts contain these values in their root cause ids.
+# The keys of `KINDS`. The values differ from the names because saved drills and drill scripts contain them.
 HUNG_PROCESS = "stopped"
 CRASHED_PROCESS = "killed"
 STALLED_DISK = "hung"
@@ -195,14 +200,14 @@ class LabFault(msgspec.Struct, frozen=True):
 
     @property
     def event(self) -> str:
-        """The start of the fault, as a clause."""
+        """The start of the fault as a clause, such as "n2 hung without exiting"."""
         return KINDS[self.kind].event_template.format(
             nodes=join_nodes(self.nodes), others=join_nodes(self._healthy_nodes)
         )
 
     @property
     def former_choice(self) -> Choice:
-        """The fault as earlier versions of faultline offered it: one choice that names both its kind and its nodes."""
+        """The choice that earlier versions of faultline offered for this fault."""
         return Choice(self.id, self.description, former_wordings(self.kind, self.nodes, self._healthy_nodes))
 
     @property
@@ -278,10 +283,7 @@ def _build_choices(fault: LabFault, seed: int, level: int) -> list[Choice]:
 
 
 def _former_wrong_choices(fault: LabFault, rng: random.Random) -> list[Choice]:
-    """Return the wrong choices that earlier versions of faultline offered.
-
-    They are other kinds of fault on the same nodes, and the same kind of fault on other nodes.
-    """
+    """Return the wrong former choices: other kinds of fault on the same nodes, and the same kind on other nodes."""
     same_nodes = [other.former_choice for other in _plausible_faults(fault.nodes) if other.kind != fault.kind]
     node_sets = [nodes for nodes in combinations(NODES, len(fault.nodes)) if nodes != fault.nodes]
     other_nodes = [LabFault(fault.kind, nodes).former_choice for nodes in node_sets]
@@ -291,7 +293,7 @@ def _former_wrong_choices(fault: LabFault, rng: random.Random) -> list[Choice]:
 
 
 def _plausible_faults(nodes: tuple[NodeId, ...]) -> list[LabFault]:
-    """Return the faults on `nodes` that can be offered as root causes, including ones that are never injected."""
+    """Return a fault on `nodes` for each kind that can be described for that many nodes, even if never injected."""
     return [LabFault(name, nodes) for name, kind in KINDS.items() if len(nodes) == 1 or kind.plural_text]
 
 
@@ -353,13 +355,11 @@ def _rate_severity(fault: LabFault) -> Literal[1, 2, 3]:
 
 
 def _build_diagnoses(fault: LabFault) -> Iterator[Diagnosis]:
-    """Yield every candidate root cause, and then those of earlier faultline versions, which saved drills use.
-
-    The `why_not` of a wrong diagnosis is the symptom that the trainee would have seen if it were true.
-    """
+    """Yield the spec's diagnosis for every possible choice, followed by those for the former choices."""
     yield Diagnosis(id=fault.cause.id, text=fault.description, right=True, formerly=fault.former_choice.formerly)
     for cause in causes.CAUSES:
         if cause != fault.cause:
+            # A wrong diagnosis is explained by the symptom that the trainee would have seen if it were true.
             yield Diagnosis(id=cause.id, text=cause.text, why_not=cause.symptom)
     for nodes in combinations(NODES, len(fault.nodes)):
         for other in _plausible_faults(nodes):
