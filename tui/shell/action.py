@@ -1,7 +1,12 @@
-"""`Action`: the declaration of a key, from which the footer, the help and the command palette are derived.
+"""`Action`: the declaration of a key binding, from which the footer, the help and the command palette are derived.
 
-Invariant: a read-only observer has no key that sends a command. While the user has *disarmed* the keyboard with `!`, no
-key injects a fault.
+For example, one action binds `x` to the label "Crash" and to a command that crashes the selected node.
+
+Each action has a *danger level*, which says how much damage it can do: "none", "reversible", "residue" (in-memory state
+is lost) or "data" (stored data is lost). The user can *disarm* the keyboard with `!`, which disables the actions whose
+level is not "none".
+
+Invariant: a read-only client has no key that sends a command.
 """
 
 from __future__ import annotations
@@ -13,11 +18,8 @@ import msgspec
 from cluster.commands import BY_NAME, verb_at
 from tui.state import UiState
 
-# A *danger level* (`Verb.danger`) says how much damage a command can do: "none", "reversible", "residue" (in-memory
-# state is lost) or "data" (stored data is lost). Actions with the level "none" work even while the keyboard is
-# disarmed.
 NO_DANGER = "none"
-# The group of the actions that open a screen. Such an action has the name of its screen.
+# The `Action.group` of the actions that open a screen. Each is named after its screen, and is a tab in the title bar.
 TAB_GROUP = "screens"
 
 
@@ -25,22 +27,20 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
     """A key binding, with its label, help text and permissions.
 
     Attributes:
-        name: Unique among all modes.
+        name: Identifies the action. It is unique in the whole dashboard.
         keys: The keys, by their names in Textual.
         fallback_keys: Further keys, which apply only if no other active action is bound to them.
         key_label: The key as it is written on screen.
-        scope: The set of keys that the action belongs to (see `tui.shell.keys`). The key is active while the current
-            mode's `Mode.scopes` contains this name.
-        group: The help topic. The actions of `TAB_GROUP` also appear as tabs in the title bar.
-        order: The sort key within the topic. Ties keep their declaration order, the shell's actions first.
-        label: The name in the footer, the help and the palette.
-        command: The template of the lab command that the action sends, or "". `{T}` stands for the target nodes.
-            The command's verb (its first word) supplies the default help text and the danger level.
-        description: The help text, or "" to use that of the command.
-        danger_override: The danger level (see `Verb.danger`) of an action that can lead to one of several commands.
-        role: Who may use it: "all", "operator" (a client that may send commands), "observer" (a read-only client),
-            "replay" (the viewer of a recording), or "runner" (the user who started a local incident run).
-        keywords: Further words that find the action in the help.
+        group: The help topic under which the action is listed.
+        label: The action's name in the footer, the help and the palette.
+        command: The lab command to send, or "". `{T}` stands for the target nodes.
+        description: The help text, or "" to use the command's help text.
+        role: Who may use the action: "all", "operator" (a client that may send commands), "observer" (a read-only
+            client), "replay" (the viewer of a recording), or "runner" (the user who started a local incident run).
+        scope: The name of a set of actions that are active together. `Mode.scopes` returns the active ones.
+        order: The sort key within the help topic. Ties keep their declaration order.
+        danger_override: The danger level, or "" to use the command's. Set it if the action offers a choice of commands.
+        keywords: Further words that find the action in a help search.
     """
 
     name: str
@@ -59,7 +59,7 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def verb(self) -> str:
-        """The stable name of the command's verb (`Verb.verb`), such as "cut", or "" if the action sends no command."""
+        """The internal name of the command, such as "cut" for `partition`, or "" if the action sends no command."""
         verb = verb_at(self.command)
         return verb.verb if verb is not None else ""
 
@@ -80,7 +80,7 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
         return BY_NAME[self.verb].danger if self.verb in BY_NAME else NO_DANGER
 
     def is_allowed(self, ui: UiState) -> bool:
-        """Return whether the user's role and the armed state permit the action."""
+        """Return whether the user may run the action now, given their role and whether the keyboard is disarmed."""
         if self.role == "replay":
             return ui.mode == "REPLAY"
         if self.role == "observer":
@@ -92,9 +92,9 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
         return True
 
     def is_offered(self, ui: UiState, scopes: Container[str]) -> bool:
-        """Return whether the action is listed in the footer and the help.
+        """Return whether to list the action in the footer and the help. `scopes` holds the active scopes.
 
-        An action that is only disarmed is still listed, in grey. An action that the user's role cannot use is not.
+        Unlike `is_allowed`, this ignores whether the keyboard is disarmed: a disarmed action is listed in grey.
         """
         if self.scope not in scopes:
             return False

@@ -1,11 +1,10 @@
 """Lays out the bottom rows of every screen: the key row, the recently pressed keys, and prompts.
 
-The *key row* lists the available keys. A *preview* is the text below a prompt that describes the effect of the input.
+The *key row* lists the available keys, as in `p Partition  i Isolate │ ? Help`. It never wraps: in a narrow terminal,
+the least important keys are left out. A key that is temporarily disabled is drawn grey, and a key that the user can
+never use is not listed.
 
-Invariants:
-- A temporarily disabled key, such as a fault key while the user has turned fault injection off, is drawn grey.
-- A key that the user's role can never use, such as a fault key for a read-only observer, is not listed.
-- The key row never wraps: the least important keys are left out.
+A prompt is followed by its *preview*, which describes what the typed command would do.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ from tui.widgets.drawing.spans import clip, width_of
 
 LAST_COMMAND_LABEL = "   last "
 
-# If the keys with this priority number or a lower one do not all fit, the row uses shorter labels.
+# Keys with a priority number up to this are essential. Labels are shortened until all essential keys fit.
 MUST_FIT_PRIORITY = 2
 
 
@@ -54,7 +53,7 @@ class _KeyCandidate(NamedTuple):
 
 
 def key_rows(modes: ModeSet, ui: UiState, width: int) -> list[Row]:
-    """Return the key row: ` p Partition  i Isolate … │ u Undo … │ ? Help`."""
+    """Return the key row."""
     return [_lay_out_keys(modes, ui, width)[0]]
 
 
@@ -158,15 +157,13 @@ def _split_at_caret(prompt: Prompt, max_width: int) -> tuple[str, str, str]:
 
 
 def _preview_rows(lines: Sequence[PreviewLine], width: int, height: int) -> list[Row]:
-    """Lay out the preview of a command's effect in at most `height` rows.
-
-    If the first line is a warning, it gets the rows that it needs, and later lines that do not fit are dropped. In any
-    other preview, the lines that do not fit are joined in the last row. This keeps all sides of a network partition
-    visible, since each side has its own line.
-    """
+    """Lay out a preview in at most `height` rows."""
     if lines and lines[0].tone == "warning":
+        # A leading warning gets the rows that it needs. Later lines that do not fit are dropped.
         lines = lines[: max(1, height + 1 - len(wrap(lines[0].text, max(8, width - 1))))]
     elif len(lines) > height > 0:
+        # Join the lines that do not fit in the last row. A partition's preview has one line per side, and all sides
+        # must stay visible.
         rest = lines[height - 1 :]
         tone = next((line.tone for line in rest if line.tone != "hint"), rest[0].tone)
         lines = [*lines[: height - 1], PreviewLine("   ".join(line.text for line in rest), tone)]
@@ -180,7 +177,7 @@ def preview_height(prompt: Prompt, width: int) -> int:
 
 
 def _wrap_into_spare_rows(lines: Sequence[PreviewLine], width: int, height: int) -> list[PreviewLine]:
-    """Continue long lines on further rows while rows are left."""
+    """Wrap the lines that are wider than `width`, from the top, as far as `height` rows allow."""
     spare = height - len(lines)
     shown: list[PreviewLine] = []
     for text, tone in lines:
@@ -191,7 +188,8 @@ def _wrap_into_spare_rows(lines: Sequence[PreviewLine], width: int, height: int)
 
 
 def _wrap_line(text: str, width: int, rows_max: int) -> list[str]:
-    """Wrap a line into at most `rows_max` rows. Reduce wide gaps to single spaces if that avoids truncating it."""
+    """Wrap a line into at most `rows_max` rows, and truncate the rest."""
+    # Reduce wide gaps to single spaces if that avoids truncating the line.
     for candidate in (text, " ".join(text.split())):
         rows = wrap(candidate, width)
         if len(rows) <= rows_max:

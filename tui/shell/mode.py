@@ -1,16 +1,15 @@
-"""`Mode`: the declaration of one feature of the dashboard, such as the lab or the debugger.
+"""`Mode`: the base class that declares one feature of the dashboard, such as the lab or the debugger.
 
-A mode has four parts:
+The *shell*, which is the code that all modes share, reads these declarations to show screens and dispatch keys. A
+feature consists of:
 
-- A `Mode` subclass declares its screens, panes, keys, footer and help. Its methods are pure functions of the UI state.
-- A `Controller` subclass handles its keys and owns its background work.
-- A `ModeState` record holds what the user has selected.
-- Optionally, a `ModeView` holds the data that its screens show. Without one, they show the cluster view.
+- A `Mode` subclass, which declares its screens, panes, key bindings (*actions*), footer and help.
+- A `Controller` subclass, which runs its actions and its background work.
+- A `ModeState` record, which holds what the user has selected.
+- Optionally, a `ModeView`, which holds the data that its screens show. By default they show the `ClusterView`.
 
-The *shell* is the code that all modes share.
-
-Every registered `Mode` is imported before the first frame, so its imports delay startup. To keep them small, a `Mode`
-refers to screens and panes by import path, and imports its controller and legend inside the methods that return them.
+Every `Mode` is imported at startup, so it must import little. It refers to screens and panes by import path, and
+imports its controller and legend inside the methods that return them.
 """
 
 from __future__ import annotations
@@ -35,16 +34,14 @@ ControllerT_co = TypeVar("ControllerT_co", bound="Controller", covariant=True)
 
 
 class Footer(NamedTuple):
-    """The row of keys at the bottom of a mode's screens.
-
-    The shell omits an action if its scope is not active (see `Mode.scopes`) or the user's role cannot use it.
+    """The row of keys at the bottom of a mode's screens. The shell omits the actions that are unavailable to the user.
 
     Attributes:
         groups: Groups of keys from left to right, each mapping action names to priorities. In a narrow terminal, the
             keys with the lowest numbers stay.
-        hidden: Actions that would have no effect now.
-        labels: Replacement labels by action name, longest form first.
-        always_separated: Whether to keep the group separators even if keys must be left out for them.
+        hidden: The names of actions to omit because they would have no effect now.
+        labels: Maps an action name to labels that replace the action's own label, longest first.
+        always_separated: Whether to keep the separators between groups even if fewer keys then fit.
     """
 
     groups: Sequence[Mapping[str, int]]
@@ -70,26 +67,23 @@ class ModeHelp(NamedTuple):
 
 
 class Mode(Generic[ControllerT_co]):
-    """A feature of the dashboard. The current mode is the one that owns `UiState.screen`.
+    """A feature of the dashboard. The *current* mode is the one whose screen is shown.
 
-    The constructor takes whatever the controller needs from the command line. Names of screens, panes, overlays and
-    actions are unique among all modes.
+    Its methods are pure functions of the UI state. A subclass's constructor takes the command-line values that its
+    controller needs. Names of screens, panes, overlays and actions are unique among all modes.
 
     Attributes:
-        name: Identifies the mode, and is the default scope of its keys.
+        name: Identifies the mode.
         screens: The "module:Class" path of each `ModeScreen`, by screen name.
         overlays: The "module:Class" path of each `Overlay`, by the name given to `Dashboard.open`.
-        panes: The module of each pane, by pane name. It defines a pure `rows(view, ui, width, height)`.
-        animated_panes: Panes that change as time passes, such as charts. With reduced motion, they are repainted once a
-            second.
-        matrix_panes: Panes with a cell for each pair of nodes. In a large cluster, they are repainted twice a second.
+        panes: The module of each pane, by pane name. The module defines a pure `rows(view, ui, width, height)`.
+        animated_panes: Panes that change as time passes, such as charts. The reduced motion setting slows their
+            updates.
+        matrix_panes: Panes with a cell for each pair of nodes. They are updated less often in a large cluster.
         stylesheet: A Textual CSS file with the layout of the screens. The stylesheets of base classes are loaded too.
-        actions: The mode's key bindings. They are handled by this mode's controller, even while another mode is
-            current.
+        actions: The mode's key bindings. This mode's controller runs them, even while another mode is current.
         topics: Help headings by `Action.group`, in display order.
-        for_audience: Whether the screens are always shown to an audience. Toasts then stay longer and omit paths, the
-            terminal title has no details, and pressing a bound key in the help closes the help instead of starting a
-            search.
+        for_audience: Whether the screens are meant to be watched by an audience, as in a demo.
     """
 
     name: ClassVar[str]
@@ -101,6 +95,8 @@ class Mode(Generic[ControllerT_co]):
     stylesheet: ClassVar[Path | None] = None
     actions: ClassVar[Sequence[Action]] = ()
     topics: ClassVar[Mapping[str, str]] = {}
+    # For an audience, toasts stay longer and omit paths, and the terminal title has no details. In the help, a bound
+    # key closes the help instead of starting a search.
     for_audience: ClassVar[bool] = False
 
     @property
@@ -113,7 +109,10 @@ class Mode(Generic[ControllerT_co]):
         raise NotImplementedError
 
     def scopes(self, ui: UiState) -> frozenset[str]:
-        """Return the `Action.scope` values that are active while this mode is current. See `tui.shell.keys`."""
+        """Return the scopes that are active while this mode is current.
+
+        A scope is a named set of actions (see `Action.scope`). The default is the shell's scopes and the mode's `name`.
+        """
         return SHELL_SCOPES | {self.name}
 
     def footer(self, ui: UiState) -> Footer:

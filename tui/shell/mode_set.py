@@ -1,7 +1,8 @@
-"""`ModeSet`: the modes of one dashboard, with lookups of keys, screens and panes across all of them.
+"""`ModeSet`: the modes of one dashboard, with lookups of key bindings, screens and panes across all of them.
 
-A *mode* is one feature of the dashboard, such as the lab or the debugger (see `tui.shell.mode`). The *shell* is the
-code that all modes share. An *action* is a key binding, which either a mode or the shell declares.
+A *mode* is one feature of the dashboard, such as the lab or the debugger. An *action* is a key binding. It is declared
+by a mode or by the *shell*, the code that all modes share. For example, `for_key("p", ui)` returns the partition action
+while a lab screen is shown.
 """
 
 from __future__ import annotations
@@ -24,24 +25,22 @@ _T = TypeVar("_T")
 class ModeSet:
     """An immutable collection of modes.
 
-    A mode replaces an earlier mode of the same name. If two active actions share a key, the one declared later takes
-    precedence. The shell's actions count as declared first. The constructor raises `ValueError` if two actions,
-    screens, overlays or panes have the same name.
-
-    If `allowed` is given, the set contains only the actions with those names. The others have no key, no footer entry
-    and no help entry.
+    If `allowed` is given, only the actions with those names are kept. The constructor raises `ValueError` if two
+    actions, screens, overlays or panes have the same name.
 
     Attributes:
-        modes: In the order of registration. The first is the home mode, whose controller always runs.
-        topics: Help headings by `Action.group`: those of the last mode first, those of the shell last.
+        modes: The modes in the order given. The first is the home mode, whose controller always runs.
+        topics: Help headings by `Action.group`, in display order.
         actions: All actions, in the order of the help screen.
     """
 
     def __init__(self, modes: Iterable[Mode[Any]], allowed: Container[str] | None = None) -> None:
+        # A mode replaces an earlier mode of the same name.
         self.modes = tuple({mode.name: mode for mode in modes}.values())
         declared = [*keys.ACTIONS, *(action for mode in self.modes for action in mode.actions)]
         declared = [action for action in declared if allowed is None or action.name in allowed]
         self.by_name = _index_by_unique_name("action", ((action.name, action) for action in declared))
+        # The last mode's topics come first, and the shell's come last.
         self.topics = {group: title for mode in reversed(self.modes) for group, title in mode.topics.items()}
         self.topics |= keys.TOPICS
         groups = list(self.topics)
@@ -56,6 +55,7 @@ class ModeSet:
             "overlay", (item for mode in self.modes for item in mode.overlays.items())
         )
         self._panes = _index_by_unique_name("pane", (item for mode in self.modes for item in mode.panes.items()))
+        # If two active actions share a key, the one declared later wins. The shell's actions count as declared first.
         self._by_key: dict[str, list[Action]] = {}
         for action in reversed(declared):
             for key in action.keys:
@@ -66,8 +66,9 @@ class ModeSet:
         self.tabs = tuple(self._build_tab(action) for action in self.actions if action.group == TAB_GROUP)
 
     def _build_tab(self, action: Action) -> Tab:
-        """Build the tab of a screen. The tab also stays highlighted on any screen of the same mode that has no tab."""
+        """Build the title bar's tab for an action that opens a screen."""
         mode = self._action_owners[action.name]
+        # The tab also stays highlighted on any screen of the same mode that has no tab.
         with_tab = {other.name for other in mode.actions if other.group == TAB_GROUP}
         return Tab(
             action.key_label, action.label.lower(), (action.name, *(s for s in mode.screens if s not in with_tab))

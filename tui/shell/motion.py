@@ -1,14 +1,10 @@
 """Limits how often the dashboard's panes change, for large clusters and for users who prefer reduced motion.
 
-A *view* is an immutable snapshot of the data that panes show. A *throttled* pane keeps being painted from the same view
-until its update period has passed.
-
-- `Motion`, the default, throttles only the *matrices* (panes with an entry for each pair of nodes) of large clusters.
-- `ReducedMotion`, selected by the setting `motion = "reduced"`, throttles all panes.
+A pane is painted from a *view*, an immutable snapshot of its data. To *throttle* a pane, this module keeps returning
+the same view until the pane's update period has passed. For example, in a cluster of 50 nodes, a *matrix* (a pane with
+a cell for each pair of nodes) gets a new view only twice a second.
 
 Invariants:
-- With reduced motion, a pane is updated at most four times a second. A flash takes two updates (on and off), so the
-  rate stays below the WCAG 2.3.1 limit of three flashes a second.
 - A throttled update is delayed, never dropped. `Motion.has_delayed_update` signals that another frame is needed.
 - A change to the set of nodes, or a lab that freezes or stops, is shown immediately, because it affects what keys do.
 """
@@ -21,8 +17,10 @@ from cluster.telemetry.view import ClusterView
 from tui.shell.mode import View
 from tui.shell.mode_set import ModeSet
 
+# With reduced motion, the update period of all panes except charts. A flash takes two updates (on and off), so four
+# updates a second stay below the WCAG 2.3.1 limit of three flashes a second.
 METRICS_PERIOD_S = 0.25
-CHARTS_PERIOD_S = 1.0
+CHARTS_PERIOD_S = 1.0  # with reduced motion, the update period of charts
 TIMER_TOLERANCE_S = 0.01  # tolerance for timer jitter, so that an early timer does not skip a period
 # Nodes of a large cluster report twice a second, so a matrix has nothing new in between.
 MATRICES_PERIOD_S = 0.5
@@ -71,7 +69,7 @@ class Motion:
 
 
 class ReducedMotion(Motion):
-    """Throttles charts (`Mode.animated_panes`) to one update a second and all other panes to four, even on input."""
+    """The throttle for the setting `motion = "reduced"`. It slows all panes, even after a key press."""
 
     def period_s(self, pane: str, view: View) -> float:
         return CHARTS_PERIOD_S if pane in self._modes.animated_panes else METRICS_PERIOD_S

@@ -1,16 +1,14 @@
-"""`ModeScreen`, the base class of every screen.
+"""`ModeScreen`: the base class of the dashboard's screens, which lays out and paints their panes and bars.
 
-From top to bottom, a screen has a title bar, a summary bar (the "pulse" widget), its panes, the narration (sentences
-that explain the current state), a status row and the key row. Everything except the panes is called a *bar*.
+*Panes* are the framed boxes in the middle of a screen, such as NODES and EVENTS. Each subclass chooses its own. *Bars*
+are the rows around the panes, and have the same arrangement on every screen:
+- Above the panes: the title bar and the summary bar.
+- Below the panes: the narration (sentences that explain the current state), the status row and the key row.
 
-The *item count* is the number of items that the panes are sized for, usually the number of nodes. *Secondary panes*
-fill the space that the focused pane leaves free in a small terminal.
+A small terminal shows only the focused pane, and the tab key moves the focus. A screen can name *secondary panes* to
+fill any space that the focused pane leaves free.
 
-Invariants:
-- The bars have the same arrangement on every screen and at every size. Only the panes differ.
-- A small terminal shows only the focused pane and its secondary panes. The tab key moves the focus.
-- Below the minimum terminal size, only a notice is shown.
-- A screen receives its data through `repaint` and reports input as messages. It never accesses the cluster.
+Invariant: a screen receives its data through `repaint` and reports input as messages. It never accesses the cluster.
 """
 
 from __future__ import annotations
@@ -38,7 +36,8 @@ MIN_SIZE = (60, 18)  # below this size, only the "terminal too small" notice is 
 MULTI_PANE_SIZE = (100, 30)  # below this size, only the focused pane and its secondary panes are shown
 WIDE_SIZE = (160, 45)  # from this size, the `WIDE_ONLY` panes are shown too
 
-PREVIEW_LINES_DEFAULT = 2  # a prompt's preview replaces the narration, which has this height in the stylesheet
+# The height of the narration in the stylesheet. While a prompt is open, the prompt uses these rows.
+PREVIEW_LINES_DEFAULT = 2
 HEADING_MARGIN_WIDTH = 6  # the cells of a frame's top border that the heading cannot use
 
 # The keys that Textual handles itself: unconditional quit, and the command palette.
@@ -49,11 +48,13 @@ class ModeScreen(CompleteFrames):
     """A screen of a mode. Subclasses declare `PANES` and arrange them in `body`."""
 
     PANES: ClassVar[tuple[Pane, ...]] = ()
-    # The functions that fill the title bar, the summary bar and the narration, by their names in `Mode.panes`.
+    # The keys in `Mode.panes` of the modules that draw the title bar, the summary bar and the narration.
     TITLE = ""
     SUMMARY = ""
     NARRATOR = ""
-    VIEW: ClassVar[type[ModeView] | None] = None  # what its panes receive; None: the cluster view
+    # The type of the data that the panes receive, or None for `ClusterView`.
+    VIEW: ClassVar[type[ModeView] | None] = None
+    # The names of the panes that are shown only in a terminal of at least `WIDE_SIZE`.
     WIDE_ONLY: ClassVar[frozenset[str]] = frozenset()
     ALLOW_SELECT = False
     AUTO_FOCUS = None
@@ -146,7 +147,7 @@ class ModeScreen(CompleteFrames):
         return ()
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
-        """Set pane sizes that depend on `item_count`. `stacked` is true if secondary panes are shown."""
+        """Size the panes to hold `item_count` items, such as nodes. `stacked` is true if secondary panes are shown."""
 
     # ---- painting ---------------------------------------------------------------------------------------------------
 
@@ -174,13 +175,11 @@ class ModeScreen(CompleteFrames):
         return changed
 
     def _fit_preview(self, ui: UiState) -> None:
-        """Make room for the lines that preview the effect of a typed command, up to a quarter of the screen.
-
-        The space does not shrink until the prompt closes, so that the prompt does not jump with every key.
-        """
+        """Make room below the prompt for the preview of a typed command's effect, up to a quarter of the screen."""
         lines = 0
         if ui.prompt is not None and ui.prompt.is_line:
             wanted = min(preview_height(ui.prompt, self.size.width), self.size.height // 4)
+            # The space does not shrink until the prompt closes, so that the prompt does not jump with every key.
             lines = max(self._preview_lines, wanted if wanted > PREVIEW_LINES_DEFAULT else 0)
         if lines != self._preview_lines:
             self._preview_lines = lines
@@ -188,7 +187,7 @@ class ModeScreen(CompleteFrames):
             self.lay_out_now()
 
     def item_count(self, view: View) -> int:
-        """Return the number of items that the panes are sized for. The default is the number of nodes."""
+        """Return the number of items that the panes must have room for. The default is the number of nodes."""
         return len(view.nodes) if isinstance(view, ClusterView) else 0
 
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
@@ -196,7 +195,7 @@ class ModeScreen(CompleteFrames):
         return ()
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
-        """Return the status row, which is above the key row."""
+        """Return the screen's own content for the status row."""
         return []
 
     def _bottom_border_hint(self, ui: UiState, pane_count: int) -> Row:
@@ -232,11 +231,7 @@ class ModeScreen(CompleteFrames):
         return changed
 
     def _status_bar_rows(self, view: View, ui: UiState, position: Position | None, width: int) -> list[Row]:
-        """Return the content of the status row.
-
-        In a replay, it describes the current part of the recording. Otherwise it shows the recent key presses in
-        presentation mode, and the result of `status` outside that mode.
-        """
+        """Return the status row. It shows the result of `status`, except in a replay or a presentation."""
         if position is not None:
             return render_chapter_summary(position, ui, width)
         return recent_key_rows(ui, width) if ui.presenting else self.status(view, ui, width)

@@ -1,12 +1,12 @@
-"""The lab mode's controller: turns keys into commands, confirmations, prompts and changes of the selection.
+"""Handles the user's input on the lab screens: sends commands, opens prompts and moves the selection.
 
-A *roster* is a snapshot of the nodes, roles and faults, against which commands are validated. A *dialect* is the set of
-targets and settings that commands may name. The fault keys work only while they are *armed* (enabled).
+For example, the crash key builds the command `crash n2` for the selected node, validates it and sends it to the lab.
 
-The *φ chart* plots the suspicion level φ that one node (the observer) computes for another (the peer).
+Validation uses a `Roster`, which is a snapshot of the nodes, roles and faults, and a `Dialect`, which lists the targets
+and settings that this kind of lab accepts.
 
 Invariants:
-- The view changes only in response to events, never because a command was sent.
+- Sending a command does not change the displayed cluster state. Only events from the lab do.
 - A command that would lose the quorum or data needs confirmation. All others are sent at once.
 - A usage error is shown as one line on the screen.
 """
@@ -195,7 +195,7 @@ class LabController(Controller):
         )
 
     def move(self, by: int) -> None:
-        """Move the selection in the focused list: nodes, faults, log lines or the peers of the φ chart."""
+        """Move the selection down by `by` items in the focused list, such as the nodes, the faults or the event log."""
         fault_ids = self._fault_ids_in_order()
         if self._store.ui.screen == "detector":
             self._move_chart_pair(peer_offset=by)
@@ -210,7 +210,10 @@ class LabController(Controller):
             self._store.dispatch(CursorMoved(by, self._nodes_in_order()))
 
     def _move_chart_pair(self, *, observer_offset: int = 0, peer_offset: int = 0) -> None:
-        """Move the φ chart's observer or peer by an offset in the node list. This ends their automatic selection."""
+        """Select other nodes for the failure detector chart, and turn off its automatic selection.
+
+        The chart shows one node (the observer) monitoring another (the peer). The offsets are steps in the node list.
+        """
         from tui.modes.lab.panes.detector.pair import selected_pair  # not needed for the first frame
 
         pair = selected_pair(self._store.view, self._store.ui)
@@ -230,7 +233,7 @@ class LabController(Controller):
         self._store.dispatch(r.StateChanged(replace(self._state, chart_span=index)))
 
     def scroll(self, lines: int) -> None:
-        """Scroll back by `lines`, or forward if it is negative. See `LOG_SCREENS` for when the event log scrolls."""
+        """Scroll back by `lines`, or forward if `lines` is negative."""
         if self._dashboard.focused_pane() in LOG_PANES or self._store.ui.screen in LOG_SCREENS:
             self._move_log_selection(-lines)
         else:
@@ -248,7 +251,7 @@ class LabController(Controller):
         return tuple(nodes_in_display_order(self._store.view, self._store.ui))
 
     def _fault_ids_in_order(self) -> tuple[int, ...]:
-        """Return the ids of the active faults as listed, if their list has the focus."""
+        """Return the IDs of the active faults, newest first, or () if the fault list does not have the focus."""
         is_focused = self._store.ui.screen == "faults" and self._store.ui.pane == 1
         return tuple(sorted(self._store.view.faults, reverse=True)) if is_focused else ()
 
@@ -257,10 +260,8 @@ class LabController(Controller):
         self._store.dispatch(CursorMoved(by, self._nodes_in_order()))
 
     def back(self) -> bool:
-        """Handle the escape key by unmarking all nodes. Return whether the key was handled.
-
-        The key is left to the shell if no node is marked, a pane is zoomed or a filter is active.
-        """
+        """Handle the escape key by unmarking all nodes. Return whether the key was handled."""
+        # Escape first exits zoom and clears the filter. The shell handles both.
         if self._store.ui.zoom or self._store.ui.filter or not self._state.marked:
             return False
         self._store.dispatch(r.StateChanged(replace(self._state, marked=())))
@@ -328,7 +329,7 @@ class LabController(Controller):
         return self.playback.position if self.playback is not None else None
 
     def _follow_playback(self) -> None:
-        """Repaint during a replay, because the playback position and a search can advance while no event arrives."""
+        """Repaint if the replay's position or its search has advanced. Both can advance while no event arrives."""
         if self.playback is not None and self.playback.poll():
             self._dashboard.request_frame()
 
@@ -397,7 +398,7 @@ class LabController(Controller):
         self._command_line.open(text)
 
     def complete_command(self, text: str) -> list[str]:
-        """Return completions for cluster commands, or none for a read-only client. `CommandLine` adds its own."""
+        """Return the cluster commands that complete `text`. A read-only client gets none."""
         return complete(text, self._roster, self._dialect) if not self._store.ui.observer else []
 
     def explain_command(self, text: str) -> tuple[PreviewLine, ...]:
@@ -424,10 +425,11 @@ class LabController(Controller):
 
 
 class ValidatedCommand(NamedTuple):
-    """A validated command.
+    """A valid command, and the confirmation that it needs.
 
     Attributes:
-        danger: The verb's danger level: "none", "reversible", "residue" (in-memory state is lost) or "data".
+        danger: How much damage it can do: "none", "reversible", "residue" (in-memory state is lost) or "data" (stored
+            data is lost).
         consequence: The warning that the user must confirm, or "" if no confirmation is needed.
         confirmation_text: The text that the user must type to confirm, or "" if no typing is needed.
     """
@@ -457,12 +459,10 @@ def validate_command(text: str, roster: Roster, dialect: Dialect = LAB) -> Valid
 
 
 def _predict_consequence(command: Command, roster: Roster, dialect: Dialect) -> str | None:
-    """Return the warning that the user must confirm, if any.
-
-    For user-supplied nodes, the quorum is unknown, so there is no warning about losing it.
-    """
+    """Return the warning that the user must confirm, if any."""
     if not dialect.is_own:
         return consequence(command, roster)
+    # For user-supplied nodes, the quorum is unknown, so there is no warning about losing it.
     resolved = command.resolved(roster)
     if isinstance(resolved, Wipe):
         nodes = "a randomly chosen node" if command.has_random_target else ", ".join(resolved.targets)

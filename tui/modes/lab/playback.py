@@ -1,8 +1,10 @@
-"""The dashboard's controls for replaying a recorded lab: play, pause, step, seek, speed and search.
+"""Handles the keys that control the replay of a recorded lab: play, pause, step, seek, speed and search.
 
-`PlaybackController` translates keys into calls to a `Playback`, which owns the position in the recording. The
-dashboard's store only receives updates from the `Playback`. A *chapter* is a section of the recording that covers one
-cause, such as a fault, and its consequences. A *search* finds the log lines that match the filter that the user typed.
+A `Playback` owns the position in the recording. `PlaybackController` turns each key into a call to the `Playback`, and
+passes the result to the dashboard's store. For example, the "second-back" action seeks one second back and shows the
+cluster as it was then.
+
+A *chapter* is a section of the recording that covers one cause, such as a fault, and its consequences.
 """
 
 from __future__ import annotations
@@ -24,7 +26,10 @@ SEARCH_SLICE_S = 0.04  # the longest that a search may delay a key press
 
 
 class RecordingSearch(Protocol):
-    """An incremental search of a recording. `advance` searches for up to `budget_s` seconds, and updates `hits`."""
+    """A search for log lines in a whole recording, run in short slices so that it does not block input.
+
+    Each call to `advance` searches for up to `budget_s` seconds. `hits` holds the lines found so far.
+    """
 
     hits: SearchMatches
 
@@ -32,17 +37,15 @@ class RecordingSearch(Protocol):
 
 
 class Playback(Protocol):
-    """The controls that a replay session offers in addition to those of a live `Session`.
+    """The controls of a replay.
 
-    `position_us` counts from the start of the recording. `step` moves by events, `step_line` by the log lines that
-    `matches` accepts, and `step_chapter` by chapters. A negative count moves back. These three methods and `seek`
-    return the cluster view at the new position.
+    `seek` and the `step` methods return the cluster view at the new position. A negative count steps back.
     """
 
     @property
     def playing(self) -> bool: ...
     @property
-    def position_us(self) -> int: ...
+    def position_us(self) -> int: ...  # since the start of the recording
     @property
     def length_us(self) -> int: ...
     @property
@@ -52,6 +55,7 @@ class Playback(Protocol):
     def set_speed(self, speed: float, /) -> None: ...
     def seek(self, position_us: int, /) -> ClusterView: ...
     def step(self, events: int = ..., /) -> ClusterView: ...
+    # Steps by log lines, counting only those for which `matches` returns true.
     def step_line(self, lines: int = ..., matches: Callable[[LogLine], bool] = ..., /) -> ClusterView: ...
     def step_chapter(self, chapters: int = ..., /) -> ClusterView: ...
     def search(self, matches: Callable[[LogLine], bool], /) -> RecordingSearch: ...
@@ -75,7 +79,7 @@ class PlaybackController:
 
     @property
     def position(self) -> Position:
-        """The playback position, with the filter's matches in the whole recording."""
+        """The playback position, together with the log lines that match the user's filter."""
         return replace(self._playback.position, hits=self._search.hits if self._search is not None else None)
 
     def do(self, action_name: str) -> None:
@@ -126,10 +130,7 @@ class PlaybackController:
         playback.resume()
 
     def poll(self) -> bool:
-        """Continue the search, and pause playback if the recording has ended. Return whether to repaint.
-
-        Call this method periodically.
-        """
+        """Continue the search, and pause at the end of the recording. Return whether to repaint. Call periodically."""
         was_playing = self._playback.playing
         self.pause_at_end()
         return self._continue_search() or was_playing
@@ -147,12 +148,10 @@ class PlaybackController:
         return True
 
     def pause_at_end(self) -> None:
-        """Pause if playback has reached the end of the recording.
-
-        Also seek to the end, because the playback clock can get there before the last event has been applied.
-        """
+        """Pause if playback has reached the end of the recording."""
         playback = self._playback
         if playback.playing and playback.position_us >= playback.length_us:
+            # Seek too, because the playback clock can reach the end before the last event has been applied.
             self._store.jump(playback.seek(playback.length_us))
             playback.pause()
             self._store.set_ui_fields(paused=True)

@@ -1,18 +1,14 @@
-"""Groups similar log lines for the lab's event lists, so that repeats do not push important events off the screen.
+"""Groups similar log lines into one entry, so that repeats do not push important events off the screen.
 
-Lines are *similar* if they differ only in the reporting node and in *measurements* (durations, φ values and PIDs). A
-group shows each measurement as a range, such as `310–450 ms`. In a large cluster, similar lines may also differ in
-their *subject*, the node that they are about.
+For example, if three nodes each log that they suspect n1, after 310, 380 and 450 ms, the event list shows one entry
+with `310–450 ms`.
 
-A group stops accepting lines:
-- When a line reports an operator action, a new leader or a check result.
-- After more than `GROUP_GAP_MAX_US` without a similar line.
-- When one of its nodes starts a group of the opposite kind, such as CLEAR after SUSPECT.
+Lines are *similar* if they differ only in the node that logged them and in their *measurements*: durations, suspicion
+levels (φ) and PIDs. In a large cluster, they may also differ in their *subject*, the node that the line is about.
 
-Invariants:
-- No line is lost: the groups' line counts (`LineGroup.line_count`) add up to the number of input lines.
-- Groups are ordered by the time of their first line, except that two groups whose times differ by `REORDER_MAX_US` or
-  more stay in the order in which they arrived.
+A group is *open* while similar lines can still join it. Important events, such as a new leader, close all groups.
+
+Invariant: every input line is counted in exactly one group.
 """
 
 from __future__ import annotations
@@ -26,12 +22,13 @@ from cluster.core.types import Micros, NodeId
 from cluster.telemetry.view import KEY_EVENT_KINDS, LogLine
 from tui.widgets.drawing.spans import duration
 
+# A group closes after this long without a similar line.
 GROUP_GAP_MAX_US: Micros = 1_000_000
+# A group that arrived out of order is moved ahead of another group only if their times differ by less than this.
 REORDER_MAX_US: Micros = 100_000
 SHOW_DURATION_MIN_US: Micros = 1_000_000  # groups that span this long show their duration
 LARGE_CLUSTER_MIN = 16  # the minimum size of a large cluster
-# Maps a kind of line to its opposite kinds. When a node reports a line of one kind, the node's groups of the opposite
-# kinds stop accepting lines.
+# Maps a kind of line to the kinds that it reverses. For example, CLEAR ends the suspicion that SUSPECT reported.
 _OPPOSITE_KINDS: dict[str, frozenset[str]] = {
     "SUSPECT": frozenset({"CLEAR"}),
     "CLEAR": frozenset({"SUSPECT"}),
@@ -67,7 +64,7 @@ class LineGroup(NamedTuple):
 
     @property
     def reporters_label(self) -> str:
-        """The reporters in at most six cells: `n2`, `n2+3` for n2 and three others, or "" for the lab itself."""
+        """A short label for `nodes`: `n2`, `n2+3` for n2 and three others, or "" if the lab itself logged the lines."""
         others = len(self.nodes) - 1
         return f"{self.nodes[0]}+{others}" if others else self.nodes[0]
 
@@ -81,7 +78,7 @@ class LineGroup(NamedTuple):
 
 
 class _GroupBuilder:
-    """A group that can still accept lines. It tracks the minimum and maximum of each measurement."""
+    """An open group. It tracks the minimum and maximum of each measurement."""
 
     def __init__(self, line: LogLine, subject: str, measurements: tuple[str, ...]) -> None:
         self.first = self.last = line
@@ -134,6 +131,7 @@ def _group_cached(lines: tuple[LogLine, ...], is_large_cluster: bool) -> tuple[L
         pattern, subject, measures = _split_measurements(line, is_large_cluster)
         key = (line.kind, line.fault, pattern)
         open_group = open_groups.get(key)
+        # An operator action, a new leader or a check result closes every group.
         if line.kind in KEY_EVENT_KINDS:
             open_groups.clear()
         elif open_group is not None and line.at_us - open_group.last.at_us <= GROUP_GAP_MAX_US:
@@ -147,7 +145,7 @@ def _group_cached(lines: tuple[LogLine, ...], is_large_cluster: bool) -> tuple[L
 
 
 def _sort_by_event_time(groups: Iterable[LineGroup]) -> list[LineGroup]:
-    """Sort groups by the time of their first line, correcting only differences of less than `REORDER_MAX_US`."""
+    """Move groups that arrived slightly out of order (see `REORDER_MAX_US`) into the order of their first lines."""
     ordered: list[LineGroup] = []
     for entry in groups:
         index = len(ordered)
@@ -158,7 +156,7 @@ def _sort_by_event_time(groups: Iterable[LineGroup]) -> list[LineGroup]:
 
 
 def _close_opposite_groups(open_groups: dict[tuple[str, int, str], _GroupBuilder], line: LogLine) -> None:
-    """Close the groups that contain the node of `line` and have the opposite kind (see `_OPPOSITE_KINDS`)."""
+    """Close the groups that `line` reverses, such as a node's SUSPECT groups when that node logs CLEAR."""
     opposite_kinds = _OPPOSITE_KINDS.get(line.kind, frozenset())
     for key in [key for key, entry in open_groups.items() if key[0] in opposite_kinds and line.node in entry.nodes]:
         del open_groups[key]
@@ -166,7 +164,10 @@ def _close_opposite_groups(open_groups: dict[tuple[str, int, str], _GroupBuilder
 
 @lru_cache(maxsize=4_096)
 def _split_measurements(line: LogLine, is_large_cluster: bool) -> tuple[str, str, tuple[str, ...]]:
-    """Return the text that similar lines share, the line's subject (in a large cluster only), and its measurements."""
+    """Split a line into the text that similar lines share, its subject, and its measurements.
+
+    The subject is "" unless `is_large_cluster` is set.
+    """
     subject = line.subject if is_large_cluster else ""
     measures = tuple(match[0] for match in _NUMBER.finditer(line.text) if _is_measurement(match, line))
     pattern = _NUMBER.sub(

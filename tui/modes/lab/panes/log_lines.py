@@ -1,7 +1,7 @@
-"""Filters and selects the entries of the event log, for the EVENTS and JOURNAL panes.
+"""Filters the event log and tracks the selection in it, for the EVENTS and JOURNAL panes.
 
-An entry is a `LineGroup`: one log line, or several similar ones that are shown as one. Despite its name, the parameter
-`lines` is always a list of entries.
+These panes list *entries*. An entry (`LineGroup`) is one log line, or several similar lines that are shown as one, such
+as three nodes reporting the same suspicion. Every `lines` parameter here is a list of entries.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from tui.modes.lab.state import LabState
 from tui.state import UiState
 from tui.widgets.drawing.spans import format_clock
 
-# Identifies an entry by its start time and its index among the entries with that time. New events do not change it.
+# (start time, index among the entries with that start time). An entry's key does not change when new events arrive.
 LineKey = tuple[Micros, int]
 
 
@@ -43,10 +43,8 @@ def build_line_filter(view: ClusterView, ui: UiState) -> Callable[[LogLine], boo
 
 
 def server_name_width(view: ClusterView) -> int:
-    """Return the width of the column that names the reporting server, or 0 unless the lab runs real servers.
-
-    The width allows for a count of further servers that reported the same event, as in `etcd1+2`.
-    """
+    """Return the width of the server name column in a lab of real servers, such as etcd. Return 0 in any other lab."""
+    # Leave room for the count of further servers that reported the same event, as in `etcd1+2`.
     return max((len(server.name) + 2 for server in view.servers), default=0)
 
 
@@ -61,23 +59,18 @@ def line_keys(lines: Sequence[LineGroup]) -> list[LineKey]:
 
 
 def selected_index(lines: Sequence[LineGroup], ui: UiState) -> int:
-    """Return the index of the selected entry, or of the next older one if the selected entry is gone.
-
-    While the pane follows new events (`ui.follow`), the newest entry is selected.
-    """
+    """Return the index of the selected entry. While the pane follows new events, that is the newest entry."""
     state = ui.of(LabState)
     if ui.follow or not lines:
         return len(lines) - 1
     keys = line_keys(lines)
     if state.line in keys:
         return keys.index(state.line)
+    # The selected entry is gone, so select the next older one.
     return max((index for index, key in enumerate(keys) if key <= state.line), default=0)
 
 
 def key_after_move(lines: Sequence[LineGroup], ui: UiState, offset: int) -> LineKey | None:
-    """Return the key of the entry that is `offset` places after the selected one.
-
-    Return None if that is past the newest entry. The pane then follows new events again.
-    """
+    """Return the key of the entry `offset` places after the selected one, or None if that is past the newest entry."""
     index = (len(lines) if ui.follow else selected_index(lines, ui)) + offset
     return line_keys(lines)[max(0, index)] if index < len(lines) else None

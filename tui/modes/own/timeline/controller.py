@@ -1,7 +1,9 @@
-"""Handles the timeline's keys for user-supplied nodes.
+"""Handles the keys of the message timeline for user-supplied nodes.
 
-Navigation keys are inherited from the debugger. The other keys send commands to the lab. A *waiting* message is one
-that is held, or that is in flight while the lab is frozen. A command can still affect such a message.
+The navigation keys are inherited from the debugger. This module adds the keys that intercept messages. For example, the
+user can *hold* all messages of one type, which stops their delivery, and then deliver, drop, delay or edit each one.
+
+A message is *waiting* if it is held, or if it is in flight while the lab is frozen.
 """
 
 from __future__ import annotations
@@ -65,11 +67,9 @@ class OwnTimelineController(DebuggerController):
     # ---- causes -------------------------------------------------------------------------------------------------
 
     def _go_to_cause(self) -> None:
-        """Move the selection to the direct cause of the selected row.
-
-        If the cause is a timer or a client, show a notice instead, because these have no row.
-        """
+        """Select the direct cause of the selected row."""
         cause = causality.find_direct_cause(self._view, self._store.ui)
+        # A timer or a client has no row to select, so describe it in a notice.
         if cause is not None and isinstance(cause.claim, Handled) and isinstance(cause.claim.input, Origin):
             self.show_notice(cause.text)
         else:
@@ -120,7 +120,10 @@ class OwnTimelineController(DebuggerController):
             self.run_command(f"dup m{selected.record.id}")
 
     def _propose_rule(self, verb: str) -> None:
-        """Open the command line with `verb` ("hold" or "break on") and the selected message's type and link, if any."""
+        """Open the command line with a rule for messages like the selected one, such as `hold vote from n1 to n2`.
+
+        `verb` is "hold" or "break on".
+        """
         words = [verb, ""]
         if (selected := self._selected_message) is not None:
             record = selected.record
@@ -135,10 +138,11 @@ class OwnTimelineController(DebuggerController):
         self._line.open(text)
 
     def run_command(self, line: str, *, focus_output: bool = False) -> None:
-        """Answer a query, or send a command to the lab. A command for one message defaults to the selected one."""
+        """Run a typed line: answer a query such as `why` from the timeline, or send any other command to the lab."""
         if commands.is_query(line):
             super().run_command(line, focus_output=focus_output)
         elif self._view.is_live:
+            # A command that needs a message ID defaults to the selected message.
             number = selection.selected_message(self._view, self._store.ui)
             self._lab_controller.validate_and_send(commands.with_message_id(line, number))
         else:

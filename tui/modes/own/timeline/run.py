@@ -1,7 +1,8 @@
-"""Builds the trace that the message timeline shows for user-supplied nodes, from a running lab or a recording.
+"""Supplies the data of the message timeline for user-supplied nodes, from a running lab or from a recording.
 
-The trace is the history of messages and events, and a step is one entry in it. The lab always logs the messages between
-user-supplied nodes, so the trace of a running lab begins when the dashboard attaches.
+The timeline draws a *trace*: the history of messages and events, such as "n1 sent a message to n2" or "n3 crashed". An
+`ObservedRun` builds the trace from the lab's events. `load_timeline` reads those events from a recording, and
+`OwnTimeline` receives them from a running lab.
 """
 
 from __future__ import annotations
@@ -38,19 +39,20 @@ def _create_debugger(run: ObservedRun, write: WriteFile | None) -> ReadOnlyDebug
 
 
 def load_timeline(path: str, write: WriteFile | None) -> DebugRun:
-    """Read the messages of a recording. The file is opened again, so that this can run in a thread during playback."""
+    """Read the trace of the recording at `path`. `write` saves exported files."""
+    # Open the file again instead of sharing the replay's handle, so that this can run in a thread during playback.
     with closing(Recording(path)) as recording:
         run = load_observed_run(recording)
     return DebugRun(_create_debugger(run, write), "replay", run.gap_warning)
 
 
 class OwnTimeline(LiveTimeline):
-    """Traces a running lab. Pass it every event with `add_events`.
+    """The timeline of a running lab, from the moment the dashboard attaches. Pass it every event with `add_events`.
 
     Args:
-        get_cluster_view: Returns the current cluster view.
+        get_cluster_view: Returns the current state of the cluster.
         is_shown: Returns whether the timeline is on screen.
-        write: Saves an export.
+        write: Saves exported files. If it is None, exports are rejected.
     """
 
     def __init__(
@@ -58,6 +60,7 @@ class OwnTimeline(LiveTimeline):
     ) -> None:
         self._lab = get_cluster_view
         self._is_shown = is_shown
+        # The lab always logs the messages between user-supplied nodes, so tracing can begin at once.
         self._reader = _create_debugger(_create_run_from_view(get_cluster_view()), write)
         self._diagram = Diagram(self._reader.run.trace)
         self._waiting: tuple[tuple[int, ...], ...] = ()
@@ -70,18 +73,16 @@ class OwnTimeline(LiveTimeline):
         self._events += events
 
     def restart(self) -> None:
-        """Start a new trace from the current view. Call this after events were missed."""
+        """Start a new trace from the current state of the cluster. Call this after events were missed."""
         self._restarted = _create_run_from_view(self._lab())
         self._events = []
 
     async def refresh(self) -> None:
-        """Add the new events to the trace, and redraw the timeline.
-
-        A hidden timeline is redrawn only once it is `HIDDEN_LAG_STEPS` steps behind the trace.
-        """
+        """Add the new events to the trace, and redraw the timeline if necessary."""
         async with self._debugger_lock:
             run = self._extend_trace()
             branch = self.view.branch
+            # A hidden timeline is redrawn only once it has fallen far behind the trace.
             if not self._is_shown() and run.steps_available - branch.step_count < HIDDEN_LAG_STEPS:
                 return
             waiting = self._find_waiting_messages()
@@ -104,11 +105,12 @@ class OwnTimeline(LiveTimeline):
         return run
 
     def _find_waiting_messages(self) -> tuple[tuple[int, ...], ...]:
-        """Return the IDs of the held messages by link, oldest first. In a frozen lab, include those in flight."""
+        """Return the IDs of the messages that the user can still deliver or drop, grouped by link, oldest first."""
         is_frozen = self._lab().frozen
         links: dict[tuple[str, str], list[int]] = {}
         for number, record in sorted(self._reader.run.undelivered.items()):
             traced = self._reader.run.trace.find_message(number)
+            # These are the held messages and, in a frozen lab, also the messages in flight.
             if traced is not None and (is_frozen or record.state == traffic.HELD):
                 links.setdefault((traced.sent.sender, traced.sent.receiver), []).append(number)
         return tuple(map(tuple, links.values()))
@@ -131,7 +133,7 @@ class OwnTimeline(LiveTimeline):
 
 
 def _create_run_from_view(view: ClusterView) -> ObservedRun:
-    """Create a run with the processes, leader, faults, violations, messages and stderr that the view already has."""
+    """Create an `ObservedRun` that starts with the history that `view` retains, such as faults and recent messages."""
     assert view.lab is not None, "a session begins with `LabOpened`"
     run = ObservedRun(view.lab, over=False)
     events: list[Event] = [active.fault for active in view.faults.values()]

@@ -1,15 +1,13 @@
-"""The PHI CHART pane: how one observer's failure detectors react to one peer's heartbeats.
+"""The PHI CHART pane: shows how four failure detectors react when a node's heartbeats stop.
 
-From top to bottom, the pane shows these parts on one time axis: the φ curves (see `plot`), the heartbeat arrivals, the
-peer's actual state, and one lane (a horizontal strip) per detector. A lane is filled while its detector convicts the
-peer. The legend and the settings follow.
+For example, if n2 is paused, the chart shows how long each detector on n1 takes to suspect n2. Here n1 is the
+*observer* and n2 is the *peer*.
 
-Terms:
-- The observer is the node that monitors the peer. Together they are a pair.
-- φ is a detector's suspicion level, which rises while no heartbeat arrives.
-- To convict a peer is to mark it down.
-- An outage is a period in which a node was paused or unreachable.
-- A silence is the time between two heartbeats. It counts as long if it includes a conviction or an outage of the peer.
+These parts share one time axis, from top to bottom:
+- The plot of each detector's suspicion level, φ (see `plot`).
+- The arrivals of the peer's heartbeats.
+- The peer's actual state, with a bar for each *outage*: a period in which it was paused, down or unreachable.
+- One *lane* (a horizontal strip) per detector, with a bar wherever that detector suspects the peer.
 """
 
 from __future__ import annotations
@@ -40,22 +38,21 @@ TIME_COLUMNS_MIN = 20
 PLOT_ROWS_MIN = 3
 # One row each for the heading, the heartbeats, the peer's state, the four detectors and the time axis.
 FIXED_ROWS = 8
-# Minimum heights for the settings, for the legend, for captions above the bars, and for bars of two rows.
+# The minimum pane height for each optional part.
 SETTINGS_HEIGHT_MIN = 13
 LEGEND_HEIGHT_MIN = 16
-CAPTIONS_HEIGHT_MIN = 26
-THICK_BARS_HEIGHT_MIN = 38
+CAPTIONS_HEIGHT_MIN = 26  # see `_Layout.has_captions`
+THICK_BARS_HEIGHT_MIN = 38  # bars that are two rows high
 TICK_INTERVALS_US = (SECOND // 2, SECOND, 2 * SECOND, 5 * SECOND, 10 * SECOND, 20 * SECOND)
 TICK_WIDTH_MIN = 9  # minimum distance between two ticks of the time axis, in columns
 
 
 class _Layout(NamedTuple):
-    """The first row of each part.
+    """The row at which each part of the chart starts.
 
     Attributes:
-        has_captions: Whether there are extra rows for text: one above each detector's bars, and one below the time
-            axis.
-        bar_height: The height of the bars in the detectors' lanes.
+        has_captions: Whether text gets its own rows, above each lane's bars and below the time axis.
+        bar_height: The height of a lane's bars, in rows.
     """
 
     plot_row: int
@@ -72,7 +69,7 @@ class _Layout(NamedTuple):
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return the chart of the selected pair, or the reason why there is none."""
+    """Return the chart of the selected observer and peer, or a notice that explains why it cannot be drawn."""
     pair = selected_pair(view, ui)
     if pair is None:
         return _render_notice("The chart needs at least two nodes: an observer and a peer.", ui, width, height)
@@ -105,13 +102,10 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def build_time_axis(now_us: Micros, span_us: Micros, width: int) -> TimeAxis:
-    """Return an axis of about `span_us` whose last column contains `now_us`.
-
-    Column boundaries are multiples of the column duration, so the chart scrolls by whole columns and old data keeps its
-    shape.
-    """
+    """Return a time axis that covers about `span_us` and ends at `now_us`."""
     columns = width - LABEL_WIDTH - VALUE_WIDTH
     column_us = -(-span_us // (columns * MS)) * MS
+    # Columns start at multiples of their duration, so the chart scrolls by whole columns and old data keeps its shape.
     return TimeAxis((now_us // column_us + 1 - columns) * column_us, column_us, columns, LABEL_WIDTH)
 
 
@@ -166,13 +160,14 @@ def _draw_peer_state(
 def _draw_lane(
     canvas: Canvas, axis: TimeAxis, layout: _Layout, ui: UiState, detector: str, history: PairHistory
 ) -> None:
-    """Draw one detector's lane: a thin line during a long silence, and a bar once the detector convicts the peer."""
+    """Draw one detector's lane, with a bar wherever the detector suspects the peer."""
     y = layout.first_bar_row(DETECTOR_ORDER.index(detector))
     style = f"detector.{detector}"
     sample = history.samples[-1]
     label = f"▸{detector}" if detector == sample.tuning.detector else detector
     limit_us = sample.silence_limits_us[DETECTORS.index(detector)]
     _draw_labels(canvas, axis, y, (label, f"{style}+bold"), (duration(limit_us), style))
+    # A gap between heartbeats gets a thin line if any detector suspected the peer in it, or if the peer had an outage.
     long_silences = [silence for silence in history.silences if is_long_silence(history, silence)]
     for silence in long_silences:
         for column in axis.columns_between(silence.start_us, silence.end_us):
@@ -199,9 +194,9 @@ def _draw_bar(canvas: Canvas, axis: TimeAxis, y: int, ui: UiState, columns: rang
 def _label_bar(
     canvas: Canvas, axis: TimeAxis, y: int, columns: range, style: str, texts: Sequence[str], may_overflow: bool = True
 ) -> None:
-    """Write the first of `texts` that fits inside a bar.
+    """Write the first of `texts` that fits inside the bar that covers `columns`.
 
-    If none fits and `may_overflow` is set, write the last text to the left of the bar.
+    With `may_overflow`, a bar that is too short for all of them gets the last text on its left.
     """
     x = axis.left_x + columns.start
     if text := next((text for text in texts if len(text) + 2 <= len(columns)), ""):
@@ -211,7 +206,8 @@ def _label_bar(
 
 
 def _draw_caption(canvas: Canvas, axis: TimeAxis, x: int, y: int, style: str, texts: Sequence[str]) -> None:
-    """Write the first of `texts` that has free space at (x, y). Only the last one may extend beyond the time axis."""
+    """Write the first of `texts` that fits in the free space at (x, y)."""
+    # Only the last text may extend beyond the time axis.
     candidates = [*(text for text in texts if x + len(text) <= axis.left_x + axis.column_count + 1), texts[-1]]
     fitting = (text for text in candidates if canvas.is_blank(x, y, len(text) + 1))
     canvas.put(x, y, next(fitting, ""), style)
@@ -232,8 +228,9 @@ def _draw_observer_outages(
 
 
 def _draw_time_axis(canvas: Canvas, axis: TimeAxis, layout: _Layout, *, ascii: bool) -> None:
-    """Draw the axis with ages in seconds. Without a row for captions, the ages replace the tick marks."""
+    """Draw the time axis, labelled in seconds before now."""
     y = layout.time_axis_row
+    # Without a row for captions, the labels replace the tick marks.
     label_row = y + layout.has_captions
     tick = "+" if ascii else "┬"
     canvas.put(axis.left_x, y, "─" * (axis.column_count - 1) + tick, "line")
@@ -254,7 +251,7 @@ def _draw_time_axis(canvas: Canvas, axis: TimeAxis, layout: _Layout, *, ascii: b
 
 
 def _render_heading(view: ClusterView, ui: UiState, pair: NodePair, sample: PeerSample, width: int) -> Row:
-    """Return the heading: the observer and the peer, the keys that change them, and the current verdict."""
+    """Return the heading: the two nodes, the keys that change them, and whether the observer suspects the peer."""
     left: list[Span] = [
         (" observer ", "dim"),
         (pair.observer, "title"),
@@ -271,7 +268,7 @@ def _render_heading(view: ClusterView, ui: UiState, pair: NodePair, sample: Peer
 
 
 def _verdict_spans(view: ClusterView, ui: UiState, pair: NodePair, sample: PeerSample) -> tuple[Span, list[Span]]:
-    """Return the observer's verdict (whether it convicts the peer), and the supporting values, most important first."""
+    """Return a label that says whether the observer suspects the peer, and details such as φ, most important first."""
     process = view.nodes[pair.observer].process
     if process != "up":
         return (f"{pair.observer} is {process}", "warn"), []

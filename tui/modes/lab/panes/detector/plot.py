@@ -1,13 +1,14 @@
-"""Draws the upper part of the φ chart: one curve per failure detector, the threshold line and the φ axis.
+"""Draws the upper part of the φ chart: a curve of the suspicion level φ for each of four failure detectors.
 
-φ is a detector's suspicion level for a peer. Four detectors are plotted for comparison, but only one, the deciding
-detector, determines whether the observing node suspects the peer. The deciding detector's curve is continuous. The
-other three are drawn only during long silences, to reduce clutter. A long silence is a gap between two heartbeats in
-which a detector reached its threshold or the peer had an outage.
+For example, when a monitored peer is paused, its heartbeats stop and the curves rise towards the threshold line. The
+monitoring node uses only one detector, the *deciding detector*. The other three are plotted for comparison.
+
+To reduce clutter, those three curves are drawn only during a *long silence*: a gap between heartbeats in which a
+detector reached the threshold, or in which the peer was paused, down or unreachable.
 
 Invariants:
-- A column shows the highest φ within its period, so a short peak is never lost.
-- A curve reaches the threshold line only in a column in which its φ reaches the threshold.
+- Each column covers a period of time and shows the highest φ in it, so a short peak is never lost.
+- Rounding never makes a curve touch the threshold line while its φ is below the threshold.
 """
 
 from __future__ import annotations
@@ -27,14 +28,13 @@ HEAVY_LINE = "━┃┛┏┓┗"
 LIGHT_LINE = "─│╯╭╮╰"
 HEAVY_LINE_ASCII = "######"
 LIGHT_LINE_ASCII = "-|'..'"
-# The detectors whose curves rise first and nearly coincide. Their labels go to the left of their curves. The other
-# detectors' labels go to the right.
+# The detectors whose curves rise first. They are labelled on the left of their curves, and the others on the right.
 STEEP_DETECTORS = ("akka", "normal")
 DETECTOR_DISPLAY_NAMES = {"timeout": "fixed timeout"}
 
 
 class TimeAxis(NamedTuple):
-    """Maps lab time to `column_count` columns of `column_us` each, the first at canvas position `left_x`."""
+    """The horizontal axis: `column_count` columns of `column_us` each, starting at time `start_us` and x = `left_x`."""
 
     start_us: Micros
     column_us: Micros
@@ -83,7 +83,10 @@ def _format_axis_label(phi: float) -> str:
 
 
 class Plot:
-    """The curves of `columns` on `height` rows of a canvas, from row `top`. `threshold` is the current threshold."""
+    """Draws the curves, the threshold line and the φ axis on `height` rows of a canvas, starting at row `top`.
+
+    `threshold` is the current threshold. In the methods, a *level* is a height in rows above φ = 0.
+    """
 
     def __init__(
         self,
@@ -104,12 +107,10 @@ class Plot:
         self._phi_per_row = highest_threshold / max(1, round(self._top_level * THRESHOLD_HEIGHT_FRACTION))
 
     def draw(self, deciding_detector: str, *, ascii: bool, colour: bool) -> None:
-        """Draw everything, with the curve of `deciding_detector` on top.
-
-        Without colour, the other curves are thinner.
-        """
+        """Draw the plot, with the curve of `deciding_detector` in front of the others."""
         self._draw_phi_axis(ascii=ascii)
         self._draw_threshold()
+        # Without colour, the other curves are thinner, so that the deciding detector's curve stands out.
         heavy, light = (
             (HEAVY_LINE_ASCII, LIGHT_LINE_ASCII) if ascii else (HEAVY_LINE, HEAVY_LINE if colour else LIGHT_LINE)
         )
@@ -125,9 +126,9 @@ class Plot:
         return max(1, round(threshold / self._phi_per_row))
 
     def _curve_levels(self, detector: str, *, is_continuous: bool) -> list[int | None]:
-        """Return the curve's height (level) in each column, in rows above φ = 0, or None where it is not drawn.
+        """Return the level of a detector's curve in each column, or None where the curve is not drawn.
 
-        Without `is_continuous`, the curve is drawn only during long silences.
+        If `is_continuous` is false, the curve is drawn only during long silences.
         """
         levels: list[int | None] = []
         for column in self._columns:
@@ -200,7 +201,8 @@ class Plot:
                     return
 
     def _rising_cells(self, levels: Sequence[int | None]) -> Iterator[tuple[int, int]]:
-        """Yield the column and canvas row of each cell in which a curve rises to a high level, newest first."""
+        """Yield the (column, canvas row) positions along the rising edges of a curve, newest first."""
+        # Skip rises that end below half the height of the threshold line.
         lowest_level = max(1, self._threshold_level(self._threshold) // 2)
         for column in reversed(range(1, len(levels))):
             level = levels[column]

@@ -1,19 +1,17 @@
-"""Computes the φ chart's data: the silences between a peer's heartbeats, and when each detector convicts the peer.
+"""Reconstructs the gaps between a node's heartbeats, and computes when each failure detector would mark the node down.
 
-Terms:
-- The *observer* is the node that monitors the *peer*.
-- A *silence* is the time from one heartbeat's arrival to the next. φ is a suspicion level that grows during a silence.
-- To *convict* the peer is to mark it down. The chart compares several failure detectors, but the observer uses only
-  one. A *verdict* is a decision that the observer actually made.
-- An *outage* is a period in which a node was paused, down or unreachable.
+The result is the data of the φ (suspicion level) chart. For example: n2 sent no heartbeat to n1 for 3 s, and the
+timeout detector marked n2 down after 1 s. Here n1 is the *observer* and n2 is the *peer*. The gap is a *silence*, and
+marking the peer down is a *conviction*.
 
-The observer sends a report (a `PeerSample`) a few times per second. A report lists the heartbeat arrivals and the
-statistics from which φ is computed. This module uses them to compute φ and the conviction times between reports. All
-times are on the lab's clock, which accounts for freezes and slow motion.
+The input is the observer's *reports* (`PeerSample`), which arrive a few times per second. Each report lists the
+heartbeat arrivals and the detectors' statistics. All times are on the lab's clock, which accounts for freezes and slow
+motion.
 
 Invariants:
 - Nothing is extrapolated. There is no data after the last report, or while the observer was paused or down.
-- For the detector that the observer actually uses, convictions agree with the observer's reports and verdicts.
+- The observer acts on only one of the detectors. That detector's computed convictions agree with what the observer
+  actually decided.
 """
 
 from __future__ import annotations
@@ -31,16 +29,17 @@ from tui.modes.lab.panes.detector.pair import NodePair
 
 # A longer gap between two reports means that reports were lost, together with the heartbeat arrivals that they listed.
 REPORT_GAP_MAX_US: Micros = 1_500 * MS
-# Arrival times are rounded, so a verdict can appear to be slightly later than the heartbeat that followed it.
+# Arrival times are rounded, so the observer's decision to convict can appear up to this long after the silence ended.
 VERDICT_SLACK_US: Micros = 10 * MS
 
 
 class SilenceSegment(NamedTuple):
-    """A part of a silence during which the detector's statistics and settings are those of `sample`.
+    """A part of a silence that is computed from one report, `sample`.
 
     Attributes:
-        silent_since_us: The last heartbeat's arrival, moved later by any pause of the observer.
-        ends_with_report: Whether `sample` was taken at `end_us`. Otherwise a heartbeat arrived then.
+        silent_since_us: The time from which the observer measures the silence. It is the last heartbeat's arrival plus
+            the time for which the observer has been paused since.
+        ends_with_report: True if the segment ends when the report was taken, false if it ends with a heartbeat.
     """
 
     start_us: Micros
@@ -58,7 +57,10 @@ class Conviction(NamedTuple):
 
 
 class Silence(NamedTuple):
-    """The time from one heartbeat to the next, or to the last report. `convictions` is keyed by detector."""
+    """The time from one heartbeat to the next. An ongoing silence ends at the last report.
+
+    `convictions` has an entry for each detector that convicted the peer in this time.
+    """
 
     segments: tuple[SilenceSegment, ...]
     convictions: dict[str, Conviction]
@@ -78,7 +80,10 @@ class Silence(NamedTuple):
 
 
 class PairHistory(NamedTuple):
-    """The recent history of one observer and peer, oldest first. An ongoing outage has an `ended_us` of 0."""
+    """The recent history of one observer and one peer. Each list is ordered oldest first.
+
+    An outage is a period in which a node was paused, down or unreachable. Its `ended_us` is 0 while it lasts.
+    """
 
     samples: list[PeerSample]
     silences: list[Silence]
@@ -106,12 +111,10 @@ def find_overlapping_outage(outages: Sequence[Outage], start_us: Micros, end_us:
 
 
 def _drop_unconfirmed_convictions(view: ClusterView, pair: NodePair, silences: list[Silence]) -> list[Silence]:
-    """Remove a silence's computed convictions if the observer should have convicted the peer but did not.
-
-    This happens when the observer is starved of CPU time, because it excludes its own pauses from the silence. If a
-    heartbeat arrives before the next report, the pause appears in no report. `_find_convictions` then overestimates the
-    silence and computes a conviction that never happened.
-    """
+    """Clear the convictions of each silence in which the computation convicts the peer but the observer did not."""
+    # The two disagree when the observer is starved of CPU time, because it excludes its own pauses from the silence. If
+    # a heartbeat arrives before the next report, the pause appears in no report. `_find_convictions` then overestimates
+    # the silence and computes a conviction that never happened.
     is_complete = len(view.verdicts) < VERDICTS_MAX
     known_since_us = 0 if is_complete else lab_us(view, view.verdicts[0].at_us)
     verdicts_us = [
@@ -141,7 +144,7 @@ def _to_lab_time(view: ClusterView, outages: Sequence[Outage]) -> list[Outage]:
 def _split_into_silences(
     samples: Sequence[PeerSample], observer_outages: Sequence[Outage]
 ) -> Iterator[tuple[SilenceSegment, ...]]:
-    """Split the reported period at each heartbeat arrival and observer restart. Yield the segments of each silence."""
+    """Yield the segments of each silence. A new silence begins at each heartbeat and each restart of the observer."""
     segments: list[SilenceSegment] = []
     previous: PeerSample | None = None
     for sample in samples:

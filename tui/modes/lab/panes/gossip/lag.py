@@ -1,14 +1,12 @@
-"""The LAG pane: a matrix of how out of date each node's gossip state is for each peer.
+"""The LAG pane: a matrix that shows how far behind each node's copy of every other node's gossip state is.
 
-A row is an observer, and a column is a subject: a peer whose gossip state the observer keeps a copy of. That state
-consists of a heartbeat counter and versioned keys. The lag is the number of heartbeats by which the observer's copy
-trails the newest copy that any node has reported. A node's generation increases each time it restarts, and heartbeats
-are comparable only within one generation.
+A node's gossip state is a heartbeat counter and a set of versioned keys. Each node reports its copies to the dashboard.
+For example, if n1 has heartbeat 90 for n2 while the newest reported copy has 100, then the *lag* in row n1, column n2
+is 10. The row's node is the *observer*, and the column's node is the *subject*.
 
-Invariants:
-- Nodes report at different times, so an observer's report can be older than the newest report. The heartbeats that were
-  sent between the two reports do not count as lag, up to a limit of `REPORT_AGE_MAX_US`.
-- An observer that cannot report (paused, down or silent) is hatched, never shown as zero.
+A node's *generation* increases each time it restarts. Heartbeats are comparable only within one generation.
+
+Invariant: an observer without a current report, such as a paused node, is hatched and never shown as zero lag.
 """
 
 from __future__ import annotations
@@ -38,9 +36,10 @@ from tui.widgets.drawing.spans import count, duration, fit, merge_spans, pack_in
 # Lags, in heartbeats, shown as a warning and as an error: 0.5 s and 2 s at the usual 100 ms interval.
 WARN_HEARTBEATS = 5
 BAD_HEARTBEATS = 20
-# The largest age difference between two reports that the lag is corrected for. Reports are normally up to 250 ms apart.
+# Nodes report at different times, normally up to 250 ms apart, which would make an older report appear to lag. The
+# computation compensates for a time difference of at most this constant.
 REPORT_AGE_MAX_US = 500_000
-# Special cell values. Larger is worse, so a cell that covers several pairs of nodes can show the maximum.
+# Values that a cell can hold instead of a lag. Larger is worse, so a cell that covers several nodes shows the maximum.
 OLD_KEYS = 1_000_000  # the lag is at most one heartbeat, but the observer has an old version of the subject's keys
 OLD_GENERATION = 1_000_001  # the observer's copy is from before the subject's latest restart
 NEVER_SEEN = 1_000_002  # the observer has never seen the subject
@@ -51,7 +50,8 @@ FOOTER_ROWS_WHEN_FULL = 3  # the footer's height if the pane has no row to spare
 SPECIAL_VALUE_SYMBOLS = {OLD_KEYS: "v", OLD_GENERATION: "G", NEVER_SEEN: "?", NO_DATA: "╱", SELF: "\\"}
 
 
-# (generation, heartbeat, key version, report time). A plain tuple, because each frame makes n² comparisons.
+# The newest reported copy of a subject's state: (generation, heartbeat, key version, report time).
+# It is a plain tuple for speed, because each frame compares every pair of nodes.
 NewestState = tuple[int, int, int, int]
 _UNKNOWN_HEARTBEAT = (-1, -1, 0)
 # Maps an observer and a subject to the lag in heartbeats, or to a special cell value.
@@ -59,7 +59,7 @@ LagTable = dict[NodeId, dict[NodeId, int]]
 
 
 class LargestLag(NamedTuple):
-    """The pair whose copy is the most out of date. `heartbeats` is 0 if all nodes are up to date."""
+    """The observer and the subject with the largest lag. `heartbeats` is that lag, or 0 if no node lags."""
 
     heartbeats: int
     observer: NodeId
@@ -124,6 +124,7 @@ def _lag_by_observer(view: ClusterView) -> LagTable:
                 row[subject] = OLD_GENERATION if belief.generation else NEVER_SEEN
                 continue
             behind = heartbeat - belief.heartbeat
+            # Heartbeats that were sent between the observer's report and the newest report do not count as lag.
             if behind and at_us > state.at_us:
                 behind = max(0, behind - min(at_us - state.at_us, REPORT_AGE_MAX_US) // interval - 1)
             row[subject] = OLD_KEYS if behind <= 1 and belief.version < version else behind
@@ -132,12 +133,10 @@ def _lag_by_observer(view: ClusterView) -> LagTable:
 
 
 def _newest_reports(view: ClusterView) -> dict[NodeId, NewestState]:
-    """Map each subject to the newest copy of its state that any node has reported.
-
-    If several reports contain the newest heartbeat, the report time is that of the earliest one.
-    """
+    """Map each subject to the newest copy of its state that any node has reported."""
     reports = [node.state for node in view.nodes.values() if node.state is not None]
     nodes = tuple(view.nodes)
+    # If several reports contain the newest heartbeat, the report time is that of the earliest one.
     heartbeats = zip(*(_reported_heartbeats(state, nodes) for state in reports), strict=True)
     # Within a generation, the newest heartbeat and the newest keys may be in different reports.
     versions = zip(*(_reported_key_versions(state, nodes) for state in reports), strict=True)
@@ -149,7 +148,8 @@ def _newest_reports(view: ClusterView) -> dict[NodeId, NewestState]:
 
 @memoize_last_per_node
 def _reported_heartbeats(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[tuple[int, int, int], ...]:
-    """Return (generation, heartbeat, -report time) for each node. The negation makes `max` prefer earlier reports."""
+    """Return the generation, the heartbeat and the negated report time that a node reports for each of `nodes`."""
+    # The negation makes `max` prefer earlier reports.
     known = {belief.node: (belief.generation, belief.heartbeat, -state.at_us) for belief in state.beliefs}
     return tuple([known.get(node, _UNKNOWN_HEARTBEAT) for node in nodes])
 
@@ -219,9 +219,9 @@ def _render_footer(
     width: int,
     footer_height: int,
 ) -> list[Row]:
-    """Return up to `footer_height` rows: a note on shared cells, the largest lag, and the legend.
+    """Return up to `footer_height` rows: how many nodes a cell covers, the largest lag, and the legend.
 
-    `nodes_per_cell` is the number of observers and the number of subjects that share one cell.
+    `nodes_per_cell` is (observers per row, subjects per column).
     """
     rows: list[Row] = []
     if footer_height > 1 and max(nodes_per_cell) > 1:

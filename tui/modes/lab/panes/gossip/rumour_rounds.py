@@ -1,12 +1,12 @@
-"""The GOSSIP pane: the spread of one rumor, with a row per round and a column per node, against the expected curve.
+"""The GOSSIP pane: shows how a rumor spreads through the cluster, with a row per round and a column per node.
 
-A rumor is a value given to one node to show how gossip spreads it. A node is informed once it has received the rumor.
-The expected curve comes from `epidemic`.
+A *rumor* is a test value that the user gives to one node. A node is *informed* once gossip has brought it the rumor. A
+*round* is one gossip interval, counted from the start of the rumor. For example, the row of round 2 may show that 4 of
+5 nodes are informed. Each row compares its count with the count that the model in `epidemic` expects.
 
 Invariants:
-- Rounds are gossip intervals counted from the start of the rumor.
-- The sender that is shown for a node is the one that the node itself reported receiving the rumor from.
-- A node that was paused, down or partitioned in a round is drawn as such, not as merely uninformed.
+- The sender shown for a node is taken from that node's own report.
+- An uninformed node that was paused, down or partitioned in a round is drawn with that state.
 """
 
 from __future__ import annotations
@@ -41,9 +41,9 @@ CELL_GLYPHS = {
     "dead": ("✖", "x", "dead"),
 }
 LEGEND_LABELS = {"new": "received", "knows": "has it", "not": "not yet", "cut": "partitioned", "dead": "down"}
-# From this width, the summary has room for the comparison with push-only gossip.
+# From this pane width, the summary also says how many rounds gossip would need if nodes only pushed and never pulled.
 PUSH_ONLY_WIDTH_MIN = 105
-# A column shared by several nodes shows the least informed one.
+# In a narrow pane, several nodes share a column. It shows whichever of their states comes first in this list.
 STATE_PRIORITY = ("not", "cut", "paused", "dead", "new", "knows", "origin")
 
 
@@ -119,7 +119,7 @@ def group_by_round(view: ClusterView, rumour: Rumour) -> RumourSpread:
 
 
 def _rounds_to_draw(spread: RumourSpread, max_rows: int) -> list[int]:
-    """Return the rounds to draw: those that reached a new node, then the current one."""
+    """Return the numbers of the rounds to draw, at most `max_rows`. Rounds that informed no node are omitted first."""
     newest = max((number for number, _ in spread.receipts.values()), default=0)
     after = [newest + 1] if spread.last_round > newest else []
     after += [spread.last_round] if spread.last_round > newest + 1 else []

@@ -1,16 +1,15 @@
-"""The PHI SUSPICION pane: a matrix with a row per observer and a column per subject, ordered by partition side.
+"""The PHI SUSPICION pane: a matrix that shows how strongly each node suspects that each other node has failed.
 
-An observer is a node that monitors a peer (the subject). φ is the suspicion level of the observer's failure detector. A
-verdict is an observer's decision to suspect a subject or to clear that suspicion.
+Each cell holds φ, the failure detector's measure of suspicion. The row's node is the *observer*, and the column's node
+is the *subject*. For example, if n2 crashes, φ rises in the whole column n2. A high row means that the observer was
+paused, and high blocks off the diagonal mean a network partition.
 
-The pattern of high values shows the cause:
-- A high column means that the subject is silent.
-- A high row means that the observer was paused.
-- High blocks off the diagonal mean a partition.
+When φ reaches the threshold, the observer suspects the subject. A *verdict* is a decision to start or to stop
+suspecting a subject. The latest verdicts are listed below the matrix.
 
 Invariants:
 - An observer that is down or paused is hatched, never shown as zero.
-- A cell that several nodes share shows the maximum, so a suspicion is never averaged away.
+- A cell that covers several nodes shows their maximum, so a suspicion is never averaged away.
 """
 
 from __future__ import annotations
@@ -29,11 +28,12 @@ from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, duration, fit, width_of
 
-LEVEL_COUNT = 10  # φ is mapped to this many levels, each with a shade (see `suspicion_level`)
+# Where numbers do not fit, φ is rounded down to one of this many levels, and each level is drawn as a shade.
+LEVEL_COUNT = 10
 NO_DATA = -1  # in place of a level: the observer has no current report
 SELF = -2  # in place of a level: the observer is the subject
 LABEL_WIDTH = 4
-# A larger cluster is drawn with half-block characters (▀), which fit two observers into one row.
+# A cluster with more nodes than this is drawn with half-block characters (▀), which fit two observers into one row.
 FULL_MATRIX_NODES_MAX = 16
 NUMBER_WIDTH_MIN, NUMBER_WIDTH_MAX = 4, 6  # width of a column that shows φ as a number
 FOOTER_ROWS = 5  # legend, current suspicions and three verdicts
@@ -71,7 +71,7 @@ def suspicion_level(phi_tenths: int, threshold: float) -> int:
 
 
 def level_matrix(view: ClusterView, nodes: list[NodeId], subjects_per_cell: int = 1) -> list[tuple[int, ...]]:
-    """Return the levels by observer and subject. A cell that covers several subjects has their maximum."""
+    """Return one row of levels per observer. Each value is the highest level of `subjects_per_cell` subjects."""
     threshold = view.lab.threshold if view.lab else 8.0
     subjects = tuple(nodes)
     grid: list[tuple[int, ...]] = []
@@ -243,7 +243,7 @@ def _render_half_block(upper_level: int, lower_level: int, ui: UiState) -> Span:
 
 
 def _render_suspicions_and_verdicts(view: ClusterView, ui: UiState, width: int) -> list[Row]:
-    """Return the current suspicions, the next expected one, and the latest verdicts, marked as correct or false."""
+    """Return the rows below the legend: the suspected nodes, the next node to be suspected, and the latest verdicts."""
     lines: list[Row] = [
         row for row in (_describe_suspects(view, width), _describe_next_conviction(view, ui, width)) if row
     ] or [((" no node is suspected", "dim"),)]
@@ -273,7 +273,7 @@ def _render_legend(view: ClusterView, ui: UiState, width: int, *, numeric: bool)
 
 
 def _describe_suspects(view: ClusterView, width: int) -> Row:
-    """Name the nodes that the most observers suspect, and those observers."""
+    """Name the most widely suspected nodes and their observers, as in `n1 suspected by n2 n3`."""
     observers_by_subject: dict[NodeId, list[NodeId]] = {}
     for observer, subjects in _suspects_by_observer(view).items():
         for subject in subjects:
@@ -328,7 +328,7 @@ def _describe_next_conviction(view: ClusterView, ui: UiState, width: int) -> Row
 
 
 def _describe_verdict(view: ClusterView, verdict: VerdictView) -> list[Span]:
-    """Describe a verdict. One that no longer holds is shown with its age."""
+    """Describe a verdict, such as `n1 suspects n2: correct`. A suspicion is correct if the subject had an outage."""
     ago = f"{duration(lab_us(view, view.now_us) - lab_us(view, verdict.at_us))} ago"
     if not verdict.convicted:
         return [(f" {verdict.observer} cleared {verdict.subject} {ago}", "dim")]
@@ -347,7 +347,8 @@ def _describe_verdict(view: ClusterView, verdict: VerdictView) -> list[Span]:
 
 
 def _is_still_suspected(view: ClusterView, verdict: VerdictView) -> bool:
-    """Return whether the observer still suspects the subject. Its last report may predate the verdict."""
+    """Return whether the verdict's observer still suspects its subject."""
     observer = view.nodes.get(verdict.observer)
     state = observer.state if observer is not None else None
+    # A report that predates the verdict cannot contradict it.
     return state is not None and (state.at_us <= verdict.at_us or verdict.subject in convicted_peers(state))

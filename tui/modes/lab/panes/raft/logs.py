@@ -1,12 +1,11 @@
-"""The RAFT LOGS pane: a row ("lane") per voter and a cell per entry, showing the last digit of the entry's term.
+"""The RAFT LOGS pane: shows the voters' logs one above the other, so that differences between them stand out.
 
-The *window* is the range of visible log indexes. It ends `ui.scroll` entries before the newest entry, and moves in
-steps of ten entries so that growing lanes do not jitter. A *side* is a group of nodes in a network partition.
+Each voter has one row, its *lane*. Each log entry is drawn as the last digit of its term. For example, `1122┃2` is a
+log with two entries from term 1 and three from term 2. The commit mark `┃` follows the last committed entry, and shifts
+the later entries one cell to the right. An entry that conflicts with the current leader's log is drawn as `!`.
 
-Invariants:
-- A column has the same log index in every lane, with one exception: the mark (┃) after a lane's last committed entry
-  takes one cell, and shifts that lane's later entries to the right.
-- `!` marks only entries that conflict with the current leader's log.
+All lanes show the same range of log indexes, the *window*. During a network partition, the lanes can be grouped by
+*side*: a set of nodes that can still reach each other.
 """
 
 from __future__ import annotations
@@ -26,9 +25,9 @@ from tui.widgets.drawing.spans import count, duration, fit, width_of, window_aro
 from tui.widgets.log_cells import COMMIT_MARK, first_overwritten_index, render_entries, term_style
 
 AXIS_TICK_ENTRIES = 10
-# A log is treated as ending before the window if it has at most this many entries in the window, all uncommitted.
+# A log that is far behind has little to show in the window: no committed entry, and at most this many uncommitted ones.
 VISIBLE_ENTRIES_MIN = 4
-# If a log ends before the window, its lane shows this many of its last entries instead.
+# The lane of such a log ignores the window, and shows this many of the log's last entries.
 TAIL_ENTRIES = 8
 # The columns to the right of the lanes: key, width, and the minimum pane width at which each is shown.
 STATUS_COLUMNS = (("next", 6, 100), ("match", 6, 48), ("vote", 5, 70), ("timer", 14, 48))
@@ -36,9 +35,14 @@ HEADINGS = {"next": "next", "match": "match", "vote": "vote", "timer": "lease / 
 
 
 class _Layout(NamedTuple):
-    """The layout of one frame. Each lane has a label, up to `entry_count` entries, and the status columns.
+    """The layout that all lanes share. A lane consists of a label, the log entries and the status columns.
 
-    `status_columns` holds the key and the width of each column that fits.
+    Attributes:
+        entry_count: The number of entries in the window.
+        first_index: The first log index in the window.
+        status_columns: The key and the width of each status column that fits.
+        display_states: Each node's role or process state, which selects its glyph.
+        progress: Each voter's replication progress, as tracked by the leader on its side.
     """
 
     label_width: int
@@ -47,11 +51,11 @@ class _Layout(NamedTuple):
     status_columns: tuple[tuple[str, int], ...]
     display_states: dict[NodeId, str]
     leader: NodeState | None
-    progress: dict[NodeId, PeerProgress]  # as tracked by the leader on each node's side of a partition
+    progress: dict[NodeId, PeerProgress]
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return the index axis, the lanes and the legend. When sorted by side, a line separates the sides."""
+    """Return the index axis, the lanes and the legend."""
     state = ui.of(LabState)
     voters = voters_of(view)
     if not voters:
@@ -77,6 +81,8 @@ def _lay_out(view: ClusterView, ui: UiState, voters: Sequence[NodeId], width: in
     entry_count = max(1, width - left - (2 if columns else 0) - sum(cells for _, cells in columns))
     states = [view.nodes[v].state for v in voters]
     newest = max((state.last_index for state in states if state is not None), default=0)
+    # The window ends `ui.scroll` entries before the newest entry. It moves in steps of `AXIS_TICK_ENTRIES`, so that
+    # growing lanes do not jitter.
     last = max(newest - ui.scroll, min(newest, entry_count - 1))
     needed = last + 2 - entry_count  # one cell more for the commit mark
     first = 1 if needed <= 1 else -(-(needed - 1) // AXIS_TICK_ENTRIES) * AXIS_TICK_ENTRIES + 1
@@ -86,10 +92,7 @@ def _lay_out(view: ClusterView, ui: UiState, voters: Sequence[NodeId], width: in
 
 
 def _progress_by_voter(view: ClusterView, voters: Sequence[NodeId]) -> dict[NodeId, PeerProgress]:
-    """Return each voter's replication progress, as tracked by the leader on its side of the partition.
-
-    That leader may be stale, that is, it may lead an older term.
-    """
+    """Return each voter's replication progress, as tracked by the leader on its side, even if that leader is stale."""
     by_node: dict[NodeId, PeerProgress] = {}
     for side in sorted({view.nodes[v].side for v in voters}):
         leader = leader_of_side(view, side)
@@ -125,7 +128,7 @@ def _render_axis(layout: _Layout) -> list[list[Span]]:
 
 
 def _lanes_in_order(view: ClusterView, ui: UiState, voters: Sequence[NodeId]) -> list[NodeId | int]:
-    """Return the rows from top to bottom: a node for a lane, or a side number for a separator."""
+    """Return what each row shows, from top to bottom: a node ID for a lane, or a side's number for its separator."""
     lab_state = ui.of(LabState)
     states = {v: view.nodes[v].state for v in voters}
 
@@ -269,7 +272,7 @@ def _describe_timer(view: ClusterView, node: NodeView, state: NodeState | None) 
 
 
 def _render_legend(view: ClusterView, width: int, *, ascii: bool) -> list[list[Span]]:
-    """Return the legend. If there is room, add the number of gossip-only nodes (observers), which have no log."""
+    """Return the legend. A wide pane also gives the number of nodes that only gossip and so have no log."""
     leader = current_leader(view)
     term = leader.term if leader is not None else max(1, highest_term(view))
     is_wide = width >= 100
