@@ -1,22 +1,16 @@
-"""A node's write queue, with group commit and injected disk faults.
+"""Writes a node's log to disk, in groups of requests, and applies injected disk faults.
 
-The node handles its inputs in batches, called *steps*, during which it submits numbered write requests (`Persist`). A
-request's number is its *token*. `Storage` reports a token once that request and all earlier ones are durable.
+The node submits write requests (`Persist`), each with an increasing number, its *token*. For example, it submits
+requests 7, 8 and 9 and then calls `Storage.write`. All three go to disk together, and the reported token 9 means that
+every request up to 9 is durable.
 
-Normally the event loop writes at the end of each step, because a thread handoff costs more than a fast write. The
-storage thread writes instead:
-- for a while after a slow write, so that heartbeats continue;
-- during an injected disk fault;
-- when the write needs a new segment file or contains a snapshot;
-- on a leader under load, whose followers can commit without its disk.
+A write normally blocks the event loop, because a thread handoff costs more than a fast write. A write that may be slow
+runs on a separate *storage thread* instead.
 
 Invariants:
 - Nothing is reported durable before it is on the device.
-- A real disk error ends the node. After a failed fsync the disk's content is unknown, and a retry would only appear
-  to succeed.
-- Injected faults act before the first byte is written, so a blocked write is lost if the process is killed. "slow"
-  delays each write. "hang" blocks writes until the fault is healed. "fail" logs an I/O error and then acts like "hang":
-  it does not end the node, because the disk's content is still known.
+- A real disk error ends the node. After a failed fsync the disk's content is unknown, and a retry would only appear to
+  succeed.
 """
 
 from __future__ import annotations
@@ -36,14 +30,15 @@ from cluster.core.raft.ready import Persist
 from cluster.core.types import Micros
 from cluster.node.segments import SegmentedLog
 
-# Requests per write. The protocol limits the size of each, so this also limits the size of the write.
+# The most requests that the storage thread combines into one write. The size of each request is limited too.
 GROUP_COMMIT_WRITES_MAX: Final = 256
-# Requests that are not yet durable. Raft's flow control stays far below this, so reaching it counts as a disk failure.
+# The most requests that may wait to become durable. Raft's flow control stays far below this limit, so reaching it
+# counts as a disk failure.
 PENDING_WRITES_MAX: Final = 8_192
 _FSYNC_SAMPLES_MAX = 32
-# After a write on the event loop that takes longer than this, the storage thread takes over for a while.
+# If a write blocks the event loop for longer than this, the storage thread takes over so that heartbeats continue.
 SLOW_WRITE_US: Final = 20_000
-THREAD_AFTER_SLOW_WRITE_US: Final = 1_000_000
+THREAD_AFTER_SLOW_WRITE_US: Final = 1_000_000  # for how long the storage thread then takes over
 
 
 class _DiskFault:
@@ -56,10 +51,12 @@ class _DiskFault:
 
 
 class Storage:
-    """Writes to the log, on the event loop or on its own thread.
+    """The write queue of one log. All public methods and callbacks run on the event loop.
 
-    All public methods and callbacks run on the event loop. `on_durable(token)` reports a write that the thread has
-    completed, `warn` reports a warning, and `on_failure` reports a fatal error, after which nothing becomes durable.
+    Args:
+        on_durable: Receives the token of each write that the storage thread completes.
+        warn: Receives warnings.
+        on_failure: Receives a fatal error, after which nothing becomes durable.
     """
 
     def __init__(
@@ -97,16 +94,17 @@ class Storage:
         self._submitted_this_step.append(persist)
 
     def write(self, *, use_thread: bool = False) -> int:
-        """Write the requests of this step, or hand them to the storage thread. `use_thread` forces the latter.
+        """Write the submitted requests now and return the last one's token, or hand them to the storage thread.
 
-        If this call made the requests durable, return the last one's token. Otherwise return 0. The storage thread
-        reports its writes later, through `on_durable`.
+        Return 0 if this call made nothing durable. `use_thread` forces the use of the storage thread.
         """
         if not self._submitted_this_step or self._has_disk_failed:
             return 0
         group = self._submitted_this_step
         self._submitted_this_step = []
         started_us = true_us()
+        # Use the thread on a leader under load (`use_thread`; its followers can commit without its disk), behind the
+        # thread's earlier writes, during a disk fault, after a slow write, and for a new segment or a snapshot.
         if (
             use_thread
             or self._writes_in_thread
@@ -145,7 +143,14 @@ class Storage:
         return int(statistics.median_low(self._fsyncs_us)) if self._fsyncs_us else 0
 
     def set_fault(self, mode: str, delay_us: Micros) -> None:
-        """Set the disk mode to "ok", "slow", "hang" or "fail". The mode also applies to a blocked write."""
+        """Set the injected disk fault, which also applies to a write that is already waiting.
+
+        `mode` is one of:
+        - "ok": There is no fault.
+        - "slow": Each write is delayed by `delay_us`.
+        - "hang": Writes block until the fault is healed.
+        - "fail": Like "hang", but an I/O error is also logged.
+        """
         old = self._fault
         if (old.mode, old.delay_us) != (mode, delay_us):
             self._fault = _DiskFault(mode, delay_us)
@@ -176,6 +181,7 @@ class Storage:
 
     def _run_thread(self) -> None:
         while (first := self._queue.get()) is not None:
+            # Faults act before the first byte is written, so a blocked write is lost if the process is killed.
             self._wait_out_disk_fault()
             group = self._take_write_group(first)
             if self._closing:
@@ -214,6 +220,7 @@ class Storage:
                     return
                 fault.ended.wait(clock.to_machine_duration_us(remaining_us) / 1e6)
                 continue
+            # Unlike a real error, an injected one does not end the node, because the disk's content is still known.
             if fault.mode == "fail":
                 self._call_on_loop(
                     self._warn, "disk: input/output error (injected); writes block until the fault is healed"

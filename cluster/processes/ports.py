@@ -1,16 +1,8 @@
 """Allocates one port per node on 127.0.0.1, free for both TCP and UDP.
 
-A lab's ports come from one *block* of consecutive ports, which the lab reserves for as long as it runs.
-
-Invariants:
-- Blocks outside the ephemeral range are preferred, because any outgoing connection could take an ephemeral port after
-  it was found to be free and before the node binds it.
-- A block inside the ephemeral range may be unavoidable: on some machines that range is 1024 to 65535. The lab then
-  reserves each port of its block with a socket that is bound but does not listen. Linux never gives such a port to an
-  outgoing connection. A node can still listen on the port, provided that both its socket and the reserving socket set
-  SO_REUSEADDR.
-- Two labs never share a block, whichever users run them. Each keeps the first port of its block bound as a lock,
-  which the kernel releases however the lab exits.
+Each lab takes its ports from its own *block* of consecutive ports. For example, a lab with the block that starts at
+15000 gives 15001, 15002 and 15003 to its three nodes. It keeps port 15000 bound as a lock, so that no other lab of any
+user takes the same block. The kernel releases the lock when the lab exits, even after a crash.
 """
 
 from __future__ import annotations
@@ -62,6 +54,8 @@ def allocate(count: int, first_port: int = 0) -> Ports:
 
 def _list_block_starts(ephemeral: range) -> list[int]:
     """Return the first port of every block, with the blocks outside the ephemeral range first."""
+    # An outgoing connection could take an ephemeral port after it was found to be free and before the node binds it.
+    # Such ports may be unavoidable, though: on some machines the ephemeral range is 1024 to 65535.
     return sorted(
         range(_PORT_MIN, _PORT_MAX - _PORTS_PER_BLOCK, _PORTS_PER_BLOCK),
         key=lambda first: _block_overlaps(first, ephemeral),
@@ -73,10 +67,12 @@ def _block_overlaps(first_port: int, ephemeral: range) -> bool:
 
 
 def _hold_block_ports(first_port: int) -> list[socket.socket]:
-    """Bind the block's remaining ports without listening, so that outgoing connections cannot take them."""
+    """Bind all ports of a block except its lock, without listening, so that outgoing connections cannot take them."""
     held = []
     for port in range(first_port + 1, first_port + _PORTS_PER_BLOCK):
         guard = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
+        # Linux never gives a bound port to an outgoing connection. A node can still listen on the port, provided that
+        # both its socket and this one set SO_REUSEADDR.
         guard.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
             guard.bind(("127.0.0.1", port))

@@ -1,12 +1,11 @@
-"""Creates, finds and removes run directories: one private, temporary directory per lab, for its socket and logs.
+"""Creates, finds and removes *run directories*: the private, temporary directory in which a lab keeps its files.
 
-A *base* is the parent directory of a user's run directories, such as `/tmp/faultline-1000`. Its path must be short
-enough for a Unix socket.
+A user's run directories share a parent directory, the *base*. For example, a lab with the run directory
+`/tmp/faultline-1000/101530-9f2c` has the base `/tmp/faultline-1000`.
 
 Invariants:
-- A run directory has mode 0700, belongs to the current user and is not a symlink. Access to it grants access to the
-  run's secret.
-- A supervisor holds a lock on the directory's `pid` file while it runs, so a directory that can be locked is stale.
+- Only the current user can access a run directory (mode 0700, not a symlink), because access reveals the lab's secret.
+- The lab's supervisor process locks the directory's `pid` file while it runs. A directory without that lock is stale.
 """
 
 from __future__ import annotations
@@ -25,9 +24,8 @@ from cluster.runtime.platform import SOCKET_PATH_BYTES_MAX
 
 SOCKET_NAME = "control.sock"
 PID_NAME = "pid"
-# A default base must leave this many spare bytes in a socket path, so that it also works for incident runs. Their
-# socket paths are longer than a lab's: they add the suffix `-incidents` to the base, and a subdirectory for each group
-# of servers.
+# The length of a Unix socket's path is limited. A default base must leave this many bytes to spare, because incident
+# runs have longer socket paths: they add `-incidents` to the base, and a subdirectory for each group of servers.
 _INCIDENT_PATH_BYTES = 20
 # A directory without a `pid` file is still being created if it is younger than this, and abandoned otherwise.
 _CREATION_TIMEOUT_S = 10.0
@@ -60,17 +58,18 @@ class RunDir:
 
 
 def base_dir(explicit: str = "", *, purpose: str = "") -> Path:
-    """Return the parent of this user's run directories, creating it if needed.
-
-    Use the path `explicit` if it is given. Otherwise use the first default location that is safe. There are several,
-    because a login session may have no runtime directory, or may inherit another user's. `purpose`, such as
-    "incidents", is appended to the default location's name to get a separate base for something other than labs.
+    """Return the base for this user's run directories, creating it if needed.
 
     Raise `EnvironmentFailed` if no location is safe to use.
+
+    Args:
+        explicit: The path to use. If it is empty, the first safe default location is used.
+        purpose: A suffix for the default location's name, such as "incidents", to get a separate base.
     """
     if explicit:
         return _prepare_base(Path(explicit), private=False)
     reasons = []
+    # There are several defaults, because a login session may have no runtime directory, or may inherit another user's.
     for candidate in _default_bases():
         try:
             return _prepare_base(
@@ -195,12 +194,12 @@ def list_running(base: Path, others: Iterable[Path] = ()) -> list[Path]:
 
 
 def find_running_lab(base: Path, run: str = "", other_bases: Iterable[Path] = (), *, numbered: bool = False) -> Path:
-    """Return the directory of the running lab named `run`. If `run` is empty, exactly one lab must be running.
+    """Return the directory of the running lab named `run`, or of the only running lab if `run` is empty.
 
-    Raise `UsageError`, listing the running labs, if no single lab matches. With `numbered`, `run` may also be a
-    position in the result of `list_running`. Positions shift when an older lab ends, so they are not safe for stopping
-    a lab.
+    With `numbered`, `run` may also be a lab's number in `list_running`. Raise `UsageError` unless exactly one lab
+    matches.
     """
+    # Numbers shift when an older lab ends, so a command that stops a lab must not pass `numbered`.
     labs = list_running(base, other_bases)
     matches = [
         path

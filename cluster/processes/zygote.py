@@ -1,15 +1,14 @@
-"""The zygote: a fork server that preloads modules once, then forks, signals and reaps all other processes.
+"""The zygote: a fork server that imports modules once, and then forks, signals and reaps a lab's processes.
 
-Its owner (see `cluster.processes.owner`) sends a `Request` over a socket, the *channel*, and receives a `Report` for
-each state change of a child. An *external* child is one that executes another program, such as a user's server.
+The process that started the zygote is its *owner*, and the socket between them is the *channel*. For example, the owner
+sends `Spawn` to start the node n1. The zygote forks and responds with `Started`, and later reports `Exited`.
+
+A child runs a Python function. An *external* child goes on to execute another program, such as a user's server.
 
 Invariants:
-- The zygote has one thread and no event loop. This makes forking safe. It also lets the children rely on Linux's
-  parent-death signal (PR_SET_PDEATHSIG), which kills a child when the thread that forked it exits.
-- A signal never reaches an unrelated process with a reused pid. The zygote signals only children that it has not
-  reaped, and the descendants of external children (see `process_tree`).
+- The zygote has one thread and no event loop, which makes forking safe.
+- A signal never reaches an unrelated process with a reused pid.
 - When the channel closes, the zygote kills all children, including stopped ones, and exits.
-- Entry points are loaded by name (`module:function`), so this module does not import the code that children run.
 """
 
 from __future__ import annotations
@@ -48,13 +47,14 @@ EXIT_NOT_FOUND = 71  # there is no such module or function
 
 
 class Spawn(msgspec.Struct, frozen=True, array_like=True, tag="spawn"):
-    """A request to call `entry` ("module:function") with `payload` in a new child, which is addressed as `name`.
+    """A request to fork a child that calls the function `entry` with `payload`.
 
-    Set `is_external` for an external child. Signals for the child then also go to all its descendants, and the
-    descendants are killed when the child exits.
-
-    The child's output is appended to `log_path`. An existing log above `_LOG_BYTES_MAX` is emptied first, unless the
-    child is external.
+    Attributes:
+        name: The name that identifies the child in later requests and reports.
+        entry: The function, as "module:function".
+        log_path: The file to which the child's output is appended.
+        is_external: Whether the child executes another program. If so, its signals also go to its descendants, and they
+            are killed when it exits.
     """
 
     name: str
@@ -122,11 +122,10 @@ REPORT_CODEC: Codec[Report] = Codec(Report)
 def fork_zygote(
     preloads: tuple[str, ...], log_path: str, *, has_external_children: bool = False
 ) -> tuple[int, socket.socket]:
-    """Fork a zygote and return its pid and the owner's end of the channel.
+    """Fork a zygote, and return its pid and the owner's end of the channel.
 
-    Call this while the process has one thread and no event loop. Normally the zygote gets a parent-death signal when
-    its owner exits. With `has_external_children`, it instead outlives the owner briefly, in order to kill the
-    descendants of its external children, which no parent-death signal reaches.
+    Call this while the process has one thread and no event loop. Set `has_external_children` if any child will be
+    external.
     """
     owner_end, zygote_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
     parent = os.getpid()
@@ -134,6 +133,8 @@ def fork_zygote(
     if pid == 0:
         try:
             owner_end.close()
+            # With external children, the zygote must briefly outlive its owner in order to kill their descendants,
+            # which no parent-death signal reaches.
             if not has_external_children:
                 die_with_parent(parent, watchdog=False)  # fallback: EOF on the channel, which also ends the children
             _run_zygote(zygote_end, preloads, log_path)
@@ -257,6 +258,7 @@ class _Zygote:
         self._send_report(Started(spawn.name, pid, now_us()))
 
     def _signal(self, names: list[str], signum: int) -> None:
+        # Signal only unreaped children, whose pids cannot have been reused, and the descendants of external children.
         pids = [self._pids[name] for name in names if name in self._pids]
         for pid in pids:
             if signum == signal.SIGSTOP:
@@ -269,7 +271,7 @@ class _Zygote:
             self._reap()  # now: the next request may stop the child again, which erases its "continued" status
 
     def _wait_for_setup(self, name: str) -> None:
-        """Wait until a child has set its parent-death signal. A child stopped before then could outlive the zygote."""
+        """Wait until a child has arranged to die with the zygote. A child stopped before then could outlive it."""
         pipe = self._setup_pipes.pop(name, None)
         if pipe is not None:
             poller = select.poll()
@@ -313,6 +315,7 @@ def _run_child(spawn: Spawn, parent_pid: int) -> NoReturn:
     """In a new child, drop the zygote's signal handlers and files, run the entry point, and exit without cleanup."""
     status = EXIT_CRASHED
     try:
+        # Linux sends the parent-death signal when the forking thread exits, so this relies on a single-threaded zygote.
         die_with_parent(parent_pid, watchdog=False)  # fallback: the zygote's owner kills its children by pid
         signal.set_wakeup_fd(-1)
         for signum in (signal.SIGCHLD, signal.SIGTERM):
@@ -322,6 +325,7 @@ def _run_child(spawn: Spawn, parent_pid: int) -> NoReturn:
         for signum in (signal.SIGINT, signal.SIGHUP):
             signal.signal(signum, signal.SIG_IGN)
         close_all_but(-1)  # closes the setup pipe, after which the zygote may stop this process
+        # An existing log above `_LOG_BYTES_MAX` is emptied first, unless the child is external.
         _redirect_to_log(spawn.log_path, truncates=not spawn.is_external)
         if spawn.is_external:
             become_leader()
@@ -337,6 +341,7 @@ def _run_child(spawn: Spawn, parent_pid: int) -> NoReturn:
 
 
 def _run_entry(entry: str, payload: bytes) -> int:
+    # Entry points are loaded by name, so that this module does not import the code that children run.
     module, _, function = entry.partition(":")
     try:
         run = getattr(importlib.import_module(module), function)

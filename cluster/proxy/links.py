@@ -1,4 +1,11 @@
-"""The current fault and the traffic counters of each directed link between servers. Does no I/O."""
+"""Keeps the proxy's current faults and traffic counters for each link between servers. Does no I/O.
+
+A *link* is one direction between two servers. For example, a connection that n1 opens to n2 uses two links: n1 to n2
+for its requests, and n2 to n1 for the responses.
+
+An ordinary partition *holds* the bytes of open connections and *stalls* new connections until it heals. A partition
+created by the `reject` command resets or refuses connections instead.
+"""
 
 from __future__ import annotations
 
@@ -15,22 +22,18 @@ from cluster.proxy.throttle import Throttle
 # Stands for all processes that are not servers. No fault applies to its links.
 CLIENT: Final[NodeId] = "client"
 
-# One `LinkFault` for each link of each active partition. Unlike in a `FaultPlan`, which merges the faults on a link, a
-# link that several partitions cover occurs once per partition.
+# The links of all active partitions. A link that several partitions cover occurs once for each of them.
 Partitions = Iterable[LinkFault]
 
 
 class LinkCounters(msgspec.Struct):
-    """The cumulative traffic from `source` to `target`. Either can be `CLIENT`.
-
-    Bytes are counted on the link in which they flow. A connection is counted on the link whose `source` opened it.
+    """The cumulative traffic on the link from `source` to `target`. Either can be `CLIENT`.
 
     Attributes:
         reads: The chunks read from the source, which approximate its messages.
         sent_bytes: The bytes read from the source, including those that a fault holds or delays.
-        held_bytes: The bytes that a partition held back, including those that were delivered after it healed.
-        stalled_connections: The connections that were opened during a partition.
-        rejected_connections: The connections that a `reject` fault reset or refused.
+        held_bytes: The bytes that a partition held, even if they were delivered later.
+        connections: The connections that the source opened to the target.
         fault_id: The ID of the partition that last blocked something, or 0.
     """
 
@@ -47,7 +50,7 @@ class LinkCounters(msgspec.Struct):
 
     @property
     def blocked(self) -> int:
-        """The sum of the bytes and connections that partitions have blocked. It shows whether they had any effect."""
+        """The sum of held bytes and of stalled and rejected connections. It shows whether partitions had any effect."""
         return self.held_bytes + self.stalled_connections + self.rejected_connections
 
 

@@ -1,15 +1,12 @@
 """The fault-injecting TCP proxy in front of a lab's servers, which are real programs such as etcd.
 
-A *caller* is a process that connects to the proxy. Each proxied port has one listener, which all callers share. The
-proxy therefore looks up which process owns each connection, in order to apply the faults between that caller and the
-server.
+For example, the server n1 reaches n2 by connecting to n2's proxy port. The proxy asks the kernel which process opened
+the connection, finds n1, and relays the data subject to the faults between n1 and n2.
 
-Invariants:
-- Listeners and targets are on 127.0.0.1.
-- A connection is relayed only if the caller is known to be a server or another process of this user (a *client*).
-- A caller that has already closed its socket cannot be identified. Its data is delivered only if no server is
-  partitioned from the destination. Such a caller receives no response.
-- No fault applies to a client.
+The process that opened a connection is its *caller*. A caller that is not a server but runs as the same user is a
+*client*, and no fault applies to it. Connections from other users are refused.
+
+Invariant: the proxy listens and connects only on 127.0.0.1.
 """
 
 from __future__ import annotations
@@ -49,7 +46,7 @@ class Refusal(StrEnum):
     """Why the proxy reset a new connection, other than for a fault."""
 
     OTHER_USER = "other_user"
-    UNKNOWN_OWNER = "unknown_owner"  # see `Outsider.UNKNOWN`
+    UNKNOWN_OWNER = "unknown_owner"  # the caller could not be identified
     CONNECTION_LIMIT = "connection_limit"
     TARGET_DOWN = "target_down"
 
@@ -65,8 +62,9 @@ class _Route(NamedTuple):
 class ServerProxy:
     """The listeners and connections of all servers of a lab. Use it only on the thread of the event loop.
 
-    The proxy runs its tasks in the task group `tasks`, so call `close` before leaving the task group. `rng` samples the
-    jitter.
+    Args:
+        tasks: The task group that runs the proxy's tasks. Call `close` before leaving it.
+        rng: The random source for latency jitter.
 
     Attributes:
         refusals: The number of refused connections, by reason.
@@ -95,15 +93,12 @@ class ServerProxy:
         self._watch(listener, _Route(server, port, target_port))
 
     def set_process_group(self, server: NodeId, group: int | None) -> None:
-        """Record the process group of a server that has started, or None for one that has exited.
-
-        A connection that the server opened before this call was attributed to a client. The owners of all client
-        connections are therefore looked up again.
-        """
+        """Record the process group of a server that has started, or None for one that has exited."""
         self._groups = {known: name for known, name in self._groups.items() if name != server}
         if group is None:
             return
         self._groups[group] = server
+        # A connection that the server opened before this call was attributed to a client, so look up its caller again.
         for connection in self._connections:
             if connection.forward.counters.source == CLIENT:
                 self._start(self._identify_again(connection))
@@ -111,8 +106,8 @@ class ServerProxy:
     def set_plan(self, plan: FaultPlan, partitions: Partitions = ()) -> None:
         """Replace the faults. They apply to all connections by the time this method returns.
 
-        `plan` merges all faults on a link into one. `partitions` lists the links of each partition separately, so that
-        blocked traffic is counted for every partition that covers a link.
+        `plan` has the combined faults of each link (one direction between two servers). `partitions` lists the links of
+        each partition separately, so that blocked traffic is counted for every partition that covers a link.
         """
         self._links.set_plan(plan, partitions)
         for connection in tuple(self._connections):
@@ -123,7 +118,10 @@ class ServerProxy:
         return self._links.counters()
 
     def blocked_by_fault(self) -> dict[int, int]:
-        """Return `LinkCounters.blocked` summed by fault ID. A partition that blocked nothing is absent."""
+        """Return how much each partition has blocked (bytes plus connections), by fault ID.
+
+        A partition that blocked nothing is absent.
+        """
         return dict(self._links.blocked_by_fault)
 
     def close(self) -> None:
@@ -194,11 +192,9 @@ class ServerProxy:
             connection.reset()
 
     async def _deliver_unidentified(self, accepted: socket.socket, route: _Route) -> None:
-        """Forward the data of a caller that closed its socket before it could be identified.
-
-        If any server is partitioned from the destination, drop the data, because that server could be the caller.
-        """
+        """Forward the data of a caller that closed its socket before it could be identified. It gets no response."""
         data = await _read_until_eof(accepted)
+        # If any server is partitioned from the destination, drop the data, because that server could be the caller.
         if data is None or (data and self._links.has_partition_to(route.server)):
             self._refuse(accepted, Refusal.UNKNOWN_OWNER)
         elif data:
@@ -227,7 +223,7 @@ class ServerProxy:
             reset_on_close(accepted)
 
     async def _find_owner(self, source: TcpAddress, route: _Route) -> NodeId | Outsider:
-        """Look up the owner of a connection in a thread. Repeat the lookup if it may have missed a new server."""
+        """Identify the caller of a connection, in a thread. Repeat the lookup if it may have missed a new server."""
         while True:
             groups = self._groups
             try:

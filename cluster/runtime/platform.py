@@ -1,8 +1,10 @@
-"""Differences between Linux and macOS. No other module checks the platform or uses a Linux-only interface.
+"""Hides the differences between Linux and macOS. No other module checks the platform or uses a Linux-only interface.
 
-Every Linux-only mechanism here has a portable alternative, which `tests/macos` runs on Linux. Nodes, the zygote and the
-CLI import this module at startup (the CLI on Windows too, to report that it is unsupported), so heavy and POSIX-only
-modules are imported where needed.
+For example, `sync_data` calls `fdatasync` on Linux and `fsync` elsewhere. `tests/macos` runs the portable alternatives
+on Linux.
+
+This module is imported at startup, even on Windows, where the CLI reports that the system is unsupported. Slow and
+POSIX-only imports are therefore inside the functions.
 """
 
 from __future__ import annotations
@@ -64,8 +66,7 @@ _WATCHDOG_INTERVAL_S: Final = 0.1
 def die_with_parent(parent_pid: int, *, watchdog: bool = True) -> None:
     """Have this process killed when its parent exits, even after an exec. Call this while it has one thread.
 
-    Linux has a parent-death signal; elsewhere a watchdog process is forked. Pass `watchdog=False` if the caller has its
-    own fallback.
+    Except on Linux, this forks a watchdog process. Pass `watchdog=False` if the caller has its own fallback there.
     """
     if IS_LINUX:
         import ctypes
@@ -137,12 +138,9 @@ def max_rss_bytes(ru_maxrss: int) -> int:
     return ru_maxrss if IS_MACOS else ru_maxrss * 1024
 
 
-# ---- the process table, and marks: numbers that a process's descendants inherit, even if they become daemons ---------
+# ---- the process table and process marks -----------------------------------------------------------------------------
 #
-# On Linux, a mark is the soft limit on file locks, which the kernel has not enforced since version 2.4. macOS does not
-# show another process's limits, so there the mark is stored both in an environment variable and in the address of an
-# inherited socket. Either copy can be lost: servers such as Redis overwrite their environment with their process title,
-# and many `subprocess` libraries close inherited sockets.
+# A *mark* is a number that a process's descendants inherit. It identifies them even after they have become daemons.
 
 _RLIMIT_LOCKS: Final = 10
 _MARK_VARIABLE: Final = "FAULTLINE_MARK"
@@ -197,6 +195,10 @@ def _read_proc_file(pid: int, name: str) -> bytes:
 
 def set_process_mark(mark: int) -> None:
     """Mark this process with a positive 63-bit number, if the system allows it. See also `mark_environment`."""
+    # On Linux, a mark is the soft limit on file locks, which the kernel has not enforced since version 2.4. macOS does
+    # not show another process's limits, so there the mark is stored both in an environment variable and in the address
+    # of an inherited socket. Either copy can be lost: servers such as Redis overwrite their environment with their
+    # process title, and many `subprocess` libraries close inherited sockets.
     with suppress(OSError, ValueError):
         if IS_LINUX:
             import resource
@@ -217,10 +219,9 @@ def mark_environment() -> dict[str, str]:
 
 
 def read_process_mark(process: ProcessEntry) -> int:
-    """Return a process's mark. For an unmarked process, the result is 0 or another number that is not a mark.
+    """Return a process's mark. An unmarked process yields 0 or a value that was never set as a mark.
 
-    On macOS, reading a mark is slow, so only the marks of orphans (children of PID 1) are read. The result is 0 for
-    every other process, even a marked one.
+    On macOS, reading a mark is slow, so it is done only for orphans (children of PID 1). Other processes yield 0.
     """
     if IS_LINUX:
         return _read_lock_limit(process.pid)
@@ -283,11 +284,9 @@ def sync_to_device(fd: int) -> None:
 
 
 def try_add_reader(loop: AbstractEventLoop, fd: int, callback: Callable[[], None]) -> bool:
-    """Register `callback` for input and EOF on `fd`. Return False if the event loop cannot watch `fd`.
-
-    The caller must then poll `fd`. epoll rejects regular files and /dev/null with EPERM. kqueue rejects /dev/null and
-    /dev/tty with EINVAL, and accepts regular files and named pipes but does not report their EOF.
-    """
+    """Register `callback` for input and EOF on `fd`. Return False if that is impossible; the caller must then poll."""
+    # epoll rejects regular files and /dev/null with EPERM. kqueue rejects /dev/null and /dev/tty with EINVAL, and
+    # accepts regular files and named pipes but does not report their EOF.
     mode = os.fstat(fd).st_mode
     if not IS_LINUX and (stat.S_ISREG(mode) or stat.S_ISFIFO(mode)):
         return False
@@ -329,11 +328,9 @@ def set_connection_option(connection: socket.socket, level: int, option: int, va
 
 
 def allow_datagram_size(endpoint: socket.socket, size_bytes: int) -> None:
-    """Enlarge a datagram socket's buffers so that it can send and receive messages of this size.
-
-    On macOS a datagram must fit the socket buffers, whose defaults allow 9,216 bytes for UDP and 2,048 for Unix
-    sockets.
-    """
+    """Enlarge a datagram socket's buffers so that it can send and receive messages of this size."""
+    # On macOS a datagram must fit the socket buffers, whose defaults allow 9,216 bytes for UDP and 2,048 for Unix
+    # sockets.
     wanted_bytes = _BUFFERED_DATAGRAMS * size_bytes
     for option in (socket.SO_SNDBUF, socket.SO_RCVBUF):
         if endpoint.getsockopt(socket.SOL_SOCKET, option) < wanted_bytes:
@@ -500,10 +497,8 @@ def _remove_socket_files(path: Path) -> None:
 
 
 def clipboard_command() -> str:
-    """Return the command that copies its standard input to the clipboard, or "" to use the terminal (OSC 52).
-
-    Terminal.app ignores OSC 52. Over ssh, though, `pbcopy` would fill the clipboard of the remote machine.
-    """
+    """Return the command that copies its standard input to the clipboard, or "" to use the terminal (OSC 52)."""
+    # Terminal.app ignores OSC 52. Over ssh, though, `pbcopy` would fill the clipboard of the remote machine.
     return "pbcopy" if IS_MACOS and "SSH_CONNECTION" not in os.environ else ""
 
 

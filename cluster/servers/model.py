@@ -1,9 +1,9 @@
-"""The contents of a server file, with one `Server` per process.
+"""The parsed contents of a *server file*: a TOML file that describes real servers, such as etcd, for a lab to run.
 
-A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run. Each `[server.NAME]` table
-in it defines a *group* of one or more servers.
+Each `[server.NAME]` table defines a *group* of servers. For example, `[server.etcd]` with `count = 3` yields three
+`Server` structs, one per process.
 
-After parsing, the strings in these structs may contain placeholders such as `{data}`. *Expansion*
+After parsing, strings may still contain placeholders, such as `{data}` for the server's data directory. *Expansion*
 (`placeholders.expand_servers`) returns the same structs with the placeholders replaced.
 """
 
@@ -19,17 +19,17 @@ LOOPBACK: Final = "127.0.0.1"
 
 
 class Probe(msgspec.Struct, frozen=True, kw_only=True):
-    """A request to a server, and the regular expressions to search for in the response.
+    """A health request to a server, and the regular expressions to search for in the response.
 
-    A readiness probe (`Server.ready`) uses `expect`. A role probe (`Server.role`) uses `leader` and `term`.
+    A *readiness probe* uses `expect`. A *role probe*, which asks whether the server is a leader, uses `leader` and
+    `term`.
 
     Attributes:
         url: `tcp://HOST:PORT` or `http://HOST:PORT/PATH`, on the loopback interface.
-        payload: The text to send over TCP, or the body of an HTTP POST. If it is None, a TCP probe sends nothing and an
-            HTTP probe uses GET.
-        expect: Matches when the server is ready. If it is empty, a TCP connection or an HTTP status 2xx is enough.
+        payload: The text to send over TCP or in an HTTP POST. With None, TCP sends nothing and HTTP uses GET.
+        expect: Matches when the server is ready. With "", a TCP connection or an HTTP status 2xx is enough.
         leader: Matches when the server is a leader.
-        term: Its first capture group matches the server's election term. If it is empty, the term is unknown.
+        term: Captures the server's election term in its first group. With "", the term is unknown.
     """
 
     url: str

@@ -1,16 +1,13 @@
-"""The writers with which the supervisor saves a lab's output files.
+"""Writes a lab's output files: the recording and the client history.
 
-- `Journal` writes the recording (`--record`): events, client history and the debugger's trace (see `recording_format`).
-- `HistoryFile` writes only the client history, as JSON lines.
-
-A recording is a sequence of length-prefixed *frames*. Each holds events, client history or a part of the trace. The
-*trace* lists the inputs that each node handled. A *history line* is the invocation or the result of one operation.
+The *client history* has one line for the invocation and one for the result of each client operation. `HistoryFile`
+writes it as JSON lines. `Journal` writes the *recording* (`--record`), which holds the same history together with the
+lab's events and the debugger's trace (see `recording_format`).
 
 Invariants:
-- A file that is truncated at any point is readable up to its last complete frame.
-- Recording never stops a lab. If a write fails or reaches the size limit, the writer stops and reports a warning.
-- A regular file has one writer, which locks it if the file system supports locks.
-- An existing recording is never overwritten.
+- A failed write never stops a lab. If the disk is full, for example, the writer stops and reports a warning.
+- A recording that is truncated at any point is readable up to its last complete *frame* (length-prefixed block).
+- A file is never overwritten. Its writer locks it, if the file system supports locks.
 """
 
 from __future__ import annotations
@@ -63,10 +60,8 @@ class Journal:
             self.flush()
 
     def write_trace_frame(self, frame: bytes) -> None:
-        """Buffer a node's encoded `TraceBatch`.
-
-        The batch is wrapped in an otherwise empty frame of client history, so that earlier releases skip it.
-        """
+        """Buffer one batch of the debugger's trace, which a node has already encoded as a frame."""
+        # The batch is wrapped in an otherwise empty frame of client history, so that earlier releases skip it.
         self._turns.append(wrap_in_history_frame(frame))
 
     def flush(self) -> None:

@@ -1,7 +1,9 @@
-"""A `Session` that is attached to a running lab through the supervisor's Unix socket.
+"""A client that is attached to a running lab: it submits commands and receives the lab's events.
 
-An *operator* is an attached client that may send commands, and an *observer* is one that may not. The *trace* is the
-debugger's record of the inputs that each node handles. Nodes send it in batches.
+The client connects to the *supervisor*, the process that controls the lab, over a Unix socket. For example,
+`submit("crash n1")` returns a request number, and `events()` later yields the command's result and the crash.
+
+A client that may submit commands is an *operator*, and one that may not is an *observer*.
 
 Invariants:
 - `initial` is the lab's state at the time of attaching, and `events()` continues from it without a gap.
@@ -154,17 +156,14 @@ class LiveSession:
         if self.observer:
             raise UsageError("observers cannot run commands")
         parse(text, self.initial.dialect)
+        # Wait before sending. Otherwise the result could arrive before the caller had its request number.
         await self._limit_command_rate()
         self._last_request += 1
         self._connection.send(CONTROL, SubmitCommand(self._last_request, text))
         return self._last_request
 
     async def _limit_command_rate(self) -> None:
-        """Wait if too many commands were sent recently.
-
-        Call this before sending a command. If `submit` waited after sending, the command's result could arrive before
-        the caller had its request number.
-        """
+        """Wait if too many commands were sent recently."""
         if time.monotonic() - self._interval_began_s >= _RATE_INTERVAL_S:
             self._interval_began_s = time.monotonic()
             self._commands_in_interval = 0
@@ -173,7 +172,10 @@ class LiveSession:
             await asyncio.sleep(_RATE_INTERVAL_S)
 
     def subscribe_to_trace(self, on_trace: Callable[[TraceBatch | BreakpointReached], None]) -> None:
-        """Pass each breakpoint hit and trace batch to `on_trace`. The command `messages on` enables the trace."""
+        """Pass the debugger's data to `on_trace`: breakpoint hits, and batches of the trace.
+
+        The *trace* records the inputs that each node handles. The command `messages on` enables it.
+        """
         self._connection.on_trace = on_trace
         self._connection.send(CONTROL, SubscribeTrace())
         buffered, self._buffered_trace = self._buffered_trace, []
@@ -189,10 +191,7 @@ class LiveSession:
         self._connection.send(CONTROL, SetBreakpoints(patterns))
 
     def resume_lab(self, drop_at: tuple[NodeId, ...] = ()) -> None:
-        """Resume a frozen lab.
-
-        A breakpoint stops a node just before it handles a message. Each node in `drop_at` discards that message.
-        """
+        """Resume a frozen lab. Each node in `drop_at` discards the message at which a breakpoint stopped it."""
         self._connection.send(CONTROL, ResumeNodes(drop_at))
 
     def pause_events(self) -> None:
@@ -231,8 +230,7 @@ class LiveSession:
     async def close(self, *, end: bool = False) -> None:
         """Detach from the lab. If that stops the lab, wait until it has shut down.
 
-        A lab stops when its last operator detaches, unless it was started with `--keep`. If `end` is true, the lab
-        stops even if it was started with `--keep` or has other operators.
+        A lab stops when its last operator detaches, unless it was started with `--keep`. With `end`, it always stops.
         """
         if self._closing:
             return

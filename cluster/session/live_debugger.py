@@ -1,19 +1,12 @@
-"""Executes debugger commands, such as `break` and `continue`, on a running lab instead of a simulation.
+"""Executes debugger commands on a running lab instead of a simulation.
 
-The lab is frozen between commands. A command that advances it resumes the lab until a breakpoint is hit or a time
-limit passes. Meanwhile the nodes report the inputs that they handle and the messages that they send. These reports
-form the *trace*, which commands such as `why` inspect. A *step* is one entry of the trace, such as the delivery of a
-message.
+The lab is frozen between commands, so inspecting it causes no election or timeout. For example, `to VoteResponse`
+resumes the lab until a node is about to handle a `VoteResponse`, and then freezes it again. That message is now *held*,
+and the user can drop it. The argument `VoteResponse` is a *pattern*. A *breakpoint* is a pattern that stays set for
+later commands.
 
-A *pattern* describes the steps to stop at, such as the delivery of a `VoteResponse`. A *breakpoint* is a pattern that
-stays set until the user clears it. A message is *held* while its receiver is stopped at a breakpoint just before
-handling it.
-
-Invariants:
-- No time passes while the lab is frozen, so inspecting it causes no election, suspicion or timeout.
-- Unlike a simulation, a live cluster cannot return to an earlier step. Earlier steps can only be read in the trace.
-- A node stops exactly before the matching message. The other nodes run slightly longer, until the freeze stops them.
-  The trace includes the steps that they take in that time.
+While the lab runs, the nodes report what they do. Their reports form the *trace*, a sequence of *steps* such as the
+delivery of a message. Commands such as `why` can read earlier steps, but the lab cannot return to them.
 """
 
 from __future__ import annotations
@@ -47,7 +40,7 @@ _COMMAND_TIMEOUT_S: Final = 10.0
 _ACKED_CHECK_TIMEOUT_S: Final = 15.0
 # On a busy machine, one node's reports can arrive this much later than another's.
 _REPORT_LAG_US: Final[Micros] = 200 * MS
-# Commands that complete only while the cluster runs.
+# Commands that complete only while the lab runs.
 _NEEDS_RUNNING_CLUSTER = (model.Put, model.Get, model.Transfer, model.Rumour, *model.MembershipCommand.__args__)
 _FREEZE_COMMANDS = (model.Freeze, model.Thaw, model.RunTo)
 CANNOT_GO_BACK_TEXT: Final = "cannot step back or branch in a live cluster; use 'why' to examine earlier steps"
@@ -157,6 +150,8 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         """Freeze the lab, and wait until all nodes have stopped and their reports are in the trace."""
         if not self.view.frozen:
             await self._submit_and_wait("freeze")
+        # A node stops exactly before a matching message. The other nodes run slightly longer, until the freeze stops
+        # them, and the trace includes the steps that they take in that time.
         running = [node.node for node in self.view.nodes.values() if node.process != "down"]
         await self._wait_until(lambda: self._stopped.issuperset(running), _FREEZE_TIMEOUT_S)
         await self._submit_and_wait("messages on")  # a barrier: its result arrives after the nodes' last reports
@@ -195,7 +190,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
 
     @property
     def held(self) -> tuple[int, ...]:
-        """The ids of the messages at which nodes have stopped, in the order of the breakpoint hits."""
+        """The ids of the held messages, in the order in which their receivers stopped."""
         return tuple(self._held)
 
     # ---- commands -----------------------------------------------------------------------------------------------
@@ -215,7 +210,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         return CANNOT_DELAY_TEXT if isinstance(request, debug_commands.DelayMessage) else CANNOT_GO_BACK_TEXT
 
     async def _go_to(self, request: debug_commands.GoTo) -> Answer:
-        """Run the lab until a pattern matches, a later time is reached or an invariant is violated."""
+        """Execute `to`: run the lab until the requested pattern, time or invariant violation is reached."""
         position = request.position
         if position.pattern is not None:
             self._check_nodes(position.pattern.nodes)
@@ -350,7 +345,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
     # ---- shutdown -----------------------------------------------------------------------------------------------
 
     async def heal(self) -> None:
-        """Resume the lab, heal all faults, and wait for the next check of acknowledged writes."""
+        """Resume the lab, heal all faults, and wait until the lab has checked that no acknowledged write was lost."""
         self._set_breakpoints()
         await self._resume()
         before = self.view

@@ -1,13 +1,10 @@
-"""A `Session` that replays a recording, with pause, step, seek and speed control.
+"""Replays a lab's recording as a `Session`, with pause, step, seek and speed control.
 
-The *view* is the state of the recorded lab at the current playback time. A *chapter* is a section of the recording: a
-cause, such as a fault, and its consequences (see `cluster.telemetry.chapters`).
+Applying the recorded events in order builds the *view*: the state of the lab at the playback time. The events stay in
+the file, and only a limited number of earlier views are kept, as *checkpoints*. For example, a seek to event 1,200
+starts from the checkpoint at event 1,000 and applies the next 200 events.
 
-Invariants:
-- Damaged parts of the file are skipped and reported in `Playback.note`; everything else is replayed.
-- The view is always the result of applying exactly the events emitted so far.
-- Memory is bounded: events stay in the file, and only a limited number of checkpoints are kept. A *checkpoint* is a
-  saved view from which a seek replays the following events. It is identified by the number of events applied to it.
+Damaged parts of the file are skipped, and reported in `Playback.note`.
 """
 
 from __future__ import annotations
@@ -33,8 +30,8 @@ from cluster.telemetry.view import EMPTY, ClusterView, LogLine
 SPEEDS = (0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 10.0)
 _CHECKPOINTS_MAX = 256
 _BATCH_EVENTS_MAX = 500
-# If a recording is larger than this, its checkpoints omit the view's recent heartbeat reports, which can take
-# megabytes. A seek then starts from an earlier checkpoint to rebuild those reports.
+# If a recording is larger than this, its checkpoints omit the nodes' recent heartbeat data, which can take megabytes. A
+# seek then starts from an earlier checkpoint to rebuild that data.
 _FULL_CHECKPOINTS_BYTES_MAX = 128 * 1024 * 1024
 
 
@@ -105,7 +102,7 @@ class Playback:
 
     @property
     def position(self) -> Position:
-        """The playback time and current chapter, with the recording's length and its outline (list of chapters)."""
+        """The playback time and the recording's length, with its chapters (see `step_chapter`)."""
         outline = self.recording.outline
         return Position(self.position_us, self.length_us, outline.chapter_at(self._next_event), outline)
 
@@ -142,9 +139,9 @@ class Playback:
         return view
 
     def step_line(self, lines: int = 1, matches: Callable[[LogLine], bool] = lambda line: True) -> ClusterView:
-        """Move to the next matching log line, or to the previous one if `lines` is negative, and pause.
+        """Move to the next matching line of the lab's log, or the previous one if `lines` is negative, and pause.
 
-        If there is none, move to the end or the beginning of the recording.
+        If there is no such line, move to the end or the beginning of the recording.
         """
         view = self._move_to_event(
             self._find_next_line(matches) if lines > 0 else self._find_previous_line(matches), None
@@ -155,7 +152,8 @@ class Playback:
     def step_chapter(self, chapters: int = 1) -> ClusterView:
         """Move to the start of the next chapter, or of the previous one if `chapters` is negative, and pause.
 
-        If there is none, move to the end or the beginning of the recording.
+        A *chapter* is a section of the recording with one cause, such as a fault, and its consequences. If there is no
+        further chapter, move to the end or the beginning of the recording.
         """
         begins = [chapter.event_count for chapter in self.recording.outline.chapters]
         later = [position for position in begins if position > self._next_event]
@@ -190,10 +188,8 @@ class Playback:
         return self.recording.count
 
     def _find_previous_line(self, matches: Callable[[LogLine], bool]) -> int:
-        """Return the number of events up to and including the one that produced the previous matching log line.
-
-        Log lines are derived by applying events to a view, so this replays forward from each checkpoint, newest first.
-        """
+        """Return the event count at which the previous matching log line appears, or 1 if there is no such line."""
+        # Log lines are derived by applying events to a view, so replay forward from each checkpoint, newest first.
         until = self._next_event - 1
         for checkpoint in sorted((position for position in self._checkpoints if position <= until), reverse=True):
             view = self._checkpoints[checkpoint]
@@ -224,7 +220,7 @@ class Playback:
         return view
 
     def _find_checkpoint(self, event_count: int) -> int:
-        """Return the newest checkpoint from which the complete view after `event_count` events can be rebuilt."""
+        """Return the event count of the checkpoint from which to rebuild the view after `event_count` events."""
         newest = max(position for position in self._checkpoints if position <= event_count)
         if self._has_full_checkpoints:
             return newest

@@ -1,13 +1,11 @@
-"""Reads a lab's recording for replay, checking and debugging: indexes its frames, and gives random access to events.
+"""Reads a lab's recording, and gives random access to its events.
 
-A *frame* is a length-prefixed block that holds events, client history or a part of the debugger's trace (see
-`recording_format`).
+A recording is a sequence of *frames*, each of which holds events, client history or a part of the debugger's trace.
+Opening a file scans it once and builds an index of the frames. The events stay in the file: `Recording.event(500)`, for
+example, decodes only the frame that holds event 500.
 
-Invariants:
-- A truncated file is read up to its last complete frame. A damaged frame is skipped, and reading continues after it. A
-  frame also counts as damaged if its events are invalid, or if their timestamps do not fit those of the other frames.
-  `Recording.damage_warning` reports what is missing.
-- Memory is bounded: events stay in the file.
+A damaged frame is skipped, and a truncated file is read up to its last complete frame. `Recording.damage_warning`
+reports what is missing.
 """
 
 from __future__ import annotations
@@ -40,8 +38,8 @@ from cluster.text.input_limits import RECORDING_BYTES_MAX
 
 _SEARCH_CHUNK_BYTES = 1 << 20
 _OVERLAP_BYTES = 8  # the overlap between searched chunks; longer than a match of `FRAME_START_PATTERN`
-# Timestamps are checked against each other, so excluding one corrupt timestamp can reveal another. The file is scanned
-# again until a scan finds none. Ordinary damage needs two scans; the limit is for badly damaged files.
+# A frame whose timestamps do not fit those of the other frames counts as damaged. Excluding one such frame can reveal
+# another, so the scan is repeated, up to this many times. Ordinary damage needs two scans.
 _SCANS_MAX = 8
 
 
@@ -64,7 +62,10 @@ class FrameIndexEntry(msgspec.Struct, frozen=True):
 
 
 class _Index:
-    """The result of one scan of the file, up to `offset`. The frames at `excluded_offsets` count as damaged."""
+    """The frames that a scan has found so far. `offset` is the scan's position in the file.
+
+    `excluded_offsets` are the frames in which an earlier scan found corrupt timestamps.
+    """
 
     def __init__(self, offset: int, excluded_offsets: frozenset[int] = frozenset()) -> None:
         self.offset = offset
@@ -84,13 +85,15 @@ class _Index:
         self._events = 0
 
     def add_frame(self, content: FrameContent | None, end_offset: int, *, may_hold_history: bool) -> None:
-        """Index the frame that starts at `self.offset` and ends at the offset `end_offset`.
+        """Index the frame from `self.offset` to `end_offset`, or count it as damaged.
 
-        `content` is None if the frame is unreadable. An unreadable frame is counted as a gap in the client history if
-        `may_hold_history` is true. Pass False if the frame is known to hold only events.
+        Args:
+            content: The decoded frame, or None if it is unreadable.
+            may_hold_history: Whether an unreadable frame counts as a gap in the client history.
         """
         batch = () if content is None else content.events
         known = validate_batch(batch, self._known, is_complete=not self.damaged)
+        # A readable frame also counts as damaged if its events are invalid or its timestamps are corrupt.
         if content is None or known is None or self.offset in self.excluded_offsets:
             self.damaged_from = self.damaged_from if self.damaged else self.offset
             self.damaged += 1
@@ -260,7 +263,7 @@ class Recording:
         return (self.event(number) for number in range(first, last))
 
     def count_events_until(self, at_us: Micros) -> int:
-        """Return the number of events that playback has emitted by the time `at_us`."""
+        """Return the number of events that come before the first event with a timestamp later than `at_us`."""
         frame_index = bisect.bisect_right(self.frames, at_us, key=lambda frame: frame.latest_us)
         if frame_index == len(self.frames):
             return self.count
@@ -274,7 +277,7 @@ class Recording:
 
     @cached_property
     def outline(self) -> Outline:
-        """The recording's chapters (see `cluster.telemetry.chapters`), and the periods with and without a leader."""
+        """The recording's chapters, such as a fault and its consequences, and the periods with and without a leader."""
         return build_outline((number, self.event(number)) for number in self._chapter_events)
 
     def history(self) -> Iterator[HistoryLine]:

@@ -1,19 +1,14 @@
-"""The file format of a recording: its header, frame checksums and frame decoding.
+"""The file format of a lab's recording: its header, frame checksums and frame decoding.
 
-After the header, a recording is a sequence of length-prefixed msgpack frames. Each frame is an array that starts with a
-type tag. The tag is "heard" for events and "hist" for client history lines.
+A recording is a header line with the format version, followed by length-prefixed *frames*. A frame is a msgpack array
+that starts with a type tag and ends with a checksum, for example `["heard", [event, event], checksum]`.
 
-The debugger's *trace* lists the inputs that the nodes handled. A node sends a batch of it (`TraceBatch`) as a frame
-with the tag "turns". The reader accepts such frames, but the writer wraps them in history frames, as described below.
+The type tag identifies the content:
+- "heard": lab events, such as a leader change.
+- "hist": lines of the client history.
+- "turns": a batch of the debugger's *trace*, which lists the inputs that the nodes handled.
 
-Compatibility rules:
-- A recording with a newer format version is rejected with an error that names both versions.
-- Within a version, an unknown event or message type is not treated as damage. It is skipped and reported, and the rest
-  of its frame is read.
-- A frame ends with a checksum, as an extra array item that earlier releases ignore. A frame that an earlier release
-  wrote has no checksum, and is accepted without that check.
-- A trace batch (`TraceBatch`) is stored as an extra item of a history frame that has no lines, so that earlier releases
-  skip the batch silently.
+An event or frame of an unknown type is not damage. It comes from a newer release, and is skipped and reported.
 """
 
 from __future__ import annotations
@@ -40,8 +35,7 @@ MAGIC: Final = MARK + b"%d\n" % VERSION
 FRAME_START_PATTERN: Final = re.compile(rb"[\x92-\x95](?:\xa5heard|\xa4hist|\xa5turns)")
 _TYPES_WITH_CHECKSUM: Final = (b"\x93\xa5heard", b"\x94\xa4hist", b"\x95\xa4hist", b"\x95\xa5turns")
 _TRACE_FRAME_START: Final = b"\x94\xa5turns"
-# The start of a history frame that wraps a trace batch. The batch's own "turns" tag is removed, because a reader finds
-# the next frame after damage by searching for a tag, and would mistake the batch for a frame.
+# The start of a "hist" frame that wraps a trace batch (see `wrap_in_history_frame`).
 _WRAPPED_TRACE_START: Final = b"\xa4hist\x90\x90\x93"
 _CHECKSUM_PREFIX: Final = b"\xc4\x04"  # four bytes follow
 _CHECKSUM_BYTES: Final = len(_CHECKSUM_PREFIX) + 4
@@ -67,7 +61,13 @@ def read_header(file: BinaryIO, name: str) -> int:
 
 
 def wrap_in_history_frame(frame: bytes) -> bytes:
-    """Wrap a `TraceBatch` frame in an empty history frame. Nodes leave enough room in a frame for the added bytes."""
+    """Convert a "turns" frame into a "hist" frame that has no lines and carries the trace batch as an extra item.
+
+    Trace batches are written in this form so that earlier releases skip them silently. `decode_frame` accepts both
+    forms.
+    """
+    # The "turns" tag is removed, because a reader finds the next frame after damage by searching for a tag, and would
+    # mistake the batch for a frame. Nodes leave enough room in a frame for the added bytes.
     body = b"\x94" + _WRAPPED_TRACE_START + frame[HEADER_BYTES + len(_TRACE_FRAME_START) :]
     return len(body).to_bytes(HEADER_BYTES, "big") + body
 
@@ -77,11 +77,13 @@ def with_checksum(frame: bytes) -> bytes:
     length = len(frame) - HEADER_BYTES + _CHECKSUM_BYTES
     if length > FRAME_BYTES_MAX:
         return frame
+    # The checksum is an extra array item, which earlier releases ignore.
     body = bytes((frame[HEADER_BYTES] + 1,)) + frame[HEADER_BYTES + 1 :] + _CHECKSUM_PREFIX
     return length.to_bytes(HEADER_BYTES, "big") + body + zlib.crc32(body).to_bytes(4, "big")
 
 
 def _is_checksum_valid(body: bytes) -> bool:
+    # A frame that an earlier release wrote has no checksum, and is accepted without this check.
     if not body.startswith(_TYPES_WITH_CHECKSUM):
         return True
     return body[-_CHECKSUM_BYTES:-4] == _CHECKSUM_PREFIX and zlib.crc32(body[:-4]) == int.from_bytes(body[-4:], "big")
@@ -146,22 +148,17 @@ def _decode_known_events(body: bytes) -> FrameContent | None:
 
 
 def _unknown_type_name(raw: msgspec.Raw, known: frozenset[str]) -> str:
-    """Return the type tag of `raw` if it appears to come from a newer release.
-
-    Return "" if the tag is in `known`, is malformed, or differs from a known tag in only one bit.
-    """
+    """Return the type tag in `raw` if it appears to come from a newer release, or "" if it is known or corrupt."""
     name = _TAG_DECODER.decode(raw)
+    # A tag that is one bit away from a known tag is treated as corrupt, not as a new type. A new type tag must
+    # therefore differ from every existing one in more than one bit.
     if name in known or not _TYPE_TAG.match(name) or any(differ_in_one_bit(name, other) for other in known):
         return ""
     return name
 
 
 def differ_in_one_bit(name: str, other: str) -> bool:
-    """Check whether two names differ in exactly one bit.
-
-    A tag that is one bit away from a known tag is treated as corrupt, not as a new type. A new type tag must therefore
-    differ from every existing one in more than one bit.
-    """
+    """Check whether two names differ in exactly one bit."""
     differing = [a ^ b for a, b in zip(name.encode(), other.encode(), strict=False) if a != b]
     return len(name) == len(other) and len(differing) == 1 and differing[0].bit_count() == 1
 

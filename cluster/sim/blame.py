@@ -1,10 +1,8 @@
-"""The `blame` command: bisects a failing run to find the step at which an injected bug causes the violation.
+"""The `blame` command: finds the *step* (simulated event) at which an injected bug causes an invariant violation.
 
-A *step* is one event of the simulation. The search replays the run about 15 times. Each replay fixes the bug after a
-different step, and checks whether the violation still occurs. A replay stops injecting faults at the step where the
-violation was originally detected, and then runs the final checks.
-
-The search finds one step at which the bug causes the violation. There may be others.
+The search is a bisection. It replays the failing run about 15 times, and fixes the bug after a different step each
+time. For example, if a fix after step 499 prevents the violation and a fix after step 500 does not, the result is step
+500. The bug may take effect at other steps too, but only one is reported.
 """
 
 from __future__ import annotations
@@ -19,14 +17,7 @@ from cluster.telemetry.check_names import display_check
 
 
 class Blame(msgspec.Struct, frozen=True):
-    """The result of a bisection.
-
-    Attributes:
-        step: The step that causes the violation. Fixing the bug before this step prevents the violation. Fixing the bug
-            after this step does not.
-        invariant: The name of the invariant.
-        runs: The number of replays that the search took.
-    """
+    """The result of a search: the `step` that causes the violation of `invariant`, found with `runs` replays."""
 
     step: int
     invariant: str
@@ -51,6 +42,7 @@ def find_culprit_step(setup: Setup, invariant: str, detected_at_step: int) -> Bl
         raise UsageError(
             f"{', '.join(setup.mistakes)}: 'blame' does not support client-side bugs, which cannot be fixed mid-run"
         )
+    # Each replay stops injecting faults at the step where the violation was detected, and then runs the final checks.
     setup = msgspec.structs.replace(setup, steps=min(setup.steps, detected_at_step))
     if _is_still_violated(setup, invariant, 0):
         raise UsageError(

@@ -1,17 +1,12 @@
-"""Simulated clients. Each runs one operation at a time and records an exact history for the checkers.
+"""Simulated clients, which run one operation at a time and record a history of their operations for the checkers.
 
-Clients use two kinds of keys. A *hot key* is shared by all clients, and its history is checked for linearizability.
-A *slot* has a single writer and an increasing value, which makes a lost write easy to detect.
+Clients use two kinds of keys, and never write the same value twice:
+- A *hot key* is shared by all clients. Its history is checked for linearizability.
+- A *slot* has a single writer and an increasing value. For example, if the write of 33 was acknowledged and the slot
+  later holds 17, that write was lost.
 
-Invariants:
-- No value is written twice.
-- Clients stop using a hot key after about 200 operations, because the checker must keep every operation with an unknown
-  outcome for as long as its key is in use.
-- After an operation with an unknown outcome, the client continues under a new process id in the history.
-- A read without a response has failed, since reads have no effect. A write without a response has an unknown outcome.
-- About half of the clients retry a write that has an unknown outcome. They do so within a *session*, which lets the
-  store detect duplicates. The history shows all attempts as one operation. If a retry fails, an earlier attempt may
-  still have taken effect.
+A write without a response has an unknown outcome. About half of the clients retry such a write within a *session*,
+which lets the store detect duplicates. The history shows all attempts as one operation.
 """
 
 from __future__ import annotations
@@ -44,15 +39,15 @@ _FIRST_USER_CLIENT_NUMBER = 1_000_000  # above the numbers of all workload clien
 ATTEMPTS_MAX = 4  # per operation, for a client that retries
 RETRYING_CLIENTS_SHARE = 0.5
 _NETWORK_LATENCY_US: Micros = 150
-# Each client picks one of these as its percentage of reads. A client that sends a write to a deposed leader is blocked,
-# because that leader cannot commit. A client that mostly reads keeps sending requests to the deposed leader, and so can
-# observe stale reads.
+# Each client picks one of these as its percentage of reads. Clients that mostly read are needed to observe stale reads
+# from a deposed leader, because a write to that leader would block the client.
 _READ_PERCENTAGES = (40, 40, 95)
 # A *lease read* is a read that a leader serves without contacting a quorum. If the run allows lease reads, each client
-# picks one of these as the fraction of its reads that are lease reads. A client that picks 1.0 also sends no writes,
-# and keeps using the same leader for as long as that leader responds, even after it has been deposed.
+# picks one of these as the fraction of its reads that are lease reads.
 _LEASE_SHARES = (0.5, 0.5, 1.0)
-_ONLY_LEASE_READS = 1.0  # the lease read share of a client that sends no other operation
+# A client with this fraction also sends no writes, and stays with a leader for as long as that leader responds, even
+# after it has been deposed.
+_ONLY_LEASE_READS = 1.0
 # The percentages of puts and compare-and-swaps on hot keys among all writes. The remaining writes go to slots.
 _PUT_PERCENT = 42
 _CAS_PERCENT = 25
@@ -62,7 +57,10 @@ _HISTORY_FUNCTIONS: dict[type, str] = {Get: "read", Put: "write", Cas: "cas"}
 
 
 class Client:
-    """A workload client. `begin` starts its loop, and hosts call back with responses and lost connections."""
+    """A workload client. `begin` starts its loop, and the nodes call `on_response` and `on_connection_lost`.
+
+    `think_us` is its *think time*: the typical pause between two operations.
+    """
 
     def __init__(self, world: World, number: int, think_us: Micros, *, lease_reads: bool = False) -> None:
         self._world = world
@@ -101,11 +99,9 @@ class Client:
         return share if self.number > 1 else min(_LEASE_SHARES)
 
     def _retry_policy(self) -> ClientPolicy:
-        """Decide at random whether this client retries within a session.
-
-        If the bug `retry_without_session` is injected, every client retries without a session instead.
-        """
+        """Choose this client's retry policy. It is decided at random whether the client retries within a session."""
         policy = self._world.policy.client
+        # With this injected bug, every client retries, and none uses a session.
         if policy.retry_without_session:
             return policy
         uses_session = SeededRng(self._world.setup.seed, "sessions", self.number).chance(RETRYING_CLIENTS_SHARE)
@@ -114,10 +110,9 @@ class Client:
     # ---- requests -----------------------------------------------------------------------------------------------
 
     def set_pace(self, *, on: bool, interval_us: Micros) -> None:
-        """Turn this client's workload on or off, and set the interval between operations.
+        """Turn this client's workload on or off, and set the interval between operations (0: use the think time).
 
-        If `interval_us` is 0, the client pauses for its usual think time (`think_us`) instead. An operation that is in
-        progress finishes first.
+        An operation that is in progress finishes first.
         """
         self._is_workload_on = on
         self._interval_us = interval_us
@@ -131,10 +126,9 @@ class Client:
         self._world.call_later(pause_us, self.begin, self._pace_epoch)
 
     def begin(self, pace_epoch: int | None = None) -> None:
-        """Choose an operation and send it.
+        """Choose an operation and send it. Do nothing if `set_pace` was called after this call was scheduled.
 
-        Do nothing if `set_pace` has been called since this call was scheduled. To detect that, `pace_epoch` holds the
-        number of `set_pace` calls at the time of scheduling, or None if there had been none.
+        `pace_epoch` identifies the latest `set_pace` call at the time of scheduling, or is None if there was none.
         """
         if self.stopped or not self._is_workload_on or pace_epoch != self._pace_epoch:
             return
@@ -184,6 +178,8 @@ class Client:
 
     def _choose_operation(self) -> Operation:
         """Sample the next operation: a read, put or compare-and-swap on a hot key, or a write to a slot."""
+        # `hot_keys` retires a key after about 200 operations, because the checker must keep every operation with an
+        # unknown outcome for as long as its key is in use.
         if self._lease_read_share == _ONLY_LEASE_READS:
             return Get(self._world.hot_keys.next(self._rng), LEASE)
         if self._random() * 100 < self._read_percent:
@@ -246,8 +242,10 @@ class Client:
         """Retry the current operation if allowed. Otherwise record its outcome and call `on_finished`."""
         operation = self._operation
         assert operation is not None
+        # A failed retry does not prove that an earlier attempt had no effect.
         if self._may_have_taken_effect and reply.outcome == "fail":
             reply = Reply("unknown", error=reply.error, leader=reply.leader)
+        # A read without a response counts as failed, since reads have no effect. "info" is an unknown outcome.
         kind, value, error = completion_fields(operation, reply)
         if kind == "info" and self._should_retry(reply):
             self._choose_next_node(reply)
@@ -257,6 +255,7 @@ class Client:
         self._operation = None
         self._write_history_line(kind, value, node, error, operation)
         if kind == "info":
+            # After an unknown outcome, the client continues under a new process id in the history.
             self.process += 1_000
         if self._session_request is not None:
             self._retries.finish(self._session_request)
@@ -267,11 +266,7 @@ class Client:
         self.on_finished(operation, reply)
 
     def _should_retry(self, reply: Reply) -> bool:
-        """Decide whether to retry after an unknown outcome.
-
-        A correct client retries only within a session. With the injected bug `retry_without_session`, a client retries
-        without one, so a write whose response was lost can be applied twice.
-        """
+        """Decide whether to retry a write whose outcome is unknown."""
         retries = self._retries
         request = self._session_request
         if request is not None and reply.error == NO_SESSION:
@@ -279,6 +274,7 @@ class Client:
             return False
         if self._attempts >= retries.attempts or (request is None and not retries.without_session):
             return False
+        # Only the injected bug `retry_without_session` retries without a session, which can apply a write twice.
         if request is None:
             return True
         self._may_have_taken_effect = True

@@ -1,10 +1,11 @@
-"""The debugger's `compare` command: where two branches of a run diverge, which leader each elects, and how each ends.
+"""The debugger's `compare` command, which shows how two branches of a simulated run differ.
 
-A *branch* is the original simulated run, or a variant in which the user changed something at one *step* (one event of
-the simulation). After two branches diverge, they assign the same random numbers to different messages, so their
-latencies differ too. The output warns of this.
+A *branch* is the original run, or a variant in which the user changed something. For example, the user drops one vote
+and compares the result with the original. The output shows the first *step* (simulated event) that differs, the next
+leader that each branch elects, and how each branch ends.
 
-A branch's *trace* is its list of records, most of which are turns. A *turn* is one node's handling of one input.
+The comparison reads each branch's *trace*: its records of lost messages, lab events and turns. A *turn* is one node's
+handling of one input.
 """
 
 from __future__ import annotations
@@ -52,6 +53,7 @@ def compare_branches(base: Branch, other: Branch) -> Comparison:
     lines.append("final state")
     lines += [f"  {run.name}  {end}" for run, end in zip(both, ends, strict=True)]
     lines.append(
+        # After the branches diverge, they assign the same random numbers to different messages.
         "Note: the branches share one random number sequence, so once they diverge, message latencies also differ."
     )
     return Comparison(divergence, lines)
@@ -72,10 +74,8 @@ def _first_difference(left: Sequence[Record], right: Sequence[Record]) -> int | 
 
 
 def _comparison_key(record: Record | None) -> object:
-    """Return a key by which trace records are compared.
-
-    A turn's key omits the messages that it sent, which follow from its input and its time.
-    """
+    """Return the part of a trace record that must be equal in both branches."""
+    # A turn's sent messages are omitted, because they follow from its input and its time.
     return (
         (record.step, record.at_us, record.node, record.trigger, record.changed) if isinstance(record, Turn) else record
     )

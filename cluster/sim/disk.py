@@ -1,15 +1,13 @@
-"""A simulated disk that stores the real write-ahead log format, with write latency, faults and torn writes.
+"""A simulated disk that stores the real write-ahead log format, with write latency, faults and crashes.
 
-A *request* (`Persist`) asks the disk to store log entries, Raft's term and vote, or a snapshot. A *group commit* stores
-all queued requests together. It consists of *stages*, each of which is one write or deletion. A write is *torn* if a
-crash leaves only a part of it on the disk.
+A node submits *requests* (`Persist`) to store log entries, its term and vote, or a snapshot. As in a live node, the
+disk stores all queued requests together, in one *group commit*. For example, if two requests arrive while the disk is
+busy, both go into the next group commit.
 
-Invariants:
-- As in a live node, one group commit is in progress at a time. Requests that arrive meanwhile wait for the next one.
-- Nothing is reported durable before its bytes are, and a snapshot is durable before any record that depends on it.
-- A crash keeps all durable data. Of the write in progress it keeps nothing, everything, a prefix or some sectors. A
-  snapshot in progress is kept whole or not at all, because the file is renamed into place. A write that a disk fault
-  blocked has not started, and is lost.
+A crash keeps all durable data, but may keep only a part of the write in progress. Such a write is *torn*.
+
+Invariant: nothing is reported durable before its bytes are, and a snapshot is durable before any record that depends on
+it.
 """
 
 from __future__ import annotations
@@ -35,8 +33,9 @@ SECTOR_BYTES = 512
 class Disk:
     """The disk of one node.
 
-    `call_later(delay_us, callback, argument)` schedules a call.
-    `on_durable(token)` is called when a group commit completes, with the token of its last request.
+    Args:
+        call_later: Schedules a call in the simulation, as `call_later(delay_us, callback, argument)`.
+        on_durable: Called after each group commit, with the sequence number (`token`) of its last request.
     """
 
     def __init__(
@@ -132,8 +131,10 @@ class Disk:
             stage = self._pending_stages[0]
             if isinstance(stage, list):
                 self._files.append_torn(self._tear_write(self._writing))
+            # A snapshot is kept whole or not at all, because its file is renamed into place.
             elif isinstance(stage, Snapshot) and self._rng.chance(0.5):
                 self._files.snapshot = stage
+        # A write that a disk fault blocked has not started, so it is lost.
         self._pending_stages.clear()
         self._writing = b""
         self._waiting = []
@@ -165,13 +166,11 @@ class Disk:
 
 
 def _plan_stages(group: list[Persist]) -> list[Stage]:
-    """Split a group commit into stages, in the order that a live node uses.
-
-    A group without a snapshot is one stage. Otherwise the order is: the term and vote, the snapshot, the records that
-    depend on the snapshot, and the removal of old log segments.
-    """
+    """Split a group commit into *stages*: the writes and deletions that the disk performs one after another."""
     if all(persist.snapshot is None for persist in group):
         return [group]
+    # Use the order of a live node: the term and vote, the snapshot, the records that depend on the snapshot, and the
+    # removal of old log segments.
     stages: list[Stage] = []
     begin = 0
     last = None

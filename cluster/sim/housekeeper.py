@@ -1,12 +1,12 @@
-"""A maintenance client that periodically deletes retired hot keys and compacts the store's revision history.
+"""A simulated client that periodically removes old data, so that the store does not grow without bound in a long run.
 
-Without it, the store would grow without bound in a long run, and so would every snapshot and restart. The *hot keys*
-are the keys that all workload clients share. The clients regularly retire them and move on to a fresh set, called a
-*key generation* (see `hot_keys`). A *round* is one deletion and compaction.
+The workload's clients share a set of keys, called a *key generation*, and regularly move on to a fresh one. In each
+*round*, the housekeeper deletes the keys of old generations and compacts the store's revision history. This keeps
+snapshots small and restarts fast.
 
 Invariants:
 - The housekeeper has its own random stream, so it does not affect a run that ends before its first round.
-- A key is deleted only a full round after it was retired, when no client can still use it.
+- A generation is deleted only when it has been out of use for a full round.
 """
 
 from __future__ import annotations
@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 
 # The time between two rounds, enough for a few thousand writes. Most runs end before the first round.
 HOUSEKEEPING_INTERVAL_US: Micros = 120 * SECOND
-# A round keeps the key generation that was current in the previous round, and this many older ones, because the
-# linearizability checker still tracks their keys.
+# A round keeps the generation that was current in the previous round, and this many older ones. The linearizability
+# checker still tracks their keys.
 GENERATIONS_KEPT = 8
 _CLIENT_NUMBER = 999  # cannot clash with other clients' ids, which are a small number plus a multiple of 1,000
 _BEFORE_ALL_KEYS = "\0"  # no key has this prefix, so a scan returns only the current revision
