@@ -1,8 +1,10 @@
-"""Detects damaged events in a recording: ones that decode, but have an unknown role, state or node, or a wrong time.
+"""Detects damaged events in a recording, before they can break the dashboard that replays it.
 
-A recording stores its events in *batches*. Replaying them builds the *view*, the lab state that the dashboard shows.
-Only values that could break the view or the dashboard are checked, such as names that are used as dictionary keys and
-the sizes of strings. Every event from a real lab passes.
+A damaged event may still decode: for example, it names a node that the lab does not have, or its timestamp is years
+ahead. Such an event is *implausible*. Only values that could break the replay are checked, and every event from a real
+lab passes.
+
+A recording stores its events in batches, and the functions here accept or reject whole batches.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ from cluster.telemetry.fold import PROCESS_STATES
 from cluster.telemetry.membership_events import MembershipReported
 from cluster.telemetry.view import LINE_CHARS_MAX
 
-# Events arrive out of order, and a paused node reports late, but all timestamps come from one machine's clock.
+# How far timestamps may be out of order. They all come from one machine's clock, but a paused node reports late.
 CLOCK_TOLERANCE_US: Micros = 60 * SECOND
 # How far the last batch of a recording may be ahead of the earlier batches. The limit is high because a lab may have
 # been frozen for hours before it stopped.
@@ -37,10 +39,9 @@ _ROLES = frozenset(map(str, Role))
 def validate_batch(
     batch: Iterable[e.Event], known_nodes: frozenset[NodeId], *, is_complete: bool = True
 ) -> frozenset[NodeId] | None:
-    """Return None if an event in `batch` is implausible. Otherwise return the nodes that exist after the batch.
+    """Return the nodes that exist after `batch`, or None if one of its events is implausible.
 
-    `known_nodes` are the nodes that exist before it. If earlier events were lost (`is_complete` is false, or
-    `known_nodes` is empty), any well-formed node name is accepted.
+    `known_nodes` are the nodes that exist before the batch. Pass `is_complete=False` if earlier events were lost.
     """
     for event in batch:
         if isinstance(event, e.LabOpened):
@@ -50,15 +51,16 @@ def validate_batch(
         if not _is_within_bounds(event) or not _is_plausible(event, known_nodes):
             return None
         named = _nodes_mentioned(event)
+        # If earlier events were lost, `known_nodes` may be incomplete or empty, so any well-formed name is accepted.
         if not known_nodes.issuperset(named) and ((is_complete and known_nodes) or not all(map(is_node_id, named))):
             return None
     return known_nodes
 
 
 def find_batches_with_wrong_times(time_ranges: Sequence[tuple[Micros, Micros]]) -> frozenset[int]:
-    """Return the indexes of the event batches with implausible times, given each batch's oldest and newest time.
+    """Return the indexes of the batches that are dated long before the lab started, or far ahead of all other batches.
 
-    A time is implausible if it is long before the lab started, or far ahead of all other batches.
+    `time_ranges` holds the oldest and the newest timestamp of each batch.
     """
     if len(time_ranges) < 2:
         return frozenset()
@@ -78,7 +80,7 @@ def find_batches_with_wrong_times(time_ranges: Sequence[tuple[Micros, Micros]]) 
 
 
 def _is_within_bounds(event: e.Event) -> bool:
-    """Return whether the event's strings and tuples are within their size limits, which keep the view small."""
+    """Return whether the event's strings and tuples are within their size limits."""
     match event:
         case traffic.MessagesLogged(records=records):
             return all(len(record.body) + len(record.type) <= 2 * traffic.BODY_CHARS_MAX for record in records)
@@ -129,7 +131,7 @@ def _is_own_node_id(text: str) -> bool:
 
 
 def _is_possible_lab(lab: e.LabOpened, known_nodes: frozenset[NodeId]) -> bool:
-    """Return whether the lab's parameters are valid. The dashboard uses them to scale its charts."""
+    """Return whether the lab's node names are valid, and its settings can be used to scale the dashboard's charts."""
     is_valid_id = _is_own_node_id if lab.kind == traffic.OWN else is_node_id
     named = (
         0 < len(lab.nodes) == len(known_nodes)

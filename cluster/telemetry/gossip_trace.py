@@ -1,10 +1,11 @@
-"""Traces the gossip and failure detector state of a node for the debugger, identically in live and simulated runs.
+"""Traces a node's gossip and failure detector state for the debugger, identically in live and simulated runs.
 
-A *turn* is one node's handling of one input. For each turn, the tracer returns *reports*, which are state updates or
-events such as a new suspicion. An update normally contains only what the turn changed. When tracing starts, and every
-`SNAPSHOT_ROUNDS` gossip rounds, it contains the whole state, so that the debugger can recover from lost reports.
+A *turn* is one node's handling of one input. After each turn, the tracer reports what changed. For example, if n1
+receives gossip with a newer heartbeat of n2, the tracer returns a `GossipUpdate` with that heartbeat, and a
+`DetectorUpdate` with the failure detector's new state for n2. It also reports events, such as a new suspicion.
 
-A *subject* is a peer that the failure detector monitors. A node's *generation* increases each time the node restarts.
+The first turn reports the whole state instead of the changes. This is repeated periodically, so that the debugger can
+recover from lost reports.
 """
 
 from __future__ import annotations
@@ -27,8 +28,10 @@ if TYPE_CHECKING:
     from cluster.core.gossip.machine import Gossip
     from cluster.core.replica import Replica
 
+# The number of gossip rounds between two reports of the whole state.
 SNAPSHOT_ROUNDS: Final = 10
-# The node resumed after a pause (`Froze`), its settings changed (`Retune`), or it learned of new nodes (`Met`).
+# The inputs that affect the failure detector's state for every peer: a resume after a pause (`Froze`), changed settings
+# (`Retune`) and new nodes (`Met`).
 _INPUTS_THAT_CHANGE_ALL_SUBJECTS: Final = (Froze, Retune, Met)
 _GOSSIP_INPUTS: Final = (FromGossip, Tick, Order, *_INPUTS_THAT_CHANGE_ALL_SUBJECTS)
 
@@ -37,8 +40,9 @@ class GossipUpdate(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """The changes to a node's gossip state in one turn.
 
     Attributes:
-        heartbeats: The (node, generation, heartbeat) of each node whose generation or heartbeat changed.
-        endpoints: The gossip state of each node whose generation or keys changed.
+        heartbeats: The changed heartbeat counters, as (node, generation, counter). A node's generation increases each
+            time it restarts.
+        endpoints: The gossip state of each node that restarted or whose keys changed.
         is_complete: Whether `endpoints` covers all nodes, including the unchanged ones.
     """
 
@@ -52,9 +56,9 @@ class DetectorUpdate(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     Attributes:
         now_us: The time on the node's own clock.
-        arrivals: The nodes for which the detector counted a heartbeat.
-        subjects: The state of each subject with a new heartbeat or suspicion status.
-        is_complete: Whether `subjects` covers all subjects, including the unchanged ones.
+        arrivals: The peers from which the detector received a new heartbeat.
+        subjects: The detector's state for each peer whose heartbeat or suspicion status changed.
+        is_complete: Whether `subjects` covers all monitored peers, including the unchanged ones.
     """
 
     now_us: Micros
@@ -82,7 +86,7 @@ class GossipTracer:
         return self._snapshot_due_us is None or now >= self._snapshot_due_us
 
     def trace_turn(self, input: ReplicaInput, effects: Sequence[Effect], now: Micros) -> list[GossipTraceReport]:
-        """Return the reports of the turn that the replica has just taken, at time `now` on its own clock."""
+        """Return the reports of the turn that the node has just taken, at time `now` on its own clock."""
         gossip = self._replica.gossip
         is_complete = self.is_snapshot_due(now)
         own_version = gossip.version_of(

@@ -1,15 +1,12 @@
-"""Heartbeat arrivals and failure detector statistics for every pair of nodes, from which φ can be plotted over time.
+"""Stores the recent failure detector statistics of every pair of nodes, so that the dashboard can chart any pair.
 
-φ is the suspicion level that one node (the observer) computes for a peer, from a window of recent heartbeat intervals.
+A node (the *observer*) tracks the intervals between the heartbeats of each peer. From those intervals it computes φ, a
+suspicion level that rises while the peer is silent. For example, a chart of n1's φ for n2 climbs after n2 crashes.
 
-Each periodic `NodeState` carries one packed report about all of the node's peers. The view (the lab's state) keeps the
-reports of the last `HISTORY_US` without decoding them, and `peer_samples` decodes only the pair that is asked for. Any
-pair can therefore be selected afterwards, in a live lab or a replay.
-
-Invariants:
-- A report has at most `ARRIVALS_MAX` arrivals per peer, with a resolution of one millisecond.
-- The reports in a view take at most `HISTORY_BYTES_MAX`. Above about 50 nodes, that shortens the history.
-- A report that cannot be decoded is skipped.
+The data passes through three functions:
+1. `encode_report` packs a node's statistics for all peers into one *report*, which the node sends periodically.
+2. `with_heartbeat_report` adds the report, still encoded, to the lab's state (`ClusterView`).
+3. `peer_samples` decodes the stored reports for one pair of nodes.
 """
 
 from __future__ import annotations
@@ -29,12 +26,14 @@ from cluster.telemetry.events import NodeState
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.view import ClusterView, HeartbeatReport
 
+# How long reports are kept, on the lab's clock.
 HISTORY_US: Final[Micros] = 30 * SECOND
+# The total size of the stored reports. Above about 50 nodes, this limit shortens the history.
 HISTORY_BYTES_MAX: Final = 2_400_000
-# The number of reports that are kept per node. Nodes report at a fixed real-time interval, so in slow motion
-# `HISTORY_US` of lab time contains many more reports than usual.
+# The limit on stored reports per node. It matters in slow motion, when nodes report at their usual real-time rate
+# although the lab's clock runs slower.
 REPORTS_MAX: Final = 1_200
-ARRIVALS_MAX: Final = 8
+ARRIVALS_MAX: Final = 8  # heartbeat arrivals per peer in one report
 NO_HEARTBEAT: Final = -1
 
 _MILLIS_MAX: Final = 1 << 40  # decades; a larger value is damage
@@ -42,11 +41,12 @@ _Millis = Annotated[int, msgspec.Meta(ge=0, le=_MILLIS_MAX)]
 
 
 class PeerReport(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """What a report says about one peer. Times are in milliseconds on the observer's clock.
+    """The part of a report that describes one peer. Times are in milliseconds on the observer's clock.
 
     Attributes:
-        silence_ms: As `PeerSample.silence_us`, in milliseconds.
-        mean_ms, std_ms: The mean and the standard deviation of the heartbeat intervals in the window.
+        alive: False if the observer suspects the peer.
+        silence_ms: The time since the last heartbeat, or `NO_HEARTBEAT` if none has arrived yet.
+        mean_ms, std_ms: The mean and the standard deviation of the recent heartbeat intervals.
         arrival_ages_ms: How long before the report each heartbeat arrived, oldest first.
     """
 
@@ -58,18 +58,17 @@ class PeerReport(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class PeerSample(msgspec.Struct, frozen=True):
-    """The state of an observer's failure detector for one peer, at the time of one report.
+    """A decoded `PeerReport`, together with the time and the settings of its report.
 
     Attributes:
-        lab_us: The lab time of the report.
-        epoch: The start number of the observer's process. A restart empties the observer's windows.
-        silence_us: The time since the last heartbeat, excluding any time for which the observer was paused. It is
-            `NO_HEARTBEAT` if no heartbeat has arrived yet.
-        mean_us: The mean of the heartbeat intervals in the window.
-        std_us: The standard deviation of those intervals, before the minimum `tuning.std_floor_us` is applied.
+        lab_us: The time of the report on the lab's clock.
+        epoch: A number that increases when the observer restarts, which resets its statistics.
+        silence_us: The time since the last heartbeat, or `NO_HEARTBEAT`. The observer's own pauses do not count.
+        mean_us: The mean of the recent heartbeat intervals.
+        std_us: Their standard deviation, before the minimum `tuning.std_floor_us` is applied.
         alive: False if the observer suspects the peer.
-        arrivals_us: The lab times of the heartbeats that arrived since the observer's previous report.
-        tuning: The failure detector and gossip settings that the observer used, which can differ from the lab's.
+        arrivals_us: When each heartbeat since the previous report arrived, on the lab's clock.
+        tuning: The observer's settings. They include the choice of the *active* detector among several algorithms.
     """
 
     lab_us: Micros
@@ -101,7 +100,7 @@ class PeerSample(msgspec.Struct, frozen=True):
 
     @property
     def silence_limits_us(self) -> list[Micros]:
-        """The silence after which each detector convicts the peer, in the order of `phi.DETECTORS`."""
+        """The silence after which each detector would suspect the peer, in the order of `phi.DETECTORS`."""
         tuning = self.tuning
         std_us = max(self.std_us, tuning.std_floor_us)
         return silence_limits_us(tuning.threshold, self.mean_us, std_us, tuning.acceptable_pause_us, tuning.timeout_us)
@@ -141,10 +140,11 @@ def with_heartbeat_report(view: ClusterView, state: NodeState) -> ClusterView:
 
 
 def peer_samples(view: ClusterView, observer: NodeId, peer: NodeId) -> list[PeerSample]:
-    """Return the observer's recent samples for a peer, oldest first. A recording of an earlier release has none."""
+    """Return the observer's recent samples for a peer, oldest first. Damaged reports are skipped."""
     if not peer[1:].isdecimal():
         return []
     number = int(peer[1:])
+    # A recording from an earlier release has no reports.
     samples = (_decode_sample(report, number) for report in view.heartbeat_reports.get(observer, ()))
     return [sample for sample in samples if sample is not None]
 

@@ -1,9 +1,11 @@
-"""The types with which the debugger's trace describes user-supplied nodes, which emit no trace themselves.
+"""Represents the activity of user-supplied nodes in the debugger's trace.
 
-The *router* is the process that carries the messages between those nodes, so it observes them from outside. For a
-built-in node, a *turn* (`turns.Turn`) is one input together with the messages sent in response. The router sees a
-delivery and the receiver's later output as separate events, so here each is a turn of its own. `MessageRecord.cause`
-links the two.
+The trace consists of *turns*, each with one input to a node and the messages that the node sent. Built-in nodes report
+their own turns. User-supplied nodes do not, so their turns are built from what the *router* sees as it carries their
+messages. This module defines the inputs of those turns.
+
+For example, a request to n1 and its response become two turns: a `Delivered` turn when the router delivers the request,
+and an `Emitted` turn when n1 sends the response. The response's `MessageRecord.cause` links the two.
 """
 
 from __future__ import annotations
@@ -46,13 +48,11 @@ class ObservedMessage(msgspec.Struct, frozen=True, gc=False):
         return term.lower() in self.record.body.lower()
 
     def numeric_fields(self) -> dict[str, int]:
-        """Return the body's top-level integer and boolean fields.
-
-        A truncated body cannot be parsed and is searched as text, so fields of nested objects are then included.
-        """
+        """Return the body's integer and boolean fields by name."""
         fields = self._decode()
         if fields is not None:
             return {name: int(value) for name, value in fields.items() if isinstance(value, int)}
+        # A truncated body cannot be parsed. It is searched as text, which also finds the fields of nested objects.
         found = reversed(_NUMERIC_FIELD.findall(self.record.body))
         return {name: _BOOLEANS[value] if value in _BOOLEANS else int(value) for name, value in found}
 
@@ -75,11 +75,12 @@ def _compile_number_pattern(digits: str) -> re.Pattern[str]:
 
 
 class Delivered(msgspec.Struct, frozen=True, gc=False):
-    """The router delivered a message. `sender` is a node, a service or `traffic.CLIENTS`.
+    """The router delivered a message to the node.
 
-    `is_notable` is true if an operator manipulated the message, or delivered it by stepping a frozen lab. Such a
-    message is shown even if its type is routine. A service is a store that the router provides to the nodes, such as
-    lin-kv.
+    Attributes:
+        sender: A node, `traffic.CLIENTS`, or a store that the router provides, such as lin-kv.
+        is_notable: Whether to show the message even if it is routine. This is set if the user manipulated the message,
+            or delivered it by single-stepping the lab.
     """
 
     sender: str
@@ -88,10 +89,11 @@ class Delivered(msgspec.Struct, frozen=True, gc=False):
 
 
 class Emitted(msgspec.Struct, frozen=True, gc=False):
-    """The router saw a node send messages. This takes the place of the input in the turn that records them.
+    """The node sent one or more messages.
 
-    `message` is the first of the messages, and `Turn.sent` has them all.
-    `is_edit` is true if an operator changed the body of the message.
+    Attributes:
+        message: The first of the messages. `Turn.sent` has them all.
+        is_edit: Whether the user changed the body of the message.
     """
 
     message: ObservedMessage
@@ -99,7 +101,7 @@ class Emitted(msgspec.Struct, frozen=True, gc=False):
 
 
 class RoleInferred(msgspec.Struct, frozen=True, gc=False):
-    """The router inferred from a node's messages that it leads, or no longer does. `evidence` is for display."""
+    """The node's messages show that it became the leader or stopped being the leader. `evidence` is for display."""
 
     evidence: str
 

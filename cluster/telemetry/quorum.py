@@ -1,11 +1,11 @@
-"""Determines from a `ClusterView` whether each side of a partition can commit a write. All screens use this result.
+"""Determines whether the cluster can commit writes, separately for each side of a network partition.
 
-A *side* is a group of nodes that a partition separates from the others. A healthy network has one side.
+A *side* is a group of nodes that a partition separates from the others; a healthy network has one side. For example, if
+five voters are split three to two, the larger side has the status `QUORUM` once it has a leader, and the smaller side
+has `NO_QUORUM`. All screens use this result.
 
-Invariants:
-- Process, link and disk faults come from the supervisor. Node reports identify the leader and reveal stalls.
-- A side has the status `QUORUM` only if a majority of all voters is running on that side, reaches the side's leader and
-  has working disks, and commits have not stalled.
+The input is the lab's state (`ClusterView`). Injected faults are known exactly, whereas the leader and any stalls are
+taken from the nodes' reports.
 """
 
 from __future__ import annotations
@@ -20,10 +20,10 @@ from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.view import ClusterView, NodeView
 
 # The values of `QuorumStatus.status`.
-QUORUM = "QUORUM"
-NO_WRITES = "NO WRITES"
-NO_LEADER = "NO LEADER"
-NO_QUORUM = "NO QUORUM"
+QUORUM = "QUORUM"  # a majority of all voters reaches the leader, has working disks, and is not stalled
+NO_WRITES = "NO WRITES"  # a majority reaches the leader, but too few disks work or commits have stalled
+NO_LEADER = "NO LEADER"  # a majority is connected, but no leader reaches a majority
+NO_QUORUM = "NO QUORUM"  # the side has no connected majority of running voters
 # A disk that has not completed a write for this long counts as hung, even without an injected fault.
 _DISK_STUCK_US: Micros = 1_000 * MS
 # Commits count as stalled after this long without progress, or after four heartbeats if that is longer.
@@ -35,10 +35,8 @@ class QuorumStatus(msgspec.Struct, frozen=True):
 
     Attributes:
         status: `QUORUM`, `NO_WRITES`, `NO_LEADER` or `NO_QUORUM`.
-        voter_count: A number of voters, depending on the status:
-            - `QUORUM`, `NO_WRITES`: those that can acknowledge a write.
-            - `NO_LEADER`: those that can vote.
-            - `NO_QUORUM`: those that are connected.
+        voter_count: The number of voters that can acknowledge a write. For `NO_LEADER` it is instead the number that
+            can vote, and for `NO_QUORUM` the number that are connected.
         reason: A short reason for `NO_WRITES`; otherwise "".
     """
 
@@ -85,7 +83,7 @@ def _quorum_of_side(view: ClusterView, blocked: dict[Pair, int], side: frozenset
 
 
 def _largest_connected_group(voters: list[NodeId], blocked: dict[Pair, int]) -> list[NodeId]:
-    """For each voter, find the voters that it reaches in both directions, and return the largest such group."""
+    """Return the largest group that consists of one voter and the voters that it reaches in both directions."""
     if not blocked:
         return voters
     return max((reachable_both_ways(voter, voters, blocked) for voter in voters), key=len, default=[])
@@ -107,7 +105,7 @@ def has_working_disk(view: ClusterView, node: NodeId) -> bool:
 
 
 def faulty_disks(view: ClusterView) -> dict[NodeId, str]:
-    """Return the mode, "hang" or "fail", of each node with such a disk fault."""
+    """Map each node whose disk is made to hang or fail to the fault's mode, "hang" or "fail"."""
     return {fault.node: fault.disk for fault in view.plan.nodes if fault.disk in ("hang", "fail")}
 
 
@@ -161,5 +159,5 @@ def reachable_voters(view: ClusterView, blocked: dict[Pair, int], node: NodeId) 
 
 
 def largest_voter_group(view: ClusterView, blocked: dict[Pair, int]) -> list[NodeId]:
-    """Return the running voters that the best-connected running voter reaches in both directions, including itself."""
+    """Return the largest group of running voters in which one member reaches all others in both directions."""
     return _largest_connected_group([voter for voter in voters_of(view) if is_running(view.nodes[voter])], blocked)

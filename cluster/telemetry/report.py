@@ -1,14 +1,10 @@
-"""Builds the JSON report of a headless run from the lab's event stream: faults, suspicions, checks and script results.
+"""Builds the JSON report of a *headless* run, which is a lab without a dashboard, from the lab's events.
 
-A headless run is a lab without a dashboard. Some keys of the report differ from the terms in the documentation:
-- verdicts: a failure detector's decisions to suspect a peer
-- mistakes: injected bugs
-- refused: commands that were rejected, failed or got no response
-- needless: commands whose requested state already held
+The report lists the faults, suspicions, check results and script results. For example, after `crash leader` it shows
+when the fault began, which nodes suspected the leader and when a new leader was elected.
 
-Invariants:
-- A metric that was not measured is `None`, never zero.
-- Long lists keep their first entries. `totals` counts all entries, and `truncated` names each list that is incomplete.
+A metric that was not measured is `None`, never zero. A list that grows too long keeps its first entries; the report's
+`totals` key has the full count, and its `truncated` key has the number of omitted entries.
 """
 
 from __future__ import annotations
@@ -30,7 +26,7 @@ from cluster.telemetry.script.results import NO_RESPONSE, ScriptTracker, repetit
 from cluster.telemetry.tuning_report import TuningReport
 from cluster.telemetry.view import EMPTY, EXITS_MAX, ClusterView, Rumour
 
-VERDICTS_REPORTED_MAX = 1_000
+VERDICTS_REPORTED_MAX = 1_000  # failure detector suspicions
 VIOLATIONS_REPORTED_MAX = 200
 REFUSALS_REPORTED_MAX = 200
 EXPECTATIONS_REPORTED_MAX = 1_000
@@ -55,7 +51,7 @@ class Reporter:
     """Accumulates a report. Feed it every event and call `document` at any time.
 
     Attributes:
-        view: The view after all events so far.
+        view: The lab's state after all events so far.
         script: The submitted script lines and their results.
         violated: Whether a check failed, a write was lost, or a node crashed because of a defect.
     """
@@ -149,9 +145,10 @@ class Reporter:
             self._repetitions.setdefault(repetition_client_name(event.id), False)
 
     def _record_exit(self, exit: e.UnexpectedExit) -> None:
-        """Record an exit. A node defect is a violation, as in the simulator; a disk or port failure is not."""
+        """Record an unexpected exit of a process."""
         self._exits.append(exit)
         self.has_failed_process |= exit.crashed
+        # A defect in a node is a violation, as in the simulator. A disk or port failure is not.
         self.violated |= (
             exit.process in self.view.nodes and exit.crashed and bool(exit.signal or exit.exit_code == EXIT_DEFECT)
         )
@@ -185,10 +182,8 @@ class Reporter:
             self._rejected.append(entry)
 
     def _record_repetition(self, event: e.CommandDone, entry: ReportEntry) -> None:
-        """Record one execution of a command that is repeated by the script command `every`.
-
-        The command is listed under `refused` at most once, and only if none of its executions succeeded.
-        """
+        """Record one execution of a command that an `every` command repeats."""
+        # The command is reported as rejected at most once, and only if none of its executions succeeded.
         if event.ok:
             self._repetitions[event.client_name] = True
             self._rejected_repetitions.pop(event.client_name, None)
@@ -196,14 +191,11 @@ class Reporter:
             self._rejected_repetitions.setdefault(event.client_name, entry)
 
     def _record_check(self, event: e.CheckStatusChanged, previous: e.CheckStatusChanged | None) -> None:
-        """Record a check's status if it is a violation.
-
-        `previous` is the check's preceding status. An invariant's violation is not listed again if its evidence is
-        unchanged.
-        """
+        """Record a check's status if it is a violation. `previous` is the same check's preceding status."""
         if event.state != "violated":
             return
         self.violated = True
+        # A violation is not listed again if its evidence is unchanged.
         is_repeated = previous is not None and (previous.state, previous.evidence) == (event.state, event.evidence)
         if event.check_name not in _NON_INVARIANT_CHECKS and not is_repeated:
             self._violations.append(
@@ -252,6 +244,11 @@ class Reporter:
         ops = view.ops
         unanswered = [{"text": line.command.canonical(), "answer": NO_RESPONSE.detail} for line in self.script.pending]
         rejected_at_end = [*self._rejected_repetitions.values(), *unanswered]
+        # Some released keys differ from the terms in the documentation:
+        # - verdicts: a failure detector's decisions to suspect a peer
+        # - mistakes: injected bugs
+        # - refused: commands that were rejected, failed or got no response
+        # - needless: commands whose requested state already held
         capped: dict[str, CappedList[Any]] = {
             "verdicts": self._verdicts,
             "violations": self._violations,

@@ -1,11 +1,14 @@
-"""The events of a lab that runs a user's own nodes (`faultline own`), and `TrafficView`, the state derived from them.
+"""Defines the events of a lab that runs a user's own nodes (`faultline own`), and the state derived from them.
 
-Such nodes emit no telemetry, so everything here was observed by the *router*, the process that carries their messages.
-A *service* is a store that the router provides to the nodes, such as lin-kv. A *server* is a node that a server file
-describes, such as etcd. Servers communicate through the router's TCP proxies. All text that originates from a node is
-untrusted, and must be escaped for display.
+Such nodes emit no telemetry. Everything here is observed by the *router*, the process that carries their traffic: for
+example, that n1 sent a message to n2 and that a partition dropped it.
 
-Recordings decode the events by position: append new fields, and give them defaults.
+There are two kinds of node. A Maelstrom program exchanges JSON messages on stdin and stdout, and can use *services*,
+which are stores that the router provides, such as lin-kv. A *server*, such as etcd, communicates through the router's
+TCP proxies.
+
+Text from a node is untrusted, and must be escaped for display. Recordings decode these events by position, so append
+new fields and give them defaults.
 """
 
 from __future__ import annotations
@@ -23,7 +26,7 @@ OWN: Final = "own"
 CLIENTS: Final = "clients"  # all clients together, as one end of a link
 
 # The phases of a run, in order. A run that cannot start or continue is `FAILED`.
-STARTING: Final = "starting"  # waiting for every node to acknowledge `init`
+STARTING: Final = "starting"  # waiting for every node to initialize
 RUNNING: Final = "running"
 FINISHING: Final = "finishing"  # faults are healed; final reads and checks are in progress
 FINISHED: Final = "finished"
@@ -95,13 +98,13 @@ class NodeTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """One node's resource usage and message counters. CPU and memory include its child processes.
 
     Attributes:
-        unread: The lines that were delivered to the node but are still in its stdin pipe or queued for it.
-        pending: The client requests to the node that have no response yet.
+        unread: The number of messages that were delivered to the node, but that it has not read from stdin yet.
+        pending: The number of client requests to the node that have no response yet.
         round_trip_us: The smoothed time from a request to this node until its response, or 0 if not measured.
-        unsolicited: The node's responses to clients that matched no request.
+        unsolicited: The number of the node's responses to clients that matched no request.
         is_throttled: Whether the router has stopped reading the node's stdout because a receiver's queue is full.
-        role: The result of a server's role probe (see `cluster.telemetry.servers`). Several servers can be leaders.
-        term: The term in that result, or 0.
+        role: The role that a server reported when it was last polled. Several servers can claim to be the leader.
+        term: The term that the server reported with its role, or 0.
     """
 
     node: NodeId
@@ -120,12 +123,13 @@ class NodeTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class LinkTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """The totals and current rates of one direction between two nodes, a node and a service, or a node and `CLIENTS`.
+    """The totals and current rates of the traffic from `source` to `target`. Each is a node, a service or `CLIENTS`.
 
-    `sent` includes dropped messages. `fault` is the ID of the last fault that dropped one, or 0.
-
-    Between servers, `sent` counts the proxy's reads from TCP connections, and `dropped` counts the bytes and
-    connections that partitions blocked. `bytes_per_s` is measured only for servers.
+    Attributes:
+        sent: The number of messages, including dropped ones. For servers, the number of the proxy's TCP reads.
+        dropped: The number of dropped messages. For servers, the bytes and connections that partitions blocked.
+        fault: The ID of the last fault that dropped traffic, or 0.
+        bytes_per_s: Measured only for servers.
     """
 
     source: str
@@ -156,9 +160,9 @@ class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"
 
     Attributes:
         links: The links that have carried a message, or the busiest `LINKS_MAX` of them.
-        server_messages: The messages that are neither from nor to a client. Here "server" means any node or service.
-        node_messages: The messages between two different nodes.
-        late: The responses that arrived after the client's timeout.
+        server_messages: The number of messages among nodes and services, that is, neither from nor to a client.
+        node_messages: The number of messages between two different nodes.
+        late: The number of responses that arrived after the client's timeout.
         stale_leaders: The nodes that still act as leader although another has succeeded them, with their terms.
         drops_by_fault: The number of messages that each fault has dropped, by fault ID.
         cpu_us: The router's own CPU time.
@@ -348,6 +352,6 @@ def _with_stderr(traffic: TrafficView, event: StderrLogged) -> TrafficView:
 
 
 def without_backlog(traffic: TrafficView) -> TrafficView:
-    """Keep only the last few stderr lines and messages, so that the view fits in one control protocol frame."""
+    """Keep only the last few stderr lines and messages, so that the state is small enough to send in one frame."""
     stderr = {node: lines[-10:] for node, lines in traffic.stderr.items()}
     return replace(traffic, stderr=stderr, messages=dict(list(traffic.messages.items())[-100:]))

@@ -1,13 +1,13 @@
-"""The records of a debugger trace. In a *turn*, one node handles one input, changes its state and sends messages.
+"""Defines the records of a *trace*, the detailed history of a run that the debugger steps through.
 
-A *step* is one event of a run, such as a message delivery or a fault. Steps are numbered in order, and step 0 is the
-initial state. Each turn belongs to the step that caused it. Most steps have one turn, but a fault may have none, and a
-node that resumes after a pause may take several.
+The main record is a *turn*: one node's handling of one input. For example, n2 receives a vote request, changes its vote
+and sends a response. Other records describe lost messages, faults and gaps in the trace.
 
-Invariants:
-- Every message, timer, disk write and request gets an increasing number when it is created.
-- A turn records the number of its trigger, such as the message handled, so causality is never inferred from timestamps.
-- Records contain no reference cycles, so the garbage collector need not track them (`gc=False`).
+Records are grouped into numbered *steps*; step 0 is the initial state. A step usually has one turn, but the step in
+which a fault starts may have none, and the step in which a paused node resumes may have several.
+
+Every message, timer, disk write and request gets an increasing number when it is created. A turn stores the number of
+the one that triggered it, so causality is never inferred from timestamps.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ from cluster.telemetry.observed import Delivered, Emitted, ObservedInput, Observ
 Value = int | str | None
 TraceReport = RaftEvent | GossipTraceReport
 
-# The node fields whose changes a turn records. Times are true times, without the node's clock skew.
+# The node fields whose changes a turn records. Times exclude the node's clock skew.
 # - `durable_index`: the index of the last persisted entry
 # - `election_due_us`: the election timer's deadline
 # - `leader_heard_us`: the time of the last contact with a leader
@@ -122,6 +122,7 @@ _INPUT_KINDS_BY_TYPE: dict[type, str] = {
 }
 
 
+# The structs below contain no reference cycles, so the garbage collector need not track them (`gc=False`).
 class SentMessage(msgspec.Struct, frozen=True, gc=False):
     """A message sent in `step`. A duplicated message has two records with different numbers."""
 
@@ -157,8 +158,14 @@ class LostMessage(msgspec.Struct, frozen=True, gc=False):
 
     Attributes:
         location: "sender" if it was never sent, or "receiver" if it was lost on arrival.
-        cause: "cut" (partition), "loss", "throttle" (link buffer full), "down" (no process), "full" (the paused
-            receiver's buffers are full), "overflow" (the router's queue is full) or "dropped" (by the user).
+        cause: Why it was lost.
+            - "cut": A partition blocked the link.
+            - "loss": A packet loss fault dropped it.
+            - "throttle": The buffer of a throttled link was full.
+            - "down": The receiver had no process.
+            - "full": The buffers of the paused receiver were full.
+            - "overflow": The queue of the process that relays messages between user-supplied nodes was full.
+            - "dropped": The user dropped it.
         fault: The ID of the responsible fault, or 0.
     """
 
@@ -180,10 +187,10 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
     """The handling of one input by one node.
 
     Attributes:
-        input_kind: The input kind: one of `MESSAGE_KINDS`, or `START`, `TIMER`, `DISK` and so on.
+        input_kind: One of `MESSAGE_KINDS`, or `START`, `TIMER`, `DISK` and so on.
         trigger: The number of the message, timer, disk write or request that the node handled.
-        writes: The tokens that identify the disk writes that the node issued. A later `Persisted` input carries the
-            token of the last completed write.
+        writes: The IDs of the disk writes that the node started. A later `DISK` input has the ID of the last write that
+            completed.
         reports: The protocol events that the node emitted, and the changes to its gossip and failure detector state.
     """
 
@@ -209,12 +216,12 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def is_edit(self) -> bool:
-        """Whether the message in `sent` is an operator's edited version of a message that the node sent."""
+        """Whether the user edited the message in `sent` after the node sent it."""
         return isinstance(self.input, Emitted) and self.input.is_edit
 
     @property
     def is_observed(self) -> bool:
-        """Whether the turn is a router's observation of a user-supplied node, instead of a node's own report."""
+        """Whether the turn was inferred from the traffic of a user-supplied node, instead of reported by the node."""
         return isinstance(self.input, ObservedInput)
 
     @property

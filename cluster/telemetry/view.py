@@ -1,14 +1,11 @@
-"""`ClusterView`, the immutable state of a lab at one moment, and its parts.
+"""Defines `ClusterView`, the immutable state of a lab at one moment. Every screen is drawn from it.
 
-*Machine time* is the host's monotonic clock. *Lab time* stops while the lab is frozen, and runs slower in slow motion.
-A *side* is a group of nodes that a partition separates from the others. A `Tuning` holds the gossip and failure
-detector settings, which the `tune` command changes. A *rumour* is a test value that is spread by gossip. An *observer*
-is a node whose failure detector monitors a peer.
+A view is built from events, and only by `fold(view, event)`. It keeps what really happened apart from what the nodes
+report. For example, after n1 is killed, its process is "down", while its last report may still say that it is the
+leader. Every collection in a view is bounded and keeps its newest items.
 
-Invariants:
-- Only `fold(view, event)` produces a new view.
-- Facts that the supervisor knows, such as process states, and the nodes' own reports are kept in separate fields.
-- Every collection is bounded and keeps its newest items.
+Timestamps are in *machine time*, the host's monotonic clock. Fields named `lab_us` are in *lab time*, which stops while
+the user freezes the lab and runs slower in slow motion.
 """
 
 from __future__ import annotations
@@ -43,10 +40,11 @@ from cluster.telemetry.traffic import OWN, TrafficView
 LOG_LINES_MAX = 1_000
 # Short enough that the whole view fits in the single protocol frame that an attaching client receives.
 LINE_CHARS_MAX = 600
-# The kinds of log lines that explain later lines, such as a fault. When the log is full, lines of other kinds are
-# evicted first, so that a flood of suspicions does not evict the partition that caused it. A key event is evicted only
-# if key events fill the older half of the log. STANDS is a freeze, and LIGHT is a change of check status.
+# The kinds of log line that are kept longest when the log is full, because they explain later lines. For example, a
+# flood of suspicions must not evict the partition that caused it. They are evicted only if they fill the older half of
+# the log.
 KEY_EVENT_KINDS = frozenset(
+    # STANDS is a freeze, and LIGHT is a change of check status.
     {"LAB", "FAULT", "HEAL", "STANDS", "LEADER", "LIGHT", "REFUSED", "MISSED", "LOST", "TUNE", "MANUAL"}
 )
 SAMPLES_MAX = 240  # two minutes of samples
@@ -77,14 +75,14 @@ class NodeView(msgspec.Struct, frozen=True):
     epoch: int = 0  # incremented for each process started for this node
     since_us: Micros = 0  # when the process entered that state
     reason: str = msgspec.field(default="", name="why")  # the reason for the process state, for display
-    side: int = 0  # 0-based side of the current partition; 0 if there is none
+    side: int = 0  # the index of the node's group in `ClusterView.sides`; 0 without a partition
     # From the node. `state` is None until the first report, and goes stale after a pause or crash.
     state: NodeState | None = None
     cpu_percent: float = 0.0  # of one core, over the last interval
     frozen_us: Micros = 0  # the length of the last pause that the node detected from a jump in its clock
     warning_count: int = msgspec.field(default=0, name="complaints")  # the number of warnings that it reported
     last_warning: str = msgspec.field(default="", name="last_complaint")
-    # The value of `state.dropped` when the current partition started.
+    # The node's counts of dropped messages, by peer, when the current partition started.
     dropped_before: tuple[tuple[NodeId, int], ...] = ()
 
 
@@ -95,7 +93,7 @@ class FaultView(msgspec.Struct, frozen=True):
 
 
 class PastFault(msgspec.Struct, frozen=True):
-    """A fault that has ended. `reason` and `residue` are as in `FaultEnded`."""
+    """A fault that has ended. `residue` describes any effects that outlast it, such as lost data."""
 
     fault: FaultBegan
     ended_us: Micros
@@ -119,11 +117,14 @@ class LeaderTerm(msgspec.Struct, frozen=True):
 
 
 class VerdictView(msgspec.Struct, frozen=True):
-    """An observer's decision to suspect (convict) or clear the peer `subject`, compared with the peer's real state.
+    """A decision by the failure detector of `observer`, compared with the real state of the peer `subject`.
 
     Attributes:
-        truth: "true" (the subject was down, paused or unreachable), "false" (it was healthy) or "cleared".
-        detection_us: The detection latency of a correct conviction.
+        convicted: True if the observer started suspecting the peer, and False if it stopped.
+        phi_tenths: The detector's suspicion level φ, in tenths.
+        truth: "true" if the suspected peer was down, paused or unreachable, "false" if it was healthy, and "cleared" if
+            the suspicion ended.
+        detection_us: The detection latency of a correct suspicion.
     """
 
     at_us: Micros
@@ -137,7 +138,7 @@ class VerdictView(msgspec.Struct, frozen=True):
 
 
 class Rumour(msgspec.Struct, frozen=True):
-    """The spread of one rumour. `learned` lists the nodes in the order in which they received it."""
+    """The spread of a test value by gossip. `learned` lists the nodes in the order in which they received it."""
 
     key: str
     origin: NodeId
@@ -212,9 +213,12 @@ class Totals(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Speed(msgspec.Struct, frozen=True, array_like=True):
-    """A change in the speed of lab time, which runs at `pace` (1: real time, 0: frozen) from machine time `since_us`.
+    """A change in the speed of lab time.
 
-    `lab_us` is the lab time at that moment.
+    Attributes:
+        since_us: The machine time of the change.
+        lab_us: The lab time of the change.
+        pace: The new speed: 1 is real time, and 0 is frozen.
     """
 
     since_us: Micros
@@ -223,7 +227,10 @@ class Speed(msgspec.Struct, frozen=True, array_like=True):
 
 
 class TuningPeriod(msgspec.Struct, frozen=True, array_like=True):
-    """The settings in force from `since_us` until the next period. `cause` is "start" or as in `TuningChanged`."""
+    """The gossip and failure detector settings in force from `since_us` until the next period.
+
+    `cause` is "start" for the initial settings, or the command that changed them: "tune", "undo" or "reset".
+    """
 
     since_us: Micros
     tuning: Tuning
@@ -231,7 +238,7 @@ class TuningPeriod(msgspec.Struct, frozen=True, array_like=True):
 
 
 class HeartbeatReport(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """The `NodeState.heartbeats` of one report, with the report's lab time. `heartbeat_reports` decodes it."""
+    """One node's encoded failure detector statistics at one time. The module `heartbeat_reports` decodes `body`."""
 
     lab_us: Micros
     epoch: int  # the `NodeView.epoch` of the reporting process
@@ -247,9 +254,10 @@ class ProcessChange(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class Connectivity(msgspec.Struct, frozen=True, array_like=True):
-    """The connectivity from `since_us` until the next entry. A healthy network has one side.
+    """The state of the network from `since_us` until it next changes.
 
     Attributes:
+        sides: The groups of nodes that a partition separates. A healthy network has one group.
         cannot_send: The nodes whose outgoing links are all blocked.
         cannot_receive: The nodes whose incoming links are all blocked.
     """
@@ -313,7 +321,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     clean: bool = True  # whether the shutdown was orderly
     totals: Totals = Totals()  # the counters at the last sample in `series`
     speeds: tuple[Speed, ...] = ()  # changes to the pace of lab time, oldest first
-    # The condition on which the lab will freeze, such as "role leader".
+    # "role leader" if the lab will freeze when the next leader is elected, and otherwise "".
     freeze_condition: str = msgspec.field(default="", name="until")
     commit_progress: CommitProgress = msgspec.field(default=CommitProgress(), name="waiting")
     freeze_duration_us: Micros = msgspec.field(default=0, name="stood_us")  # duration of the current freeze
@@ -323,7 +331,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     leader_terms_total: int = 0  # including those that `leader_terms` no longer holds
     tunings: tuple[TuningPeriod, ...] = ()  # oldest first
     undoable_tunings: tuple[TuningChanged, ...] = ()  # the `tune` commands that have not been reverted, oldest first
-    heartbeat_reports: dict[NodeId, tuple[HeartbeatReport, ...]] = {}  # by observer, oldest first
+    heartbeat_reports: dict[NodeId, tuple[HeartbeatReport, ...]] = {}  # by reporting node, oldest first
     process_changes: tuple[ProcessChange, ...] = ()  # oldest first
     partitions: tuple[Connectivity, ...] = ()  # oldest first
     traffic: TrafficView = TrafficView()  # empty unless `is_own`
@@ -335,7 +343,7 @@ class ClusterView(msgspec.Struct, frozen=True):
 
     @property
     def servers(self) -> tuple[ServerInfo, ...]:
-        """The servers, if the lab runs a server file. `is_own` is then true as well."""
+        """The real servers, such as etcd, that the lab runs as its nodes. If there are any, `is_own` is true."""
         return () if self.lab is None else self.lab.servers
 
     def name_of(self, node: NodeId) -> str:

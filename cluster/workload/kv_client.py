@@ -1,14 +1,10 @@
-"""The high-level key-value client: safely retried writes, renewed leases, and watches that survive a failover.
+"""A client for the replicated key-value store, with safe retries, renewable leases and watches that survive a failover.
 
-The *store* is the state machine that the nodes replicate. A node can reject a request before it reaches the store. A
-write that may be retried is sent in a *session*, which lets the store recognize a duplicate and apply it only once.
+A write that times out may still have been applied, so simply sending it again could apply it twice. The client
+therefore retries writes within a *session*, which lets the store recognize a duplicate.
 
-Invariants:
-- "ok" and "fail" are definite outcomes. After an attempt with an unknown outcome, a write stays "unknown" unless a
-  retry gets its result from the replicated store. One node's rejection of a retry is not enough.
-- A lease's TTL counts from when its last renewal was *sent*, so the holder stops using the lease before the store
-  expires it.
-- A watch yields every change once and in order, across nodes, or raises an error with the reason.
+The outcome of a write is "ok" if it was applied, "fail" if it certainly was not, and otherwise "unknown". For example,
+if the first attempt times out and a node rejects the retry, the outcome is "unknown".
 """
 
 from __future__ import annotations
@@ -75,8 +71,8 @@ class KeyValueClient:
     async def write(self, write: Write, within_us: Micros = 0) -> tuple[Reply, NodeId]:
         """Send a write and return the reply and the last node tried.
 
-        If `within_us` is 0, make up to `policy.attempts` attempts within the client's timeout. Otherwise retry for up
-        to `within_us`. The policy must then allow more than one attempt, or the retries have no session.
+        By default, make up to `policy.attempts` attempts within the client's timeout. If `within_us` is given, retry
+        for that long instead. Retries are safe only if `policy.attempts` exceeds 1, because that enables the session.
         """
         attempts = 0 if within_us else self._retries.attempts
         if attempts == 1:
@@ -130,11 +126,9 @@ class KeyValueClient:
             await asyncio.sleep(_RETRY_DELAY_US / 1e6)
 
     def _is_final(self, reply: Reply) -> bool:
-        """Return whether a failure is definite for all attempts of the request.
-
-        A failure reported by the store is final, but a node's rejection applies only to one attempt. A client with the
-        injected bug of retrying without a session treats every failure as final.
-        """
+        """Return whether `reply` is a failure that settles the outcome of all attempts of the request."""
+        # A failure from the store, which has a revision, is final. A node's rejection applies only to one attempt. A
+        # client with the injected bug of retrying without a session treats every failure as final.
         return reply.outcome == "fail" and (reply.revision > 0 or self._retries.without_session)
 
     # ---- leases -------------------------------------------------------------------------------------------------
@@ -150,9 +144,9 @@ class KeyValueClient:
     # ---- watches ------------------------------------------------------------------------------------------------
 
     async def watch(self, first: str, end: str | None, revision: int = 0) -> AsyncIterator[KeyValue]:
-        """Yield a range's changes from `revision` (0 for now) on, reconnecting as needed.
+        """Yield each change to a key range once and in order, starting at `revision` (0 for now). Reconnect as needed.
 
-        Raises `WatchEnded` if a node rejects or cancels the watch, for example after a compaction.
+        Raise `WatchEnded` if a node rejects or cancels the watch, for example after a compaction.
         """
         # The keys already yielded for `revision`, because a batch may end within a revision.
         yielded_keys: set[str] = set()
@@ -177,7 +171,10 @@ class KeyValueClient:
 
 
 class Lease:
-    """A granted lease, and the deadline until which its holder may rely on it."""
+    """A granted lease, and the deadline until which its holder may rely on it.
+
+    The TTL counts from when the last renewal was sent, so the holder stops before the store expires the lease.
+    """
 
     def __init__(self, client: KeyValueClient, lease: int, ttl_us: Micros, valid_until_us: Micros) -> None:
         self.id = lease

@@ -1,12 +1,9 @@
-"""Generates the workload: reads, writes and compare-and-sets on a few shared *hot keys*, and writes to *slots*.
+"""Generates the operations of a workload client. Time and randomness are arguments, so the result is reproducible.
 
-Hot keys exercise linearizability. Slots are keys that belong to one client, and are used to detect lost writes.
-
-Invariants:
-- The generator is pure: time and the RNG are arguments. No value is written twice.
-- All clients switch to new hot keys together, after about 200 operations per key. This keeps each key's history cheap
-  to check, because the linearizability checker must treat every operation with an unknown outcome as still pending.
-- A slot has one writer and an increasing number, so finding an older number proves a lost write.
+The operations use two kinds of key, and never write the same value twice:
+- *Hot keys* test linearizability. All clients read, write and compare-and-set the same few keys.
+- *Slots* detect lost writes. Each slot is a key to which one client writes increasing numbers. If a write of 7 was
+  acknowledged and the slot later holds 3, that write was lost.
 """
 
 from __future__ import annotations
@@ -21,8 +18,10 @@ from cluster.telemetry.control import SLOT_PREFIX
 from cluster.telemetry.hot_keys import GENERATION_S_MAX, hot_key
 
 HOT_KEY_COUNT = 5
+# All clients switch to new hot keys after about this many operations per key. A short history is cheaper to check,
+# because the checker must treat every operation with an unknown outcome as still pending.
 OPERATIONS_PER_KEY = 200
-SLOTS_PER_CLIENT = 4_096  # per client
+SLOTS_PER_CLIENT = 4_096
 
 # Percentages of all operations.
 _READ_PERCENT = 45
@@ -97,7 +96,10 @@ class OperationChooser:
 
 
 def key_generation(now: Micros, total_rate: float) -> int:
-    """Return the ID of the current set of hot keys: the second at which it came into use. All clients agree on it."""
+    """Return the ID of the current set of hot keys, which is the second at which the set came into use.
+
+    `total_rate` is the operations per second of all clients together, so that every client computes the same ID.
+    """
     length_s = 1
     while length_s < GENERATION_S_MAX and length_s * total_rate < HOT_KEY_COUNT * OPERATIONS_PER_KEY:
         length_s *= 2

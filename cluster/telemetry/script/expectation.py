@@ -1,16 +1,11 @@
-"""Evaluates a script's `expect` commands against the lab's state and the times of acknowledged writes.
+"""Evaluates the `expect` commands of a script, which assert a condition on the cluster during a time *window*.
 
-An expectation has a condition and a time *window*, and is either *met* or *missed*:
+An expectation is either *met* or *missed*. There are two forms:
 - `expect leader within 2s` is met as soon as there is a leader, and missed if the 2 s pass without one.
 - `expect leader for 2s` is missed as soon as there is no leader, and met if the 2 s pass with one.
 
-The conditions are defined as follows:
-- A leader counts only if it is healthy and reaches a quorum of healthy voters in both directions. A node is *healthy*
-  if its process is up and no fault makes its disk hang or fail.
-- A node is down or paused as soon as the fault is injected, before the kernel or any node has reported it.
-- A node is suspected if a majority of the other running nodes suspect it. A single suspicion is not enough, because an
-  isolated node suspects every peer.
-- Writes have stopped after `WRITES_STOPPED_US` (or the whole window, if shorter) without an acknowledgement.
+Most conditions concern the state of the nodes, such as `leader`, `down` or `suspected`. The condition `writes` concerns
+the times at which client writes are acknowledged.
 """
 
 from __future__ import annotations
@@ -25,6 +20,7 @@ from cluster.telemetry.roster import current_observers, find_running_leader
 from cluster.telemetry.view import ClusterView
 from cluster.telemetry.violations import ViolationDetail
 
+# Writes count as stopped after this long without an acknowledgement, or after the whole window if that is shorter.
 WRITES_STOPPED_US: Micros = 1 * SECOND
 CHECK_NAME = "expectations"
 CANCELLED = CommandResult(CommandOutcome.CANCELLED, "the 'every' command ended before this check finished")
@@ -37,9 +33,6 @@ class ExpectationCheck:
 
     Call `record_write` for every acknowledged write, and `evaluate` after every change of the lab's state. If there is
     no result by `deadline_us`, call `conclude`.
-
-    Targets that name a role, such as `followers`, are resolved to nodes once, at the start. If a role matches no node,
-    the expectation is missed.
     """
 
     def __init__(self, expect: Expect, roster: Roster, began_us: Micros) -> None:
@@ -51,6 +44,7 @@ class ExpectationCheck:
         self._result: CommandResult | None = None
         self.violation_detail = ViolationDetail()  # the nodes that a miss is about
         try:
+            # A role such as `followers` is resolved to nodes only once. If it matches none, the expectation is missed.
             self.expect = expect.resolved(roster)
             self.violation_detail = ViolationDetail(self.expect.targets)
         except UsageError as error:
@@ -67,11 +61,9 @@ class ExpectationCheck:
         self.last_write_us = max(at_us, self.last_write_us or at_us)
 
     def ends_before(self, command_at_us: Micros) -> bool:
-        """Return whether this is a `for` expectation that must be concluded before a command at `command_at_us`.
-
-        With `at 1 expect leader for 2s` and `at 3 crash leader`, the crash is outside the window even if it arrives
-        slightly early.
-        """
+        """Return whether this is a `for` expectation that must be concluded before a command at `command_at_us`."""
+        # With `at 1 expect leader for 2s` and `at 3 crash leader`, the crash is outside the window even if it arrives
+        # slightly early.
         return bool(self.expect.for_us) and command_at_us >= self.deadline_us - min(
             _ARRIVAL_JITTER_US, self.expect.for_us // 10
         )
@@ -107,10 +99,8 @@ class ExpectationCheck:
         return f"after {format_duration(now_us - self.began_us)} {evidence}"
 
     def _find_state_evidence(self, view: ClusterView, now_us: Micros) -> str:
-        """Describe the state if it decides the expectation, or return "".
-
-        A state decides a `within` expectation if the condition holds, and a `for` expectation if it does not.
-        """
+        """Describe the state of the nodes if it decides the expectation, or return ""."""
+        # A `within` expectation is decided when the condition holds, and a `for` expectation when it does not.
         is_decisive = _state_holds(self.expect, view) == bool(self.expect.within_us)
         return self.describe_state(view, now_us) if is_decisive else ""
 
@@ -138,7 +128,10 @@ class ExpectationCheck:
 
 
 def effective_leader(view: ClusterView) -> NodeId | None:
-    """Return the leader if it is healthy and reaches a quorum of healthy voters in both directions."""
+    """Return the leader if it is healthy and reaches a quorum of healthy voters in both directions, or else None.
+
+    A node is healthy if its process is up and no fault makes its disk hang or fail.
+    """
     leader = find_running_leader(view)
     if leader is None or view.lab is None:
         return None
@@ -158,7 +151,7 @@ def _is_healthy(view: ClusterView, node: NodeId) -> bool:
 
 
 def _process_state(view: ClusterView, node: NodeId) -> str:
-    """Return the state of the process, counting a crash or pause whose signal is still on its way."""
+    """Return the state of a node's process. An injected crash or pause counts at once, before the signal arrives."""
     if node not in view.nodes:
         return "unknown"
     kinds = [known.fault.kind for known in view.faults.values() if node in known.fault.targets]
@@ -182,6 +175,7 @@ def _has_state(view: ClusterView, node: NodeId, condition: str) -> bool:
             return view.lab is not None and node in view.lab.voters
         case "suspected":
             suspecting, others = _count_suspicions(view, node)
+            # A majority of the other running nodes is required, because an isolated node suspects every peer.
             return suspecting > others // 2
     return _process_state(view, node) == condition
 

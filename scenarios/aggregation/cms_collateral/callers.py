@@ -1,13 +1,13 @@
-"""Clients of the CDN edge: visitors who send few requests, partners with a higher quota, and abusers.
+"""Sends the traffic of the cms-collateral incident, in which a CDN's rate limiter wrongly rejects ordinary visitors.
 
-Runs as the processes `visitors`, `partners`, `abusers` and `again` in the cms-collateral incident, in which an
-undersized Count-Min sketch rate-limits ordinary visitors. `visitors` sends the first half of each visitor's requests,
-and `again` sends the second half after the partners have finished.
+The limiter counts requests in a Count-Min sketch, a small table in which different clients can share a counter. A
+visitor who sends 20 requests can therefore be charged for the 300 of another client.
 
-A Count-Min sketch counts requests in a small table, in which different clients can share a counter (collide). The
-traffic is the same in the broken and fixed variants. IP addresses are identical in every run, because they alone
-determine which clients collide in the sketch. They come from ranges reserved for documentation and benchmarking (RFC
-5737, RFC 2544).
+Four processes run this module, with the same traffic in the broken and fixed variants:
+- `visitors` sends the first half of each visitor's few requests.
+- `partners` sends the requests of clients that have a higher quota.
+- `abusers` sends the requests of clients that exceed the limit.
+- `again` sends the second half of each visitor's requests, after the partners have finished.
 
 Process args:
     callers: The workload, which is a list of clients. Each client has an `ip`, a `kind` and a number of `requests`.
@@ -27,6 +27,8 @@ from scenarios.kit.traffic import Traffic, split_into_pipelines
 
 EDGE_PROCESS = "edge"
 CONCURRENT_SENDERS = 8
+# IP addresses are the same in every run, because they determine which clients share a counter. They come from ranges
+# reserved for documentation and benchmarking (RFC 5737, RFC 2544).
 PARTNER_IP_PREFIX = "203.0.113."
 ABUSER_IP_PREFIX = "198.51.100."
 

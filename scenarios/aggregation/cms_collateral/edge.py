@@ -1,15 +1,13 @@
-"""The CDN edge: a gateway that rate-limits each IP address with a Count-Min sketch.
+"""The CDN edge of the cms-collateral incident: a gateway that rate-limits each IP address. Runs as the process `edge`.
 
-Runs as the process `edge` in the cms-collateral incident, in which an undersized Count-Min sketch rate-limits ordinary
-visitors.
+The edge counts requests in a Count-Min sketch, a table in which each client maps to one counter per row. The lowest of
+those counters is the client's estimated count. Clients share counters, so the estimate can be too high, by up to the
+sketch's *error bound*.
 
-The clients are visitors (who send few requests), partners (who have a higher quota) and abusers (see `callers.py`). A
-Count-Min sketch is a table in which each client maps to one counter per row, and the lowest of those counters is the
-client's estimated count. Clients share counters, so an estimate can be too high.
+Broken variant: the sketch is only 256x2. An ordinary visitor who sends 20 requests inherits the counts of heavy
+clients, such as partners with a higher quota, and is rejected.
 
-Broken variant: all clients share a 256x2 sketch, so visitors inherit the counts of heavy clients. Fixed variant: the
-sketch is 2048x4, partners have exact counters, and an alarm fires when the error bound (the amount by which an estimate
-may be too high) exceeds `ERROR_BOUND_ALARM_THRESHOLD`.
+Fixed variant: the sketch is 2048x4, partners have exact counters, and an alarm fires if the error bound is too high.
 
 Process args:
     service: The process to which admitted requests are forwarded.
@@ -80,14 +78,12 @@ async def main(process: Process) -> None:
 
 
 def _trace_sketch_rows(process: Process, sketch: CountMin, visitor_ip: str) -> None:
-    """Emit one trace event per sketch row, from which the dashboard draws its heat map.
-
-    The event's field `stands_at` is the value of the highlighted visitor's counter in that row.
-    """
+    """Emit one trace event per sketch row, from which the dashboard draws its heat map."""
     for number, (row, visitor_column) in enumerate(
         zip(sketch.rows, positions(visitor_ip, sketch.shape), strict=True), 1
     ):
         cells = {"levels": "".join(map(heat_level, row)), "marked": [visitor_column]}
+        # `stands_at` is the value of the highlighted visitor's counter in this row.
         process.trace("sketch.row", row=f"row {number}", user=visitor_ip, stands_at=row[visitor_column], cells=cells)
 
 

@@ -1,16 +1,15 @@
-"""Oracle: compare the responses that clients of the CDN edge received with each client's quota.
+"""Oracle of the cms-collateral incident: checks that a CDN's rate limiter rejected only the clients over their quota.
 
-Part of the cms-collateral incident, in which an undersized Count-Min sketch rate-limits ordinary visitors.
+The limiter counts requests approximately, in a Count-Min sketch. If the sketch is too small, it overcounts and rejects,
+for example, a visitor who sent 20 requests against a limit of 100. The other clients are partners, who have a higher
+quota, and abusers, who exceed the limit.
 
-The edge has three kinds of client: visitors (who send few requests), partners (who have a higher quota) and abusers.
-The origin server behind the edge records every admitted request in its ledger (a log file). The edge counts requests in
-a Count-Min sketch, which can overcount by up to its *error bound*. An alarm should fire when that bound is too high.
+Violations:
+- A visitor or partner is rejected within its quota.
+- An abuser has more requests admitted than two adjacent rate-limit windows allow.
 
-Violations: a visitor or partner is rejected within its quota, or an abuser has more requests admitted than two adjacent
-rate-limit windows allow.
-
-Coverage (required for a conclusive run): the partners sent their whole workload, the visitors returned afterwards, and
-the origin's ledger has each admitted request exactly once.
+Coverage (required for a conclusive run): all clients sent their whole workload, the visitors returned after the
+partners finished, and each admitted request reached the origin server exactly once.
 """
 
 from __future__ import annotations
@@ -26,7 +25,8 @@ REQUESTS_PER_WINDOW_MAX = 100  # per IP address
 MAX_WINDOWS = 2  # a run can span two rate-limit windows
 PARTNER_QUOTA = 1_000  # replaces `REQUESTS_PER_WINDOW_MAX` for a partner
 VISITOR_REQUESTS_MAX = 20  # the most requests that a visitor sends
-# Once the sketch can overcount by more than this, a visitor may be rejected, so the edge must raise its alarm.
+# The sketch's *error bound* is the amount by which it may overcount. Above this value a visitor may be rejected, so the
+# limiter must raise an alarm.
 ERROR_BOUND_ALARM_THRESHOLD = REQUESTS_PER_WINDOW_MAX - VISITOR_REQUESTS_MAX
 
 

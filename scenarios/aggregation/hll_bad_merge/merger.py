@@ -1,19 +1,12 @@
-"""The merge job: it fetches every shard's HyperLogLog sketch and publishes the daily user count.
+"""The merge job of the hll-bad-merge incident: combines the shards' user counts. Runs as the process `merger`.
 
-Runs as the process `merger` in the hll-bad-merge incident, in which merging incompatible HyperLogLog sketches gives a
-wrong user count.
+Each shard estimates its distinct users with a HyperLogLog *sketch*, an array of small counters called *registers*.
+Sketches are merged by taking the maximum of each register. That is correct only if they have the same hash seed and the
+same *precision*, which determines the number of registers. With two seeds, for example, a user seen by both shards is
+counted twice.
 
-A sketch estimates a number of distinct users from an array of small counters, called registers. Sketches are compatible
-if they have the same hash seed and the same precision (see `shard.py`). Their union is then the maximum of each
-register.
-
-Broken variant: this process takes the maximum of each register without checking that the sketches are compatible. Fixed
-variant: it merges compatible sketches with Redis PFMERGE.
-
-Invariants:
-- The published total, or the reason for rejecting the sketches, is recorded in the ledger (a log file for the
-  incident's checker) before it is shown.
-- Keys written to Redis are deleted by the merge or expire after ten minutes, because the server may be the user's own.
+Broken variant: the job merges incompatible sketches without a check. Fixed variant: the sketches are compatible, and
+the job merges them with Redis PFMERGE.
 
 Process args:
     shards: The workload, with one item per shard. An item's `shard` is the name of the shard's process.
@@ -24,8 +17,7 @@ Settings:
         - "fold": Reduce all sketches to the lowest precision among them first.
         - "checked": Like "fold", but reject sketches whose hash seeds differ.
         - "pfmerge": Upload the sketches to Redis and merge them there.
-    seed: The shards' hash seed. The special value "redis" means that the shards have counted directly in Redis. Their
-        sketches are then merged there, and `merge` is ignored.
+    seed: The shards' hash seed, or "redis" if they count directly in Redis. With "redis", `merge` is ignored.
 """
 
 from __future__ import annotations
@@ -62,6 +54,7 @@ return {count, (string.gsub(data, '.', function(byte) return string.format('%02x
 
 async def main(process: Process) -> None:
     shards = [shard["shard"] for shard in process.args["shards"]]
+    # The total, or the reason for rejecting the sketches, is recorded for the oracle before it is shown.
     ledger = Ledger.open(process.ledger_path, process.tasks)
     await process.wait_for_start()
     try:
@@ -105,6 +98,7 @@ async def _merge_in_redis(process: Process, shard_names: list[str], sketches: li
 
     redis = RedisClient(process.backends["redis"][0])
     await redis.ping()
+    # Every key is deleted by the merge or expires after ten minutes, because the server may be the user's own.
     keys = [redis_key(process, shard) for shard in shard_names]
     for key, sketch in zip(keys, sketches, strict=False):
         await redis.script(UPLOAD_SCRIPT, (key,), sketch.to_bytes().hex())
