@@ -34,6 +34,7 @@ from cluster.telemetry.violations import ViolationDetail
 CHECK_NAME = "linearizable"
 # The most operations that a violation lists as its evidence, the *witness*.
 WITNESS_OPS_MAX = 64
+# The most violations, and the most keys with an unknown result, that a `LiveChecker` remembers.
 VIOLATIONS_MAX = 16
 
 

@@ -75,7 +75,7 @@ def quoted_content(state: State) -> str:
 def may_become(start: str, target: str, pieces: Iterable[str]) -> bool:
     """Return whether appending some of `pieces`, each at most once, may turn `start` into `target`.
 
-    All text is in the form that `quoted_content` returns. False is certain, but True is not.
+    All text is in the form that `quoted_content` returns. In case of doubt, the result is True.
     """
     if not target.startswith(start):
         return False

@@ -22,6 +22,7 @@ from cluster.check.violation import OK, UNKNOWN, VIOLATED
 
 # All completions are known, so no read times out.
 _BOUNDS_OF_FINISHED_HISTORY = Bounds(read_timeout_us=NEVER, buffered_records_max=1_000, approximate=True)
+# The amount of work that `run_to_completion` requests in each call of `advance`.
 _SLICE_STEPS = 10_000
 
 

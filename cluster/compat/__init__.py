@@ -1,14 +1,12 @@
-"""Import hooks that keep the Python names of earlier releases working. `cluster.compat.table` lists the old names.
+"""Import hooks that keep the Python names of earlier releases working after a rename.
 
-The hooks run only after a lookup has failed, and only then load the table:
+For example, `import cluster.check.judge` still works although that module is now `cluster.check.history_checker`.
+`cluster.compat.table` lists the old names, and `install` enables two hooks:
+- An import finder handles the old path of a module.
+- A `__getattr__` function in each module (PEP 562) handles the old name of a function, class or constant.
 
-- A finder at the end of `sys.meta_path` handles a module that does not exist.
-- A module-level `__getattr__` (PEP 562) handles a name that a module does not have.
-
-After importing a module, Python sets it as an attribute of its parent package. `_Package` intercepts that assignment to
-add `__getattr__` to the module.
-
-Invariant: an existing module or name is never replaced by an old one.
+Invariant: the hooks run, and load the table, only after a normal lookup has failed. An old name therefore never
+replaces an existing one.
 """
 
 from __future__ import annotations
@@ -30,18 +28,19 @@ class MovedModule(ModuleType):
 
 
 class _Package(ModuleType):
-    """A package that adds the hooks to each of its modules after the module is imported."""
+    """A package that adds the `__getattr__` hook to each of its modules when the module is imported."""
 
     def __setattr__(self, name: str, value: object) -> None:
         if isinstance(value, MovedModule) and value.__name__ == f"{self.__name__}.{name}":
             return  # `__getattr__` finds it; binding it could hide an old function of the same name
         super().__setattr__(name, value)
+        # After importing a module, Python sets it as an attribute of its parent package, which calls this method.
         if _is_submodule(self, name, value):
             _add_hooks(getattr(self, name))
 
 
 class _MovedModuleFinder:
-    """The last finder that the import system tries."""
+    """Finds a module by its old path. It is last in `sys.meta_path`, so it runs only if the other finders fail."""
 
     def find_spec(self, name: str, path: Sequence[str] | None, target: object = None) -> ModuleSpec | None:
         if name.partition(".")[0] not in _hooked_packages:
@@ -63,7 +62,7 @@ def install(package: str) -> None:
 
 
 def module_exists(name: str) -> bool:
-    """Return whether a module has this path. Unlike `find_spec`, ignore old paths and do not load the table."""
+    """Return whether `name` is the current path of a module. An old path does not count."""
     if name in sys.modules:
         return not isinstance(sys.modules[name], MovedModule)
     path = import_module(name.rpartition(".")[0]).__path__

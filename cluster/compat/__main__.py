@@ -1,8 +1,9 @@
-"""`python -m cluster.compat`: regenerate `cluster/compat/index.py` from the compatibility table.
+"""Generates `cluster/compat/index.py` from the compatibility table. Run it with `python -m cluster.compat`.
 
-The table (`cluster.compat.table`) lists renamed class members and keyword arguments under their released names. The
-index groups them by the module that defines them today, so that they can be patched in when that module is imported.
-An *adapter* is a wrapper that `resolver` builds to convert old calls. Calls that have an adapter are not indexed.
+The table (`cluster.compat.table`) lists renamed class members and keyword arguments. Each entry has a *key* that gives
+the name as it was released, such as "cluster.backends.redis.client:RedisClient.follow". The class or function may have
+moved since then. The index groups the entries by the module that defines it today, so that `patches` can add the old
+names when that module is imported.
 """
 
 from __future__ import annotations
@@ -33,13 +34,14 @@ class InvalidEntry(ValueError):
 
 
 def render_index() -> str:
-    """Return the source of the index. Raises `InvalidEntry`."""
+    """Return the source code of the index. Raise `InvalidEntry` for a table entry that cannot be applied."""
     members: dict[str, dict[str, str]] = defaultdict(dict)
     for key, target in table.MEMBERS.items():
         module, path = _locate_member(key)
         members[module][path] = target
     keywords: dict[str, dict[str, dict[str, str]]] = defaultdict(dict)
     for key, call in table.CALLS.items():
+        # The adapter converts the old calls, so nothing has to be patched.
         if _has_adapter(key, call):
             continue
         module, path = _locate_function(key, call)
@@ -50,29 +52,30 @@ def render_index() -> str:
 
 
 def _resolve_current(key: str) -> Any:
-    """Return the current class or function for a table key, bypassing any adapter."""
+    """Return the class or function that a table key refers to today."""
     found = resolve_name(key)
+    # Unwrap the adapters that `resolver` builds for old class names.
     while hasattr(found, "__current__"):
         found = found.__current__
     return found
 
 
 def _locate_member(key: str) -> tuple[str, str]:
-    """Return the module that defines the member's class today, and the member's path in that module."""
+    """Return the module that defines the member's class today, and the name "Class.member" within that module."""
     class_key, _, name = key.rpartition(".")
     owner = _resolve_current(class_key)
     return owner.__module__, f"{owner.__qualname__}.{name}"
 
 
 def _has_adapter(key: str, call: table.Call) -> bool:
-    """Return whether the resolver builds an adapter for this entry when its old name is first used."""
+    """Return whether `resolver` handles this entry itself, with a wrapper (*adapter*) that converts old calls."""
     module, _, name = key.partition(":")
     is_old_name = key in table.NAMES or isinstance(import_module(module), MovedModule)
     return is_old_name and "." not in name and not can_patch_constructor(_resolve_current(key), call)
 
 
 def _locate_function(key: str, call: table.Call) -> tuple[str, str]:
-    """Return the module of the function that must accept the old keywords, and the function's path in it."""
+    """Return the module and the qualified name of the function that must accept the entry's old keywords."""
     if call.positional is not None or call.defaults:
         raise InvalidEntry(
             f"{key}: current code uses this name, so keep the positional order and give new parameters a default"

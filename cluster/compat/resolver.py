@@ -1,7 +1,11 @@
-"""Keeps moved modules and renamed functions and classes importable under their released names.
+"""Finds the current object for a module, function or class name from an earlier release.
 
-The hooks in `cluster.compat` import this module only after a lookup has failed. It finds the current object through
-`cluster.compat.table`. If the parameters have changed too, it returns an *adapter*, which converts old calls.
+For example, the old name `cluster.backends.etcd.port.Wrote` resolves to the class that is now called `PutResult`. The
+import hooks in `cluster.compat` call this module when a normal lookup has failed. The old names are listed in
+`cluster.compat.table`, under *keys* of the form "module:name".
+
+If the parameters of a function or class have changed too, the result is an *adapter*: a wrapper that accepts the old
+arguments and calls the current object.
 """
 
 from __future__ import annotations
@@ -23,7 +27,7 @@ from cluster.runtime import native
 
 
 class _ForwardingModule(MovedModule):
-    """A module at its old path. It forwards to the current module, so each class and function exists once."""
+    """Stands in for a module at its old path, and forwards attribute access to the current module."""
 
     __slots__ = ("__target__",)
     __target__: ModuleType
@@ -83,8 +87,9 @@ def find_moved_module(name: str) -> ModuleSpec | None:
 
 
 def _new_path(name: str) -> str | None:
-    """Return a module's new path, from its own entry or a parent package's. The result may itself be an old path."""
+    """Return the path to which a module, or a package that contains it, has moved. Return None if neither has."""
     if name in table.MODULES:
+        # If the module has moved more than once, this is an old path too, and importing it follows the chain.
         return table.MODULES[name]
     package, _, module = name.rpartition(".")
     new_package = _new_path(package) if package else None
@@ -120,9 +125,9 @@ def _adapt(key: str, current: Any) -> object:
 
 
 def can_patch_constructor(current: object, call: table.Call) -> bool:
-    """Return whether old calls can be supported by patching the `__init__` of `current`.
+    """Return whether `current` is a class whose `__init__` can be patched to accept the old arguments.
 
-    Patching is preferred to an adapter, because the old and the new name then refer to the same class.
+    Such a class needs no adapter, so its old and new names refer to the same class.
     """
     if not isinstance(current, type) or call.positional is not None or call.defaults:
         return False
@@ -189,12 +194,10 @@ def _old_signature(current: Callable[..., Any], call: table.Call) -> inspect.Sig
 
 
 class _ClassAdapter(type):
-    """The metaclass of class adapters. Calling an adapter builds an instance of the current class.
+    """The metaclass of the adapters for classes. Calling such an adapter builds an instance of the current class."""
 
-    An adapter is not a subclass of the current class, because that is not always possible: msgspec structs cannot have
-    an `__init__`, and compiled classes cannot be subclassed.
-    """
-
+    # An adapter wraps the current class instead of subclassing it, because msgspec structs cannot have an `__init__`
+    # and compiled classes cannot be subclassed.
     __current__: type
     __old_call__: table.Call
 
@@ -228,13 +231,10 @@ class _ClassAdapter(type):
 
 
 def _base_class(adapter: _ClassAdapter) -> type:
-    """Return the real base class to use when user code subclasses `adapter`.
-
-    If the current class has an `__init__` written in Python, this is a subclass whose `__init__` accepts old calls.
-    Otherwise it is the current class itself.
-    """
+    """Return the class that replaces `adapter` as the base when user code subclasses it."""
     current: Any = adapter.__current__
     if not inspect.isfunction(current.__init__):
+        # Only an `__init__` that is written in Python can be overridden to accept the old arguments.
         return adapter.__current__
 
     def initialize(self: object, *args: object, **kwargs: object) -> None:

@@ -1,14 +1,12 @@
-"""A node's local clock with injected skew and drift, and detection of process pauses.
+"""A node's local clock, into which faults can be injected, and a detector for pauses of the node's process.
 
-*True time*, which the caller passes in, is unaffected by clock faults. *Protocol time* is the monotonic time that the
-node's state machines see. *Skew* steps the clock by a fixed amount, and *drift* multiplies its rate. The *offset* is
-the sum of the skew and the accumulated drift. A backward step changes the offset, but not protocol time.
+The caller passes in *true time*, which no fault affects. `NodeClock` converts it to *protocol time*, which drives the
+node's timers. There are two faults:
+- *Skew* sets the clock ahead or back. A skew of +2 s makes every running timer fire 2 s early.
+- *Drift* changes the clock's rate. With a drift of 2, a 100 ms timer fires after 50 ms of true time.
 
-Invariants:
-- Protocol time never decreases or stops. A backward step does not affect it, so running timers fire on schedule.
-- A forward step advances protocol time by the full amount at once.
-- The offset that drift has accumulated remains after the drift ends. It is never corrected.
-- Pauses are detected on the true clock, before any input that was queued during the pause is processed.
+Invariant: protocol time never decreases or stops, like a monotonic system clock. Setting the clock back therefore does
+not affect timers. It shows only in `NodeClock.offset_us`.
 """
 
 from __future__ import annotations
@@ -22,7 +20,7 @@ _DRIFT_MAX: Final = 100.0
 
 
 class NodeClock:
-    """Converts true time to a node's protocol time and clock offset by applying skew and drift."""
+    """Converts true time to a node's protocol time by applying skew and drift."""
 
     def __init__(self, now_us: Micros) -> None:
         self._skew_us: Micros = 0
@@ -47,7 +45,8 @@ class NodeClock:
         return self._drifted_us(true_now_us) + self._skew_us
 
     def set_fault(self, skew_us: Micros, drift: float, true_now_us: Micros) -> None:
-        """Step the clock by the change in skew, and run it at `drift` times the true rate from this point."""
+        """Replace the current skew and drift. A skew of 0 and a drift of 1 mean no fault."""
+        # The time that earlier drift has gained or lost remains. It is never corrected.
         self._gained_us = self._drifted_us(true_now_us)
         self._since_us = true_now_us
         self._stepped_us += max(0, skew_us - self._skew_us)
@@ -62,15 +61,16 @@ class NodeClock:
 
 
 class PauseDetector:
-    """Detects process pauses (SIGSTOP, long garbage collection, system suspend) from gaps in the event loop.
+    """Detects that the process was paused, for example by SIGSTOP, garbage collection or system suspend.
 
-    A gap of more than `threshold_us` between two calls of `tick` is a pause. Call `tick` at least every `interval_us`,
-    which is a third of the threshold. The remaining margin absorbs scheduling delays on a busy machine.
+    A gap of more than `threshold_us` between two calls of `tick` is a pause. Call `tick` with true time at least every
+    `interval_us`, and before processing any input that may have been queued during a pause.
     """
 
     def __init__(self, threshold_us: Micros, now_us: Micros) -> None:
         self._threshold_us = threshold_us
         self._last_us = now_us
+        # The other two thirds of the threshold absorb scheduling delays on a busy machine.
         self.interval_us: Micros = max(1_000, threshold_us // 3)
 
     def gap_us(self, now_us: Micros) -> Micros:

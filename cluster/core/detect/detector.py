@@ -1,16 +1,15 @@
-"""The failure detector: runs four algorithms on the same heartbeats, one of which decides whether a node is down.
+"""The failure detector, which marks a node down when its heartbeats stop arriving.
 
-To "convict" a node (Cassandra's term) is to mark it down. A *subject* is a monitored node. *Silence* is the time
-since a subject's last heartbeat. `phi` defines the algorithms, and `DetectPolicy.decider` names the deciding one.
+A monitored node is a *subject*, and the time since its last heartbeat is its *silence*. From the past heartbeat
+intervals, the detector computes a *silence limit*, such as 400 ms for heartbeats that arrive every 100 ms. When the
+silence reaches that limit, the detector *convicts* the subject (Cassandra's term for marking it down).
+
+The four algorithms of the `phi` module each compute their own limit. Only the one named by `DetectPolicy.decider` takes
+effect. The others run for comparison.
 
 Invariants:
-- Only silence convicts a node, and only a heartbeat clears a conviction. A change in the heartbeat statistics alone
-  does neither.
-- A *local pause*, during which this process did not run, does not count as silence. Convictions are also suspended for
-  a short time after it.
-- A node that has never sent a heartbeat gets a startup grace period.
-- An algorithm convicts a node when the silence reaches that algorithm's *silence limit*. The limits are integers, and
-  are recomputed when a heartbeat arrives, not as time passes.
+- Only silence convicts a subject, and only a heartbeat clears a conviction.
+- Time during which the detector's own process was paused does not count as silence.
 """
 
 from __future__ import annotations
@@ -25,12 +24,12 @@ from cluster.core.types import Micros, NodeId
 
 # The deadline when nothing is due. It is an integer so that callers can take the minimum of several deadlines.
 NEVER_US: Micros = 1 << 62
-# The startup grace period, in multiples of the fixed timeout.
+# A new subject gets a *startup grace period* for its first heartbeat, of this many times `DetectPolicy.timeout_us`.
 STARTUP_GRACE_FACTOR = 3
 
 
 class MonitoredNode:
-    """The state of one monitored node. `silence_limits_us[i]` is the silence after which `DETECTORS[i]` convicts it."""
+    """The state of one subject. `silence_limits_us` and `convicted` have one element per algorithm."""
 
     __slots__ = ("arrival_us", "convicted", "has_heartbeat", "last_heartbeat_us", "silence_limits_us", "window")
 
@@ -86,7 +85,10 @@ class FailureDetector:
         self._due_us = min(self._due_us, now)
 
     def record_local_pause(self, gap_us: Micros, now: Micros) -> None:
-        """Discount a local pause of `gap_us` that ended at `now`, and suspend convictions for `local_pause_us`."""
+        """Record that this process has just resumed from a pause of `gap_us`.
+
+        The pause does not count as silence, and no subject is convicted for the next `DetectPolicy.local_pause_us`.
+        """
         self._start_monitoring_once(now)
         if self._policy.ignore_local_pause:
             return
@@ -97,13 +99,7 @@ class FailureDetector:
         self._suspended_until_us = now + self._policy.local_pause_us
 
     def retune(self, policy: DetectPolicy, now: Micros) -> None:
-        """Replace the policy and recompute the silence limits. The next `check` applies them to the current silences.
-
-        A conviction lasts until the next heartbeat, even if the new policy would not have made it.
-
-        A change of `first_estimate_us` means that the heartbeat interval changed by the same factor. The recorded
-        heartbeat intervals are scaled by that factor instead of being discarded.
-        """
+        """Replace the policy and recompute the silence limits. Existing convictions last until the next heartbeat."""
         assert policy.decider in DETECTORS, f"unknown decider {policy.decider!r}"
         old_estimate_us = self._policy.first_estimate_us
         new_estimate_us = policy.first_estimate_us
@@ -115,6 +111,8 @@ class FailureDetector:
             # The new decider inherits the verdict. If it had convicted only in shadow, `check` reports that anew.
             peer.convicted[decider] = peer.convicted[self._decider]
             if is_window_changed:
+                # A change of `first_estimate_us` means that the heartbeat interval changed by the same factor. The
+                # recorded intervals are scaled by that factor instead of being discarded.
                 peer.window = peer.window.rescaled(policy.window, new_estimate_us)
             if new_estimate_us < old_estimate_us and peer.arrival_us < now and not peer.convicted[decider]:
                 # A silence that was normal at the old interval must not convict at the shorter one.
@@ -125,7 +123,10 @@ class FailureDetector:
     # ---- verdicts ---------------------------------------------------------------------------------------------------
 
     def check(self, now: Micros) -> list[DetectEvent]:
-        """Return the convictions cleared since the last check, followed by new convictions in subject order."""
+        """Convict the subjects that have reached their silence limit, and return all changes since the last call.
+
+        Cleared convictions come first, followed by new convictions in the order in which the subjects were added.
+        """
         self._start_monitoring_once(now)
         changes = self._recoveries
         self._recoveries = []
@@ -218,6 +219,7 @@ class FailureDetector:
         policy = self._policy
         window = peer.window
         std_us = max(window.std_us, policy.std_floor_us)
+        # The limits are integers. They are computed when a heartbeat arrives or the policy changes, not as time passes.
         peer.silence_limits_us = silence_limits_us(
             policy.threshold, window.mean_us, std_us, policy.acceptable_pause_us, policy.timeout_us
         )

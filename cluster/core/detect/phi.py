@@ -1,19 +1,16 @@
-"""The failure detector's arithmetic: the suspicion level φ, and the silence at which φ reaches a threshold.
+"""Computes the failure detector's suspicion level φ, and how long a node may be silent before it is marked down.
 
-*Silence* is the time since a node's last heartbeat, and φ = −log₁₀ P(a heartbeat takes at least this long). To
-*convict* a node is to mark it down. `pause_us` is the extra silence that is tolerated on top of the mean interval.
-A *score* is a normalized silence: the argument `y` of `akka` and `normal`, or the argument `ratio` of `cassandra`.
+*Silence* is the time since a node's last heartbeat. φ says how unlikely that silence is for a healthy node: φ = 3 means
+a probability of 10⁻³. The node is marked down, or *convicted*, when φ reaches a threshold.
 
-Algorithms (the `form` argument):
-    normal     The exact tail of the normal distribution (Hayashibara 2004, §IV-C).
-    akka       The logistic approximation of that tail, as used by Akka and Pekko.
-    cassandra  The exponential distribution, as used by Cassandra's FailureDetector.
-    timeout    A fixed timeout. Its displayed φ rises linearly and reaches the threshold when the timeout expires.
+The probability is estimated from the mean (`mean_us`) and standard deviation (`std_us`) of past heartbeat intervals.
+The `form` argument selects the algorithm:
+- "normal" assumes a normal distribution (Hayashibara 2004, §IV-C), and tolerates an extra silence of `pause_us`.
+- "akka" is Akka's logistic approximation of "normal".
+- "cassandra" assumes an exponential distribution, as Cassandra does.
+- "timeout" ignores the past intervals, and convicts after the fixed `timeout_us`.
 
-Invariants:
-- φ is finite, non-negative and non-decreasing in the silence, even for extreme inputs.
-- Convictions use integer arithmetic. The φ threshold is converted once to a rounded score, from which the silence limit
-  is computed. Differences between platforms' math libraries can change the displayed φ, but not a conviction.
+Invariant: φ is finite, non-negative and non-decreasing in the silence, even for extreme inputs.
 """
 
 from __future__ import annotations
@@ -26,6 +23,7 @@ from cluster.core.types import Micros
 
 DETECTORS = ("akka", "normal", "cassandra", "timeout")
 PHI_TENTHS_MAX = 999
+# A *score* is a silence relative to the past intervals: the argument of the functions `akka`, `normal` and `cassandra`.
 # Scores are stored as integers, multiplied by this factor.
 SCORE_UNIT = 10_000
 _SCORE_MAX = 1_000.0
@@ -86,7 +84,9 @@ def silence_limit_us(
 def silence_limits_us(
     threshold: float, mean_us: Micros, std_us: Micros, pause_us: Micros, timeout_us: Micros
 ) -> list[Micros]:
-    """Return the silence after which each algorithm convicts, in the order of `DETECTORS`. Runs on every heartbeat."""
+    """Return the silence after which each algorithm convicts, in the order of `DETECTORS`."""
+    # This runs on every heartbeat. The threshold is converted once to rounded scores, and the rest is integer
+    # arithmetic. Differences between math libraries can thus change the displayed φ, but not a conviction.
     akka_score, normal_score, cassandra_score = _scores_for_threshold(threshold)
     learned_us = mean_us + pause_us
     return [
@@ -117,6 +117,7 @@ def phi_tenths(
 ) -> int:
     """Return φ in tenths (0 to 999), for display and traces. `std_us` must be at least 1."""
     if form == "timeout":
+        # A timeout has no φ. For display, it rises linearly and reaches the threshold when the timeout expires.
         tenths = int(threshold * 10) * silence_us // max(1, timeout_us)
     elif form == "cassandra":
         tenths = int(cassandra(silence_us / max(1, mean_us)) * 10)

@@ -1,15 +1,18 @@
-"""The gossip state machine. In each round it starts a SYN, ACK, ACK2 exchange with a few random peers.
+"""The gossip state machine, which spreads each node's state to all other nodes.
 
-The nodes compare *digests* (version summaries), then send each other *deltas* (the state that the other lacks).
-`messages` defines both, and `state` defines what is stored per node. A node's *generation* increases on every restart,
-and its *heartbeat* is a counter that it increments in every round.
+A node's state is a small set of keys, such as "raft/leader", and two counters: its *generation* increases on every
+restart, and its *heartbeat* in every gossip round. Each node keeps a copy of every node's state. In each round, it
+starts an exchange with a few random peers:
+1. SYN: the node sends *digests*, which say how recent each of its copies is.
+2. ACK: the peer sends *deltas*, which update the node's older copies, and requests updates for its own older copies.
+3. ACK2: the node sends the requested deltas.
+
+The deltas in one message are limited to the *MTU* (`GossipPolicy.mtu_bytes`). The rest waits for a later round. A
+deleted key spreads as a *tombstone*, which is purged after a grace period.
 
 Invariants:
-- Only a node itself modifies its state. Other nodes relay that state in version order.
+- Only a node itself modifies its state. Other nodes relay the changes in order.
 - Discovering a node does not show that it is alive. Only a later increase of its generation or heartbeat does.
-- The deltas in a message are limited to the *MTU* (`GossipPolicy.mtu_bytes`). Those that do not fit are sent in later
-  rounds. A datagram is larger than the MTU, so that it can also hold the digests.
-- An exchange processes only the keys that have changed. Digests, and deltas that carry only a heartbeat, are cached.
 """
 
 from __future__ import annotations
@@ -40,24 +43,26 @@ DIGEST_BYTES_MAX = NODE_ID_BYTES_MAX + 40
 DELTA_HEAD_BYTES_MAX = NODE_ID_BYTES_MAX + 64  # a delta without its keys
 KEY_FRAME_BYTES_MAX = 24  # one key of a delta, without the bytes of its name and value
 ENVELOPE_BYTES_MAX = 256  # a datagram without its digests and deltas
-# As in Cassandra, reject a generation that is over a year ahead: a corrupt one would permanently outrank the real node.
+# The largest increase of a generation that is accepted: a year in seconds, as in Cassandra. Without this limit, a
+# corrupt generation would permanently outrank the real one.
 GENERATION_LEAP_MAX = 365 * 24 * 3_600
-# Keys with this name or prefix ("rumour/7") produce an event when they are first received.
+# A key with this name or prefix ("rumour/7") is a *rumour*. Its arrival at a node is reported as `RumourReceived`.
 RUMOUR = "rumour"
 # The injected bug `purge_tombstones_early` assumes that every peer has received a tombstone after this many rounds.
 EARLY_PURGE_ROUNDS = 5
 
 
 def expected_rounds(nodes: int, fanout: int) -> float:
-    """Estimate the rounds that push-only gossip needs to reach all nodes: log₁₊f N + (1/f)·ln N (Pittel 1987).
+    """Estimate how many rounds an update needs to reach all nodes if each node pushes it to `fanout` random peers.
 
-    Push-pull gossip needs fewer.
+    Gossip in which nodes also request updates (push-pull) needs fewer rounds.
     """
+    # log₁₊f N + (1/f)·ln N, for N nodes and fanout f (Pittel 1987).
     return 0.0 if nodes < 2 else log(nodes, 1 + fanout) + log(nodes) / fanout
 
 
 def minimum_rounds(nodes: int, fanout: int) -> int:
-    """Return the minimum rounds to reach all nodes, which assumes that no message goes to an informed node."""
+    """Return how many rounds an update needs to reach all nodes in the best case, in which no node gets it twice."""
     return 0 if nodes < 2 else ceil(log(nodes, 1 + fanout) - 1e-9)
 
 
@@ -66,14 +71,12 @@ class Gossip:
 
     Args:
         members: The initial peers. Others are discovered through gossip.
-        generation: A restart counter, or the start time in seconds. With a finer unit, a restart could increase it by
-            more than `GENERATION_LEAP_MAX`, and peers would reject it.
+        generation: A restart counter, or the start time in seconds. A finer unit could exceed `GENERATION_LEAP_MAX`.
         dice: The random number generator.
-        seeds: Nodes that are contacted occasionally in addition to the random peers, so that disconnected groups of
-            nodes find each other.
+        seeds: Nodes that are also contacted occasionally, so that disconnected groups of nodes find each other.
         nodes_max: The maximum number of known nodes.
-        datagram_bytes_max: The transport's datagram size limit, which must fit the MTU and one digest per node. The
-            default is `DATAGRAM_BYTES_MAX`, plus one digest for each node by which `nodes_max` exceeds `NODES_MAX`.
+        datagram_bytes_max: The transport's size limit for a whole message, which must fit the MTU plus one digest per
+            node. The default is `DATAGRAM_BYTES_MAX`, enlarged if `nodes_max` exceeds `NODES_MAX`.
     """
 
     def __init__(
@@ -144,7 +147,8 @@ class Gossip:
         return {entry.key: entry.value for entry in endpoint.keys.values() if not entry.deleted} if endpoint else {}
 
     def digests(self) -> tuple[Digest, ...]:
-        """Return the digest of every known node. A digest is the same object for as long as its state is unchanged."""
+        """Return the digest of every known node."""
+        # Digests are cached: each is the same object for as long as its state is unchanged.
         return tuple([endpoint.digest() for endpoint in self._endpoints.values()])
 
     def status(self, detect: DetectPolicy) -> GossipStatus:
@@ -201,11 +205,9 @@ class Gossip:
         self._policy = policy
 
     def retune_now(self, policy: GossipPolicy, now: Micros) -> None:
-        """Replace the policy like `retune`, and bring the next round forward if the interval became shorter.
-
-        The remaining wait shrinks in proportion, so nodes that are retuned together keep their different phases.
-        """
+        """Replace the policy like `retune`, and bring the next round forward if the interval became shorter."""
         if policy.interval_us < self._policy.interval_us and self._next_us > now:
+            # The remaining wait shrinks in proportion, so nodes that are retuned together keep their different phases.
             self._next_us = now + (self._next_us - now) * policy.interval_us // self._policy.interval_us
         self.retune(policy)
 
@@ -308,9 +310,10 @@ class Gossip:
     def _compare_digests(
         self, digests: tuple[Digest, ...], now: Micros
     ) -> tuple[list[Digest], list[tuple[EndpointState, Digest | None]]]:
-        """Compare a peer's digests with the local state, and return (digests to request, states to offer).
+        """Compare a peer's digests with the local copies, and return (requests, offers).
 
-        Each offer pairs a local state with the peer's digest of it, or with None if the peer needs the whole state.
+        A request is a digest of a copy that the peer should update. An *offer* is a copy that is newer than the peer's,
+        paired with the peer's digest of it, or with None if the peer needs all of it.
         """
         states = self._endpoints
         requests: list[Digest] = []
@@ -450,11 +453,7 @@ class Gossip:
 
 
 def _offer_priority(offer: tuple[EndpointState, Digest | None]) -> tuple[bool, int, int]:
-    """Return the sort key of an offer (see `Gossip._compare_digests`).
-
-    States that the peer lacks entirely come first. The others are ordered by how far the peer's copy lags in key
-    version, and then in heartbeat, with the largest lag first.
-    """
+    """Return a sort key that puts first the offers for which the peer's copy is missing or furthest behind."""
     endpoint, digest = offer
     if digest is None:
         return (False, -endpoint.max_version, -endpoint.heartbeat)
@@ -468,7 +467,7 @@ def _last_version(endpoint: EndpointState) -> int:
 def _keys_within_budget(entries: list[KeyValue], budget: int, has_sent_key: bool) -> tuple[tuple[KeyValue, ...], int]:
     """Return the longest prefix of `entries` that fits in `budget` bytes, and its size.
 
-    Unless a key was already sent (`has_sent_key`), the first entry is included regardless of its size.
+    If the message has no key yet (`has_sent_key` is False), the first entry is included regardless of its size.
     """
     cost = 0
     for count, entry in enumerate(entries):

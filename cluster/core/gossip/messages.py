@@ -1,8 +1,12 @@
-"""The messages of a gossip (Scuttlebutt) exchange: SYN(digests) -> ACK(digests, deltas) -> ACK2(deltas).
+"""The messages with which two gossiping nodes bring their copies of every node's state up to date (Scuttlebutt).
 
-Each node holds a copy of every node's state. A *digest* summarizes one copy, and a *delta* updates one. To *reset* a
-copy is to discard its keys and receive them all again, which is necessary if it missed a purged tombstone.
-A node's *generation* increases on every restart, and its *heartbeat* in every gossip round.
+A node's state has a *generation*, which increases on every restart, a *heartbeat*, which increases in every gossip
+round, and a set of keys. Each change to a key gets the next *version* number. A `Digest` says how recent a copy is,
+such as "n3 up to version 7", and a `Delta` updates a copy, such as with versions 8 and 9. An exchange has three
+messages: `Syn`, `Ack` and `Ack2`.
+
+A deleted key is sent as a *tombstone*, which each node purges after a grace period. A copy that has missed a purged
+tombstone must be *reset*: it discards its keys and receives them all again.
 
 All types are plain data without reference cycles, so they opt out of garbage collector tracking (`gc=False`).
 """
@@ -15,10 +19,11 @@ from cluster.core.types import NodeId
 
 
 class Digest(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """A summary of the sender's state for `node`: generation, heartbeat and highest key version.
+    """A summary of the sender's copy of `node`'s state.
 
-    The sender's copy reflects all deletions up to `gc_version`. A peer compares `gc_version` and `max_version` with the
-    tombstones that it has purged to decide whether the sender's copy must be reset.
+    Attributes:
+        max_version: The highest version in the copy.
+        gc_version: The version up to which the copy's tombstones have been purged.
     """
 
     node: NodeId
@@ -38,14 +43,14 @@ class KeyValue(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class Delta(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """An update to one node's state. Keys are in version order, so a delta that is truncated at the MTU is still valid.
+    """An update to the receiver's copy of `node`'s state.
 
     Attributes:
-        gc_version: The sender has purged tombstones up to this version. If the receiver's copy has not reached this
-            version, the receiver resets the copy.
-        from_version: `keys` holds the changes after this version. If the receiver's copy has not reached this version,
-            the receiver applies only the heartbeat.
-        max_version: The sender's highest version, which this delta reaches unless it is `truncated`.
+        gc_version: The version up to which the sender has purged tombstones. A copy that is older is reset.
+        keys: The changes after `from_version`, in version order. A copy that has not reached `from_version` ignores
+            them, and takes only the heartbeat.
+        max_version: The highest version in the sender's copy.
+        truncated: Whether the last changes were left out because the message was full.
     """
 
     node: NodeId
@@ -59,15 +64,21 @@ class Delta(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class Syn(msgspec.Struct, frozen=True, array_like=True, tag="gs", gc=False):
+    """Starts an exchange with the digests of all of the sender's copies."""
+
     digests: tuple[Digest, ...]
 
 
 class Ack(msgspec.Struct, frozen=True, array_like=True, tag="ga", gc=False):
+    """The response to `Syn`. `deltas` update the receiver's older copies, and `digests` request updates in return."""
+
     digests: tuple[Digest, ...]
     deltas: tuple[Delta, ...]
 
 
 class Ack2(msgspec.Struct, frozen=True, array_like=True, tag="g2", gc=False):
+    """The response to `Ack`, with the requested updates."""
+
     deltas: tuple[Delta, ...]
 
 

@@ -1,16 +1,16 @@
-"""The gossip state of one node: generation, heartbeat, versioned keys and tombstones (van Renesse et al. 2008, §3).
+"""One node's gossip state, and the rules for updating another node's copy of it (van Renesse et al. 2008, §3).
 
-Every node holds a copy of every other node's state. A copy's `gc_version` is the version up to which tombstones have
-been purged. To *reset* a copy is to discard its keys and receive them all again. A node's *generation* increases on
-every restart.
+The state is a set of keys, and each change to a key gets the next *version* number. A peer whose copy is at version 7
+thus needs only the changes from 8 on, which it receives in a *delta*. The state also has a *heartbeat* counter, and a
+*generation* that increases on every restart. A higher generation replaces the whole state.
+
+Deleting a key leaves a *tombstone*, so that the deletion spreads like any other change. Tombstones are purged after a
+grace period, and `gc_version` is the version up to which they have been purged. A copy that is older than that may
+still hold deleted keys. It is therefore *reset*: it discards its keys and receives them all again.
 
 Invariants:
-- Keys are stored and sent in version order, so a *delta* (an update to a copy) stays valid if it is truncated.
-- A higher generation replaces the whole state. A lower generation is never merged.
-- Purging a tombstone advances `gc_version`. A peer's copy that has not reached that version is reset, because it may
-  still hold deleted keys.
-- A copy ignores keys from a peer that has missed deletions up to the copy's `gc_version`, because those keys may have
-  been deleted. This also applies while the copy is being refilled after a reset.
+- Keys are stored and sent in version order, so a delta stays valid if its end is cut off.
+- A deleted key never comes back: keys are not accepted from a copy that has missed a purged tombstone.
 """
 
 from __future__ import annotations
@@ -136,9 +136,9 @@ class EndpointState:
         return tail
 
     def start_version_for(self, receiver: Digest) -> int:
-        """Return the version after which to send keys to the peer whose digest is `receiver`.
+        """Return the version after which to send changes to a peer, or 0 if the peer's copy must be reset.
 
-        Return 0 if the peer's copy must be reset. The digest must have the same generation as this state.
+        `receiver` summarizes the peer's copy, which must have the same generation as this state.
         """
         if _misses_deletions(self.max_version, self.gc_version, receiver.gc_version):
             return self.max_version  # the receiver would ignore these keys
@@ -148,6 +148,7 @@ class EndpointState:
     def merge(self, delta: Delta, purge_at_us: Micros) -> list[KeyValue]:
         """Merge a delta of this generation and return its new keys. Its tombstones can be purged at `purge_at_us`."""
         assert delta.generation == self.generation
+        # This also applies while this copy is being refilled after a reset.
         if _misses_deletions(delta.max_version, delta.gc_version, self.gc_version):
             return []  # the keys may have been deleted, and no tombstone is left that would remove them again
         if _misses_deletions(self.max_version, self.gc_version, delta.gc_version):

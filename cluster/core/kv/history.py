@@ -1,13 +1,11 @@
-"""The key-value store's change history since the last compaction, which serves historical reads and watches.
+"""The key-value store's recent changes, which serve watches and reads of past revisions.
 
-Each change is stored with the value that it replaced. There is no index by key: a write costs two list appends, and a
-historical read scans the changes after its revision.
+A *revision* is the store's counter of writes. One write can change several keys, but each key only once. Each *change*
+is stored with the value that it replaced. For example, to read a key at revision 5, find its first change after
+revision 5 and take the replaced value. If there is no such change, the current value applies.
 
-Invariants:
-- Revisions never decrease, and a key changes at most once per revision.
-- Changes are numbered from 0. Compaction does not renumber them.
-- If a key changed after revision r, the first such change stores its value at r. Otherwise the current value applies.
-- `compact(r)` keeps the state at revision r and all later changes. Earlier revisions can no longer be read.
+*Compaction* discards the changes up to some revision, after which earlier revisions can no longer be read. Changes are
+numbered from 0 in revision order, and keep their numbers after a compaction.
 """
 
 from __future__ import annotations
@@ -52,11 +50,12 @@ class ChangeHistory:
         return self.discarded_count + len(self.changes)
 
     def first_change_after(self, revision: int) -> int:
-        """Return the number of the first change after `revision`."""
+        """Return the number of the first change whose revision is greater than `revision`."""
         return self.discarded_count + bisect_right(self.changes, revision, key=_get_revision)
 
     def replaced_since(self, revision: int, first: str, end: str | None) -> dict[str, KeyValue | None]:
         """Return the state at `revision` of each key in [first, end) that has changed since."""
+        # There is no index by key. That keeps a write at two list appends, but a read must scan the later changes.
         previous: dict[str, KeyValue | None] = {}
         for position in range(self.first_change_after(revision) - self.discarded_count, len(self.changes)):
             key = self.changes[position].key
@@ -80,7 +79,7 @@ class ChangeHistory:
         return freed
 
     def middle_revision(self) -> int:
-        """Return the revision of the median change."""
+        """Return the revision up to which to compact in order to discard about half of the changes."""
         return self.changes[len(self.changes) // 2].mod_revision if self.changes else self.compacted_revision
 
 

@@ -1,11 +1,12 @@
-"""The leader's clock for lease and session expiry. Its readings ("lease time") are replicated through the log.
+"""The clock by which the key-value store's leases and client sessions expire.
 
-Invariants:
-- A time-dependent command carries the time at which it was proposed. Applying it reads no clock.
-- A new leader's clock resumes from the last applied time, so an election never causes a lease to expire.
-- A jump in the node's clock does not count as lease time, because no client could renew a lease during it.
-- A *timestamp entry*, which carries the lease time but no command, is proposed only when a lease or session is due to
-  expire.
+All replicas must expire a lease at the same point in the log, so they cannot use their own clocks. Instead, the leader
+writes its time, called *lease time*, into each log entry that depends on time. For example, a 10 s lease that is
+granted at lease time 5 s expires when an entry with a lease time of 15 s or more is applied. When an expiry is due, the
+leader proposes a *timestamp entry*, which holds only the lease time.
+
+Invariant: lease time stops during an election and during a jump of the leader's clock, because no client could renew a
+lease in that time.
 """
 
 from __future__ import annotations
@@ -31,7 +32,10 @@ class TimedStore(Protocol):
 
 
 class LeaseClock:
-    """Derives lease time from the node's clock (`now`) and the last applied timestamp while the node is the leader."""
+    """Computes lease time on the leader, from the node's own clock (`now`).
+
+    A new leader continues from the lease time of the last applied entry.
+    """
 
     def __init__(self) -> None:
         self._offset_us: Micros | None = None

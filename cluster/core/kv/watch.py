@@ -1,16 +1,15 @@
-"""Key-value watches: ordered, gap-free streams of the changes to a key range, with credit-based flow control.
+"""Watches: streams that send a client every change to a range of keys in the key-value store.
 
-A *batch* is one reply on the stream, with a list of changes. A watcher's *credit* is the number of batches that may
-still be sent to it. Each acknowledged batch returns one credit.
+For example, a client that watches `jobs/` receives each put and delete under that prefix, in order. Changes are sent in
+*batches*, one per reply. For flow control, each watch has a *credit*: the number of batches that may still be sent.
+Sending a batch uses one credit, and the client's acknowledgement returns it.
+
+A watch has no buffer, only a cursor into the store's change history. It is cancelled if the client is too slow, or if
+compaction discards a change that the cursor has not reached.
 
 Invariants:
-- A watcher receives each change in its range exactly once, beginning at its start revision. If that becomes impossible,
-  the watch is cancelled with a reason.
-- A watcher is only a cursor into the change history, and has no buffer.
-- At most `INITIAL_CREDIT` batches are unacknowledged.
-- A watch is cancelled if the store advances by more than `LAG_REVISIONS_MAX` revisions while the watcher has no credit,
-  or if compaction discards a change that the watcher has not scanned yet.
-- Watchers see only applied, and therefore committed, changes. A watch on a follower can lag but is never wrong.
+- Until it is cancelled, a watch delivers each change in its range exactly once, beginning at its start revision.
+- A watch delivers only committed changes. On a follower it can lag, but is never wrong.
 """
 
 from __future__ import annotations
@@ -23,18 +22,21 @@ from cluster.core.kv import span
 from cluster.core.kv.keyspace import Keyspace
 from cluster.core.kv.ops import COMPACTED, SLOW_WATCHER, Changes, KeyValue, Reply, Watch
 
-# Each watcher adds one comparison to every applied change.
+# The most watches per replica. Each one adds a comparison to every applied change.
 WATCHERS_MAX = 256
+# The credit of a new watch, which is also the most batches that can be unacknowledged.
 INITIAL_CREDIT = 8
+# A batch ends when it reaches this many changes, or this many characters.
 BATCH_CHANGES_MAX = 256
 BATCH_CHARS_MAX = 256 * 1024
+# A watch is cancelled as too slow if the store advances by more revisions than this while the watch has no credit.
 LAG_REVISIONS_MAX = 4_096
 # One call of `advance` scans at most this many changes per watcher, so that a long backlog does not block the node.
 SCAN_CHANGES_MAX = 4_096
 
 
 class Watcher(msgspec.Struct):
-    """The cursor and flow control state of one watch."""
+    """The state of one watch on the keys in [first, end)."""
 
     first: str
     end: str | None
@@ -45,7 +47,7 @@ class Watcher(msgspec.Struct):
 
 
 class WatchReply(msgspec.Struct, frozen=True):
-    """A reply on the watch stream `token`. `more` is False on the last one."""
+    """A reply to the client of a watch. `token` identifies the watch, and `more` is False on its last reply."""
 
     token: int
     reply: Reply

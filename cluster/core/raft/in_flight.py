@@ -1,9 +1,10 @@
-"""Records of Raft operations in progress: disk writes, held messages, reads, snapshot transfers, leadership transfers.
+"""Data types for the work that a Raft node has started but not yet finished.
 
-`WriteTracker`, `ReadIndexQueue`, `Progress` and `RaftState` own and interpret these records.
-
-A message that depends on a log entry waits in two stages. During a Raft step it is a `DeferredMessage`, which names the
-entry's index. If that index is not durable when the step ends, it becomes a `HeldMessage`, which names the disk write.
+- Disk writes: a `PendingWrite`, and the `DeferredMessage` and `HeldMessage` that wait for it. For example, a follower's
+  acknowledgement must wait until the acknowledged entries are on disk.
+- Reads: a `ReadRound` waits for a quorum to confirm that this node is still the leader.
+- Snapshot transfers: a `SnapshotStream` on the leader, and an `IncomingSnapshot` on the follower.
+- Leadership transfers: a `LeadershipTransfer`.
 """
 
 from __future__ import annotations
@@ -37,7 +38,11 @@ class HeldMessage(msgspec.Struct, frozen=True, gc=False):
 
 
 class DeferredMessage(msgspec.Struct, frozen=True, gc=False):
-    """A message that must not be sent until the log is durable up to index `required_index`."""
+    """A message that must not be sent until the log is durable up to `required_index`.
+
+    It exists only during one call of `Raft.step`. At the end of the call, the disk write that covers the index is
+    known, and the message is either sent or becomes a `HeldMessage`.
+    """
 
     to: NodeId
     message: RaftMessage
@@ -45,9 +50,12 @@ class DeferredMessage(msgspec.Struct, frozen=True, gc=False):
 
 
 class ReadRound(msgspec.Struct, frozen=True, gc=False):
-    """A batch of reads that is confirmed once a quorum acknowledges the leader's heartbeat broadcast number `seq`.
+    """A batch of reads that waits for a quorum to acknowledge one heartbeat of the leader.
 
-    `index` is the commit index at the time of the broadcast, and `contexts` identifies the reads.
+    Attributes:
+        seq: The heartbeat's sequence number.
+        index: The commit index when the heartbeat was sent.
+        contexts: The IDs of the reads.
     """
 
     seq: int
@@ -56,14 +64,15 @@ class ReadRound(msgspec.Struct, frozen=True, gc=False):
 
 
 class SnapshotStream(msgspec.Struct):
-    """A leader's transfer of a snapshot to one follower.
+    """A leader's transfer of a snapshot to one follower, in chunks.
+
+    To detect a lost chunk, each heartbeat asks the follower how many bytes it has received.
 
     Attributes:
-        sent_bytes: The offset of the next chunk to send.
-        acked_bytes: The number of bytes that the follower has acknowledged.
+        sent_bytes: The number of bytes sent, which is the offset of the next chunk.
+        acked_bytes: The number of bytes that the follower has received.
         heartbeat_seq: The sequence number of the latest heartbeat.
-        sent_bytes_at_heartbeat: The value of `sent_bytes` at that heartbeat. If the follower's response reports a
-            lower offset, a chunk was lost.
+        sent_bytes_at_heartbeat: `sent_bytes` when that heartbeat was sent. A lower answer means that a chunk was lost.
     """
 
     snapshot: Snapshot
@@ -73,12 +82,12 @@ class SnapshotStream(msgspec.Struct):
     sent_bytes_at_heartbeat: int = 0
 
     def record_heartbeat(self, seq: int) -> None:
-        """Record that heartbeat `seq` requested the follower's offset."""
+        """Record that heartbeat `seq` was sent."""
         self.heartbeat_seq = seq
         self.sent_bytes_at_heartbeat = self.sent_bytes
 
     def record_response(self, acked_bytes: int, seq: int) -> None:
-        """Record the follower's offset from its response to heartbeat `seq`. Rewind to it if a chunk was lost."""
+        """Record the follower's response to heartbeat `seq`. If a chunk was lost, resume sending at `acked_bytes`."""
         self.acked_bytes = acked_bytes
         if acked_bytes > self.sent_bytes or (seq >= self.heartbeat_seq and acked_bytes < self.sent_bytes_at_heartbeat):
             self.sent_bytes = acked_bytes

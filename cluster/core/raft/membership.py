@@ -1,15 +1,15 @@
-"""Cluster configurations and the transitions between them (§6, thesis chapter 4).
+"""Raft cluster configurations, which say which nodes vote, and the steps between them (paper §6, thesis chapter 4).
 
-A configuration takes effect as soon as it is *appended* to the log, as in the Raft paper. (etcd waits until it is
-applied.) The latest configuration in the log therefore always defines the quorum. Truncating the log can revert a
-configuration, so `ConfigurationHistory` keeps earlier ones until a snapshot covers them.
+A membership change appends one or more configurations to the log. For example, replacing n3 with n4 takes three:
+1. n4 joins as a *learner*, which receives the log but does not vote.
+2. Once n4 has caught up, the cluster enters *joint consensus*, in which a decision needs a majority of the old voters
+   and a majority of the new voters.
+3. The new voters take over, and n3 is no longer a member.
 
 Invariants:
-- A leader appends a configuration only after the previous one and its own no-op entry are committed. Otherwise two
-  leaders could append conflicting changes.
-- Adding or removing one voter takes a single step, because the old and new majorities overlap. Any other change uses
-  joint consensus.
-- A new node joins as a learner, and becomes a voter once it has caught up.
+- A configuration takes effect as soon as it is appended, not when it is applied as in etcd.
+- A leader appends a configuration only after the previous one, and an entry of its own term, are committed. Otherwise
+  two leaders could append conflicting changes.
 """
 
 from __future__ import annotations
@@ -83,7 +83,10 @@ def decode_membership(data: bytes) -> Membership:
 
 
 class ConfigurationHistory:
-    """The configurations in a log with their indexes, oldest first, starting at the log's beginning."""
+    """The configurations in the log, with their log indexes, oldest first.
+
+    Earlier ones are kept until a snapshot covers them, because truncating the log can bring them back into effect.
+    """
 
     __slots__ = ("_configurations", "_indexes")
 
@@ -129,18 +132,19 @@ class ConfigurationHistory:
 def next_configuration(
     current: Membership, voters: Iterable[NodeId], learners: Iterable[NodeId], goal: Iterable[NodeId] = ()
 ) -> Membership:
-    """Return the configuration that follows `current`, which must not be joint.
+    """Return the next configuration of a membership change. `current` must not be in joint consensus.
 
     Args:
-        voters: The new voters. The result is joint if they differ from the current voters by more than one node.
-        learners: The nodes that are to be learners when the change is complete. While `goal` is set, this can include
-            a node in `voters` that is to be demoted later.
-        goal: The final set of voters, if the change needs further steps. Nodes in `goal` that are not in `voters`
-            become learners, so that they can catch up.
+        voters: The voters of the next configuration.
+        learners: The learners when the whole change is complete.
+        goal: The voters when the whole change is complete, or empty if they are `voters`. Those that are not in
+            `voters` yet become learners, so that they can catch up.
     """
     new_voters = {*voters}
     goal_voters = {*goal}
+    # Adding or removing one voter needs no joint consensus, because the old and new majorities overlap.
     one_step = len(new_voters ^ {*current.voters}) <= 1
+    # While `goal` is set, `learners` can include a node in `voters` that is to be demoted later.
     new_learners = ({*learners} - (goal_voters or new_voters)) | (goal_voters - new_voters)
     return Membership(
         tuple(sorted_by_number(new_voters)),

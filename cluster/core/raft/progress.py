@@ -1,13 +1,10 @@
-"""A leader's replication progress and flow control for one follower, with the same states as etcd's tracker.
+"""Tracks how much of a Raft leader's log one follower has, and limits how much the leader sends to it.
 
-PROBE: the point where the logs match is unknown. The leader sends one message with entries, then only heartbeats
-    until the follower responds.
-REPLICATE: the logs are assumed to match up to `next_index - 1`. The leader pipelines up to `inflight_max` messages.
-SNAPSHOT: the entries that the follower needs have been compacted. The leader sends a snapshot instead.
-
-Invariants:
-- `match_index < next_index`, and `match_index` advances only to an index that the follower reported as durable.
-- A rejection of an outdated request is ignored.
+As in etcd, the follower is in one of three states:
+- PROBE: the leader does not know where the two logs match. It sends one message with entries, and then only heartbeats
+  until the follower responds. After a rejection, it probes an earlier index.
+- REPLICATE: the logs match. The leader sends new entries without waiting, up to `inflight_max` unacknowledged messages.
+- SNAPSHOT: the entries that the follower needs have been compacted, so the leader sends a snapshot instead.
 """
 
 from __future__ import annotations
@@ -27,7 +24,9 @@ class Progress:
     """The leader's view of one follower.
 
     Attributes:
-        acked_seq: The number of the latest heartbeat broadcast that the follower responded to.
+        match_index: The index up to which the follower has reported its log as matching and durable.
+        next_index: The next index to send. It is always greater than `match_index`.
+        acked_seq: The sequence number of the latest heartbeat that the follower responded to.
         acked_us: The time of the follower's latest response.
         stream: The snapshot transfer, in the SNAPSHOT state.
     """
@@ -56,7 +55,7 @@ class Progress:
         self._probed = False
 
     def record_response(self, seq: int, now: Micros) -> None:
-        """Record a response to broadcast `seq`. Even a rejection shows that the follower recognizes this leader."""
+        """Record a response to heartbeat `seq`. Even a rejection shows that the follower recognizes this leader."""
         if seq > self.acked_seq:
             self.acked_seq = seq
         self.acked_us = now
@@ -101,11 +100,10 @@ class Progress:
         return True
 
     def record_rejected(self, prev_index: int, next_probe_index: int, seq: int) -> bool:
-        """Record that the follower rejected the AppendEntries with this `prev_index`. Return whether to probe again.
+        """Record that the follower rejected the AppendEntries with this `prev_index`.
 
-        `next_probe_index` is the next index to try, which the leader derives from the follower's conflict hint.
-
-        An outdated rejection is ignored. In PROBE, for example, a rejection of an earlier probe is outdated.
+        Return True if the leader should probe again, at about `next_probe_index`. Return False if the rejection is
+        outdated and was ignored.
         """
         if self.stream is not None:
             return False

@@ -1,12 +1,15 @@
-"""ReadIndex: linearizable Raft reads that do not append a log entry (thesis §6.4).
+"""Queues a Raft leader's linearizable reads until it has confirmed that it is still the leader (thesis §6.4).
 
-A *broadcast* is a heartbeat to all followers, numbered by `seq`. A *round* is the batch of reads that one broadcast
-confirms. A *context* is the number that identifies a read.
+A leader that was deposed without noticing would return stale data. The ReadIndex protocol prevents this without
+appending a log entry:
+1. A read arrives and waits. It is identified by a number, its *context*.
+2. The leader sends a *broadcast*: a heartbeat to all followers, numbered by `seq`. The waiting reads form one *round*,
+   and the current commit index becomes their *read index*.
+3. A quorum acknowledges the broadcast. The round's reads may be served once their read index is applied.
 
 Invariants:
-- A read is confirmed only by a quorum's responses to a heartbeat broadcast that was sent after the read arrived.
-- No read is confirmed before the leader's no-op entry commits, because until then its commit index may be stale.
-- Each read has a unique context that is never reused. In etcd, reused contexts caused stale reads.
+- No read is confirmed before the leader has committed an entry of its term, because its commit index may be stale.
+- A context is never reused. In etcd, reused contexts caused stale reads.
 """
 
 from __future__ import annotations

@@ -1,12 +1,11 @@
-"""The leader's side of membership changes (§6, thesis chapter 4). `membership` defines the configurations involved.
+"""Carries out membership changes, such as "replace n3 with n4", on the Raft leader (paper §6, thesis chapter 4).
 
-Invariants:
-- A leader that removes itself does not count towards the quorum of the new configuration. It leads until the change
-  is committed, then transfers leadership.
-- A removed node is notified once its removal is committed. A node that was down at that time is notified when it later
-  requests a pre-vote. PreVote and the leader lease keep it from disrupting the cluster (thesis §4.2.3).
-- A request that arrives while new nodes are catching up is merged with the pending change. Removing a node that is
-  still catching up cancels its addition, and the voter that it was meant to replace stays.
+`on_change` starts a change by appending a configuration to the log. Whenever the latest configuration is committed,
+`advance_change` takes the next step. New nodes join as *learners*, which receive the log but do not vote. They are
+promoted to voters once they have caught up. A request that arrives in the meantime is merged into the pending change.
+
+A leader that removes itself keeps leading until the removal is committed, but no longer counts towards the quorum. It
+then transfers leadership.
 """
 
 from __future__ import annotations
@@ -73,9 +72,10 @@ def invalid_change_reason(config: Membership, change: ChangeMembership) -> str:
 
 
 def target_membership(config: Membership, change: ChangeMembership) -> tuple[set[str], set[str]]:
-    """Return the (voters, learners) after both `change` and any change that is pending in `config` are complete."""
+    """Return the final (voters, learners), once `change` and any change that `config` has pending are complete."""
     catching_up = {*config.goal} - {*config.voters}
     voters = {*config.goal} or {*config.voters}
+    # Removing a node that is still catching up cancels its addition.
     if catching_up & {*change.remove, *change.learn}:
         voters |= {*config.voters}  # the replacement is cancelled, so keep the voters that were going to leave
     voters = (voters | {*change.add}) - {*change.learn, *change.remove}
@@ -88,6 +88,8 @@ def advance_change(state: RaftState, now: Micros) -> None:
     config = state.config
     if state.commit < max(state.history.newest_index, state.noop_index):
         return
+    # A removed node is notified once its removal is committed. A node that was down at that time is notified when it
+    # later requests a pre-vote. PreVote and the leader lease keep it from disrupting the cluster (thesis §4.2.3).
     all_notified = notify_removed(state)
     state.change_pending = not (config.is_settled and state.node in config.voters and all_notified)
     if config.is_joint:
@@ -99,7 +101,7 @@ def advance_change(state: RaftState, now: Micros) -> None:
 
 
 def _promote_learners(state: RaftState, now: Micros) -> None:
-    """Promote new nodes to voters together once they have caught up, without waiting for unresponsive ones."""
+    """Promote the new nodes that have caught up. Wait until all have, unless the others are unresponsive."""
     config = state.config
     new = [node for node in config.goal if node not in config.voters]
     caught_up = [node for node in new if _is_caught_up(state, node)]
@@ -145,7 +147,7 @@ def _append_configuration(state: RaftState, config: Membership, now: Micros) -> 
 
 
 def _step_down_after_removal(state: RaftState, now: Micros) -> None:
-    """Step down after being removed. Send `TimeoutNow` to the most up-to-date voter to avoid an election timeout."""
+    """Step down, and ask the most up-to-date voter to start an election without waiting for its timeout."""
     successor = max(state.other_voters, key=lambda node: state.progress[node].match_index, default=None)
     if successor is not None:
         state.send(successor, TimeoutNow(state.term))

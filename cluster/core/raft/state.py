@@ -1,9 +1,12 @@
-"""All mutable state of a Raft node, and the basic operations on it.
+"""Holds all mutable state of one Raft node, such as its term, vote and log, and the basic operations on that state.
 
-A *broadcast* is a leader's heartbeat to all followers, numbered by `seq`. A *configuration* is a `Membership`.
+The other modules of this package implement the protocol as functions that take a `RaftState`. They run only during a
+*step*: one call of `Raft.step`, which processes one input, such as a message or a timer.
+
+A *configuration* lists the cluster's voters and non-voting members. A *broadcast* is a heartbeat that the leader sends
+to all followers. Broadcasts are numbered, so that the leader knows which one a follower has acknowledged.
 
 Invariants:
-- Only functions in this package modify the state, and only during `Raft.step`.
 - `term` never decreases. Within a term, `vote` changes only from None to a node.
 - `commit` never decreases and never exceeds the last log index.
 """
@@ -33,7 +36,8 @@ _get_kind = attrgetter("kind")
 _get_match_index = attrgetter("match_index")
 _get_acked_seq = attrgetter("acked_seq")
 _get_acked_us = attrgetter("acked_us")
-# Send times are kept for this many broadcasts: more than a leader sends within one lease, even with ReadIndex rounds.
+# A leader remembers when it sent this many broadcasts, to compute how long it may serve reads without asking a quorum.
+# It sends fewer than this in that period, even if reads cause extra broadcasts.
 BROADCAST_TIMES_MAX = 4_096
 _CONFIG = int(EntryKind.CONFIG)
 
@@ -172,7 +176,7 @@ class RaftState:
             self.messages.append((to, message))
 
     def transition(self, reason: RoleReason, leader: NodeId | None = None) -> None:
-        """Apply a transition from the role table, and emit `RoleChanged` if the role, term or leader changed."""
+        """Change to the role that follows from `reason`. Emit `RoleChanged` if the role, term or leader changed."""
         role = role_after(self.role, reason.code)
         changed = role is not self.role or leader != self.leader or reason.code is RoleEvent.HIGHER_TERM
         self.role = role
@@ -183,7 +187,7 @@ class RaftState:
     def append(self, entries: Sequence[Entry], *, has_no_config: bool = False) -> None:
         """Append entries, to be persisted at the end of the step.
 
-        A caller that knows that none of them is a configuration can set `has_no_config` to skip the search for one.
+        Set `has_no_config` if none of the entries is a configuration, which saves scanning them.
         """
         first = self.log.last_index + 1
         if self.unsaved_from is None:
@@ -233,10 +237,8 @@ class RaftState:
     # ---- reading -------------------------------------------------------------------------------------------------
 
     def quorum_contact_us(self, now: Micros) -> Micros:
-        """Return the latest time T such that a quorum has responded at or after T.
-
-        This leader counts as having responded at `now`.
-        """
+        """Return when this leader last heard from a quorum: the latest time since which a majority has responded."""
+        # The leader itself counts as having responded at `now`.
         return self._quorum_value(_get_acked_us, now)
 
     def quorum_seq(self) -> int:
@@ -263,20 +265,18 @@ class RaftState:
 
     @property
     def may_campaign(self) -> bool:
-        """Whether this node may start an election.
-
-        A removed voter may do so until its removal is committed, because it may be the only node that has stored the
-        new configuration (thesis §4.2.2).
-        """
+        """Whether this node may start an election."""
+        # A removed voter may do so until its removal is committed, because it may be the only node that has stored the
+        # new configuration (thesis §4.2.2).
         return self.is_voter or (
             self.commit < self.history.newest_index and self.history.may_be_voter(self.node, self.commit)
         )
 
     def leader_lease_reason(self, now: Micros) -> VoteReason | None:
-        """Return the reason to reject candidates because a leader is presumed alive, or None (thesis §4.2.3).
+        """Return a reason to reject candidates if the current leader is presumed alive, or None (thesis §4.2.3).
 
-        This presumption is the *leader lease*. On a follower, it lasts for the minimum election timeout after a message
-        from the leader or after a restart. On a leader, it lasts that long after a quorum last responded.
+        A follower presumes this for the minimum election timeout after it last heard from the leader or restarted. A
+        leader presumes it for the same time after a quorum last responded.
         """
         limit = self.policy.election_min_us
         if self.role is Role.LEADER:

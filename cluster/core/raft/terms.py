@@ -1,13 +1,14 @@
-"""Raft's term checks, which precede message handling (Raft paper §5.1), and the transition to follower.
+"""Compares the term of each incoming Raft message with the node's own term, before the message is handled (§5.1).
 
-A *leader lease* here is the rule that a node rejects candidates while it has had recent contact with a leader (see
-`RaftState.leader_lease_reason`).
+For example, a leader in term 4 that receives a message from term 5 becomes a follower in term 5. A request from term 3
+is rejected, so that its sender learns the current term.
 
-Invariants:
-- A message with a higher term makes the node a follower in that term. The exceptions are PreVote requests and grants
-  (thesis §9.6), and vote requests that a leader lease rejects (thesis §4.2.3).
-- A request with a lower term changes neither term nor vote. It is rejected, so that its sender learns the current term.
-- A node that steps down within a term keeps its vote. Forgetting it would allow two leaders in that term.
+Two kinds of message do not raise the node's term:
+- A pre-vote request or grant, which only asks or says whether the node would vote in that term (thesis §9.6).
+- A vote request that is rejected because the node has recently heard from a leader. This rule is the *leader lease*
+  (thesis §4.2.3).
+
+Invariant: a node that steps down within a term keeps its vote. Forgetting it would allow two leaders in that term.
 """
 
 from __future__ import annotations
@@ -31,11 +32,7 @@ from cluster.core.types import Micros, NodeId, Role
 
 
 def apply_term_rules(state: RaftState, sender: NodeId, message: RaftMessage, now: Micros) -> bool:
-    """Apply the term rules to a message whose term differs from this node's.
-
-    Return True if the caller should handle the message. That is the case if this node has adopted the message's term,
-    or if the message belongs to a PreVote.
-    """
+    """Process a message's term, which differs from this node's. Return whether to go on and handle the message."""
     if message.term < state.term:
         reject_stale_message(state, sender, message)
         return False
@@ -56,11 +53,7 @@ def apply_term_rules(state: RaftState, sender: NodeId, message: RaftMessage, now
 
 
 def reject_stale_message(state: RaftState, sender: NodeId, message: RaftMessage) -> None:
-    """Handle a message from an earlier term.
-
-    A request is rejected, and the response carries the current term. A response is ignored. If a candidate receives a
-    stale vote rejection, it emits `VoteHeard` for telemetry but does not count the vote.
-    """
+    """Reject a request from an earlier term, with a response that carries the current term. Ignore a response."""
     if isinstance(message, AppendEntries):
         state.send(sender, AppendEntriesResponse(state.term, False, message.prev_index, 0, 0, message.seq))
     elif isinstance(message, InstallSnapshot):
@@ -77,21 +70,20 @@ def reject_stale_message(state: RaftState, sender: NodeId, message: RaftMessage)
 
 
 def find_blocking_lease(state: RaftState, message: RequestVote, now: Micros) -> VoteReason | None:
-    """Return the reason to reject this candidate because of a leader lease, or None if no lease applies.
-
-    A lease never blocks an election for a leadership transfer. In other elections it blocks pre-votes, and also blocks
-    real votes if CheckQuorum is on. Without CheckQuorum, a leader that has lost its quorum does not step down, so its
-    lease could block elections indefinitely.
-    """
+    """Return the reason to reject this vote request because of the leader lease, or None if it does not apply."""
+    # A lease never blocks an election for a leadership transfer. In other elections it blocks pre-votes, and also
+    # blocks real votes if CheckQuorum is on. Without CheckQuorum, a leader that has lost its quorum does not step down,
+    # so its lease could block elections indefinitely.
     if message.transfer or not (message.pre or state.policy.check_quorum):
         return None
     return state.leader_lease_reason(now)
 
 
 def reject_vote(state: RaftState, candidate: NodeId, message: RequestVote, reason: VoteReason) -> None:
-    """Send a vote rejection. A leader also starts replicating to a removed node that requests a pre-vote."""
+    """Send the rejection of a vote request, and report it as an event."""
     state.ready.events.append(VoteDecided(candidate, message.term, message.pre, False, describe_vote(reason), reason))
     state.send(candidate, RequestVoteResponse(state.term, False, message.pre, encode_vote_reason(reason)))
+    # The candidate may be a removed node that is unaware of its removal. Replicating the log to it notifies it.
     if state.role is Role.LEADER and message.pre and message.term - 1 <= state.term:
         state.replicate_to_removed_node(candidate)
 
