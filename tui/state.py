@@ -1,10 +1,10 @@
 """The immutable values that all parts of the dashboard share: UI state, prompts and rows of styled text.
 
-A *mode* is one feature of the dashboard, such as the lab or the debugger. The *shell* is the part common to all modes.
+*UI state* is what the user has selected, never a fact about the cluster. `UiState` holds the selections that apply
+everywhere, such as the focused pane.
 
-UI state holds what the user has selected, never facts about the cluster. The fields of `UiState` belong to the shell.
-Each mode keeps its own UI state in a *record*, which is an instance of its `ModeState` subclass. The records are stored
-in `UiState.records`.
+Each feature of the dashboard (a *mode*, such as the lab or the debugger) keeps its further selections in a *record*, an
+instance of its own `ModeState` subclass. For example, `ui.of(LabState).cursor` is the lab's selected node.
 """
 
 from __future__ import annotations
@@ -22,15 +22,14 @@ Span = tuple[str, str]
 Row = tuple[Span, ...]
 
 COMMAND_HISTORY_MAX = 200
-# The number of recent keys shown in presentation mode.
+# The number of recent keys shown to an audience (see `UiState.presenting`).
 RECENT_KEYS_MAX = 3
 
 
 class PreviewLine(NamedTuple):
-    """A line below a prompt.
+    """One line of the preview below a prompt. Every tone except "hint" is highlighted.
 
-    The tones "caution" and "warning" are highlighted. If the first line of a preview is a "warning", it is shown in
-    full, even if later lines must be dropped.
+    A preview that starts with a "warning" shows that line in full, even if later lines must be dropped.
     """
 
     text: str
@@ -68,11 +67,11 @@ class Prompt(msgspec.Struct, frozen=True):
     """An input prompt at the bottom of the screen, such as the command line or the duration of a pause.
 
     Attributes:
-        kind: Selects the handler in `Controller.prompts`. If the kind is "/" or ends in ":", the prompt takes a line of
-            text. Any other prompt takes a single key.
+        kind: The key of the prompt's handler in `Controller.prompts`. It also determines `is_line`.
+        value: The text entered so far.
         preview: The effect of the current input, or its possible completions.
         caret_index: The caret's index in `value`, or -1 for the end.
-        history_offset: How many entries back in the history the line came from, or 0 for a new line.
+        history_offset: How many entries back in the history `value` came from, or 0 for a new line.
     """
 
     kind: str
@@ -85,7 +84,7 @@ class Prompt(msgspec.Struct, frozen=True):
 
     @property
     def is_line(self) -> bool:
-        """Whether the prompt takes a line of text, not a single key."""
+        """Whether the prompt takes a line of text instead of a single key: its kind is "/" or ends in ":"."""
         return self.kind == "/" or self.kind.endswith(":")
 
     @property
@@ -117,7 +116,7 @@ class Tab(NamedTuple):
 
 
 class UiState(msgspec.Struct, frozen=True):
-    """The UI state that the shell owns, and the records of the modes.
+    """The selections that apply to the whole dashboard, and each mode's record.
 
     Attributes:
         screen: The name of the current screen, which also determines the current mode.
@@ -128,10 +127,11 @@ class UiState(msgspec.Struct, frozen=True):
         follow: Whether logs follow their newest line.
         armed: Whether keys may inject faults.
         observer: Whether this client is read-only.
-        presenting: Whether presentation mode, for showing the dashboard to an audience, is on.
-        pressed: The most recent keys with their labels, in presentation mode.
-        mode: The kind of session, "LIVE" or "REPLAY" (unrelated to dashboard modes). `speed` and `paused` apply to a
-            replay.
+        presenting: Whether the dashboard is laid out for showing to an audience.
+        pressed: The most recent keys with their labels, which are shown while `presenting` is set.
+        mode: The kind of session, "LIVE" or "REPLAY". It does not name a feature of the dashboard.
+        speed: The speed of a replay.
+        paused: Whether a replay is paused.
         status: The last command and its response.
         has_lab: Whether the session has a lab or a recording of one.
         waiting: A short label for background work that waits for the user, or "". Title bars show it as a badge.
@@ -172,7 +172,7 @@ class UiState(msgspec.Struct, frozen=True):
         return kind()
 
     def updated(self, record: ModeState) -> UiState:
-        """Return the state with `record` in place of the one of its type. Return `self` if nothing changes."""
+        """Return a copy in which `record` replaces the record of the same type. Return `self` if they are equal."""
         kind = type(record)
         if record == self.of(kind):
             return self
@@ -183,5 +183,5 @@ class UiState(msgspec.Struct, frozen=True):
         return replace(self, records=tuple(sorted(records, key=lambda each: type(each).__name__)))
 
     def changed(self, kind: type[ModeState], **fields: object) -> UiState:
-        """Return the state with some fields of a mode's record replaced."""
+        """Return a copy in which only the given `fields` of the record of type `kind` are replaced."""
         return self.updated(replace(self.of(kind), **fields))

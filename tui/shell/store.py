@@ -1,16 +1,12 @@
 """`Store`: holds the data that the dashboard displays, and notifies listeners when it changes.
 
-The store holds the cluster view and the UI state (what the user has selected). A *mode* (a feature of the dashboard)
-that has data of its own keeps its view in the store too.
+The store holds three kinds of immutable value:
+- The *cluster view*: the state of the cluster. It changes only through `feed` and `jump`.
+- The *UI state*: what the user has selected.
+- A *mode view* for each dashboard feature (mode) that has data of its own. It changes only through `publish`.
 
-A *view* is an immutable snapshot of the data that screens show. A *reconciler* is a function that corrects the UI state
-after a change, for example when the selected node no longer exists.
-
-Invariants:
-- The cluster view changes only through `feed` and `jump`. A mode's view changes only through `publish`.
-- Reconcilers run after every `dispatch` and every change of a view, so that painting never has to repair a selection.
-- Listeners are called once per change, without arguments. They read the new state from the store.
-- Several clients can share a lab. `feed` applies all events, but returns only the responses to this client's commands.
+A change can make the UI state invalid, for example when the selected node leaves the cluster. Functions called
+*reconcilers* correct it before the listeners are notified, so painting never has to repair a selection.
 """
 
 from __future__ import annotations
@@ -32,7 +28,7 @@ from tui.state import ModeView, StatusText, UiState
 
 # The number of pending commands that are tracked. Beyond it, the oldest is forgotten.
 UNANSWERED_COMMANDS_MAX = 64
-# The commands whose response is shown even on success.
+# The commands whose response is shown even on success, by command group and by name.
 _INFORMATIVE_GROUPS = ("data", "messages")
 _INFORMATIVE_VERBS = ("restart", "keep", "every", "expect")
 
@@ -48,8 +44,8 @@ class CommandResponse(msgspec.Struct, frozen=True):
         command: The command as it was sent.
         message: The text of the response.
         undoable: Whether the command started a fault that the undo key can end.
-        informative: Whether the response is worth showing even on success, as for a read.
-        names_command: Whether a successful `message` already names the command, so that `line` omits `command`.
+        informative: Whether `message` is worth showing even on success, such as the value that a read returned.
+        names_command: Whether `message` repeats the command on success, so that it can be shown alone.
     """
 
     command: str
@@ -61,7 +57,7 @@ class CommandResponse(msgspec.Struct, frozen=True):
 
     @property
     def line(self) -> str:
-        """The command, followed by its response if the command failed or the response is informative."""
+        """The text for the status row: the command, its response, or both."""
         if self.ok and self.names_command:
             return self.message
         return f"{self.command}: {self.message}" if self.message and (self.informative or not self.ok) else self.command
@@ -70,8 +66,7 @@ class CommandResponse(msgspec.Struct, frozen=True):
 class Store:
     """Holds the dashboard's state and notifies listeners of every change.
 
-    `view` is the cluster view. `client_name` is this client's name in the lab, which identifies the responses to its
-    commands. If it is "", responses are matched by request ID alone.
+    `view` is the cluster view. Several clients can share a lab, and `client_name` identifies this one's commands.
     """
 
     def __init__(self, view: ClusterView, ui: UiState, client_name: str = "") -> None:
@@ -97,6 +92,7 @@ class Store:
         self.ui = reconciler(self.ui, self.ui)
 
     def listen(self, listener: Callable[[], None]) -> None:
+        """Call `listener` once after each change. It reads the new state from the store."""
         self._listeners.append(listener)
 
     def listen_to_events(self, listener: Callable[[tuple[Event, ...]], None]) -> None:
@@ -154,6 +150,7 @@ class Store:
             del self._pending_commands[next(iter(self._pending_commands))]
 
     def _is_own_command(self, event: CommandDone) -> bool:
+        # Without a client name, responses are matched by request ID alone.
         return event.request in self._pending_commands and (
             not self.client_name or event.client_name == self.client_name
         )

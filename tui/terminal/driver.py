@@ -1,9 +1,7 @@
-"""A Textual driver that tolerates the terminal closing at any moment.
+"""A Textual driver that tolerates the terminal closing at any moment, for example when an SSH connection drops.
 
-Invariants:
-- A closed terminal never blocks the app, because write errors are kept from Textual's writer thread. An error would end
-  that thread, and later writes would then block forever while the lab keeps running.
-- The first write error makes the app exit.
+With Textual's own driver, the resulting write error ends the writer thread. Later writes then block forever while the
+lab keeps running. This driver catches the error, discards further output and makes the app exit.
 """
 
 from __future__ import annotations
@@ -55,15 +53,16 @@ class TerminalOutput:
 
 
 def _supports_osc() -> bool:
-    """Return false on the Linux console, where older kernels print unknown escape sequences as text."""
+    """Return whether it is safe to send the OSC escape sequences that set the title and query the background colour."""
+    # On the Linux console, older kernels print unknown escape sequences as text.
     return os.environ.get("TERM") != "linux"
 
 
 class TerminalOutputDriver(LinuxDriver):
     """Textual's driver for Linux and macOS, writing through `TerminalOutput`.
 
-    It draws on standard output, so that `2>errors` does not capture the frames. It reports the terminal's background
-    to the app, and calls `on_start(write)` whenever it takes over the terminal (Textual's "application mode").
+    Whenever the driver takes over the terminal (Textual's "application mode"), it queries the terminal's background
+    colour for the app. It also calls `on_start` with a function that writes to the terminal.
     """
 
     def __init__(
@@ -74,6 +73,7 @@ class TerminalOutputDriver(LinuxDriver):
         set_background = app.set_terminal_background  # type: ignore[attr-defined]
         self._report_background = lambda is_light: loop.call_soon_threadsafe(set_background, is_light)
         assert sys.__stdout__ is not None, "the dashboard requires a terminal"
+        # Draw on standard output, so that `2>errors` does not capture the frames.
         self._file = TerminalOutput(sys.__stdout__, lambda: loop.call_soon_threadsafe(app.exit))  # type: ignore[assignment]
         self._title = app.create_terminal_title(self.write) if _supports_osc() else None  # type: ignore[attr-defined]
         self._on_start = on_start or (lambda write: None)
@@ -103,11 +103,10 @@ class TerminalOutputDriver(LinuxDriver):
         super()._sigtstp_application(*signalled)
 
     def _sigcont_application(self, *signalled: object) -> None:
-        """Re-enter application mode only if that is safe. Textual would do so on every SIGCONT.
-
-        After SIGSTOP, the driver is still in application mode, and entering it again would start a second input thread.
-        If the terminal is closed or the app is exiting, the new input thread would never stop.
-        """
+        """Handle SIGCONT by re-entering application mode, but only if that is safe."""
+        # Textual would re-enter it on every SIGCONT. After SIGSTOP, the driver is still in application mode, and
+        # entering it again would start a second input thread. If the terminal is closed or the app is exiting, the new
+        # input thread would never stop.
         if self._has_terminal and self._auto_restart and os.isatty(self.fileno):
             self.suspend_application_mode()
             self._is_suspended = True
@@ -116,6 +115,7 @@ class TerminalOutputDriver(LinuxDriver):
             super()._sigcont_application(*signalled)
 
     def run_input_thread(self) -> None:
-        """Patch the parser class that Textual instantiates here, since it has no hook for a custom parser."""
+        """Read input with a parser that also recognizes the terminal's reply about its background colour."""
+        # Textual has no hook for a custom parser, so patch the class that it instantiates.
         linux_driver.XTermParser = partial(BackgroundReplyParser, self._report_background)  # type: ignore[assignment, attr-defined]
         super().run_input_thread()

@@ -1,9 +1,10 @@
-"""`Channel`: renders one screen and broadcasts its changed rows to any number of viewers.
+"""`Channel`: renders one screen and broadcasts it to any number of viewers (browser tabs).
 
-Invariants:
-- A frame is rendered and encoded once, however many viewers there are. Without a viewer, nothing is rendered.
-- Broadcasting never waits. A viewer is *congested* while an earlier message to it is still unsent, and it skips the
-  frames of that period. Once the congestion ends, the viewer receives the whole screen.
+A new viewer receives the whole screen, and after that only the rows that changed in each frame. Each frame is rendered
+and encoded once for all viewers. Without a viewer, nothing is rendered.
+
+A slow viewer never delays the others. While an earlier message to it is still unsent, the viewer is *congested* and
+skips frames. It then receives the whole screen again.
 """
 
 from __future__ import annotations
@@ -47,11 +48,10 @@ class RenderBudget:
 class Channel:
     """Broadcasts the frames that `render` returns. Call `invalidate` whenever the screen may have changed.
 
-    `render` returns None if there is no frame yet. If `render` raises an exception, the event loop logs it and viewers
-    keep the previous frame. If a `budget` is given, frames are delayed so that rendering stays within that budget.
+    `render` returns None if there is no frame yet. With a `budget`, frames are delayed to limit their CPU time.
 
     Attributes:
-        skipped_frames: The number of updates that were not sent to a congested viewer, summed over all viewers.
+        skipped_frames: The number of frames that congested viewers have skipped, summed over all viewers.
     """
 
     def __init__(self, render: Callable[[], Frame | None], budget: RenderBudget | None = None) -> None:
@@ -127,6 +127,7 @@ class Channel:
     def _render_update(self) -> bytes | None:
         """Render a frame. Return the message with its changed rows, or None if nothing has changed."""
         self._is_stale = False
+        # If this raises an exception, the event loop logs it and viewers keep the previous frame.
         frame = self._render()
         if frame is None:
             return None

@@ -1,8 +1,10 @@
-"""`Frame`, the content of a screen at one moment, and its JSON encoding for the page.
+"""`Frame`, the content of a screen at one moment, and the JSON encoding in which it is sent to a browser.
 
-An encoded row is a list of *runs*: `[text, foreground, background, attributes]`. Colours are 0xRRGGBB, or -1 for the
-frame's default. Each code point of `text` fills one cell. A wide character, or a character with combining marks, gets a
-run of its own with its width in cells as a fifth element, so that the page needs no Unicode width tables.
+Each line is encoded as a list of *runs*. A run is a piece of text in one style: `[text, foreground, background,
+attributes]`. For example, `["n1", 255, -1, 1]` is "n1" in bold blue on the default background. Colours are 0xRRGGBB.
+
+The browser has no Unicode width tables, and assumes one cell per code point. A wide or combined character therefore
+gets its own run with a fifth element: its width in cells.
 """
 
 from __future__ import annotations
@@ -18,6 +20,7 @@ from rich.color import Color
 from rich.segment import Segment
 from rich.style import Style
 
+# In a run, stands for the frame's default foreground or background.
 DEFAULT_COLOUR: Final = -1
 # The bits of a run's attributes, from the lowest.
 ATTRIBUTES: Final = ("bold", "dim", "italic", "underline", "strike", "reverse")
@@ -61,7 +64,10 @@ def encode_row(spans: Iterable[Span]) -> bytes:
 
 
 def encode_update(frame: Frame, rows: Iterable[tuple[int, bytes]]) -> bytes:
-    """Encode the message that gives the size and colours of `frame`, and replaces `rows` (index and encoded row)."""
+    """Encode the message that updates a browser's screen to `frame`.
+
+    `rows` holds the lines to replace, as pairs of a line number and the result of `encode_row`.
+    """
     changed = b",".join([b"[%d,%b]" % row for row in rows])
     return b'{"type":"frame","columns":%d,"rows":%d,"foreground":%d,"background":%d,"changed":[%b]}' % (
         frame.columns,
@@ -73,7 +79,7 @@ def encode_update(frame: Frame, rows: Iterable[tuple[int, bytes]]) -> bytes:
 
 
 def _split_by_width(text: str, style: _EncodedStyle) -> list[tuple[str | int, ...]]:
-    """Split text into runs of one-cell characters, and a run for each other grapheme."""
+    """Split text into runs, giving each wide or combined character its own run."""
     text = text.encode(errors="replace").decode()  # JSON cannot contain the lone surrogates of undecodable file names
     runs: list[tuple[str | int, ...]] = []
     for is_narrow, graphemes in groupby(_split_graphemes(text), lambda each: len(each) == 1 == cell_len(each)):

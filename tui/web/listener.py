@@ -1,6 +1,8 @@
-"""Opens the sharing server's socket, and accepts connections within the limits on unauthenticated ones.
+"""Opens the socket of the server that shares a screen with browsers, and accepts its connections.
 
-asyncio's own server reports a connection only after its TLS handshake, so it cannot limit unfinished handshakes.
+A connection is *pending* until it has authenticated. This module limits how many connections are pending, and for how
+long, so that idle connections cannot lock viewers out. asyncio's own server cannot do this, because it reports a
+connection only after the TLS handshake.
 """
 
 from __future__ import annotations
@@ -54,7 +56,10 @@ def load_tls_context(settings: ShareSettings) -> ssl.SSLContext | None:
 
 
 class Listener:
-    """Accepts connections for an HTTP protocol, and aborts those that are not passed to `keep` in time."""
+    """Accepts connections and serves each with a protocol from `create_protocol`.
+
+    Call `keep` once a connection has authenticated. Otherwise it is aborted after `Limits.pending_s` seconds.
+    """
 
     def __init__(
         self,
@@ -72,7 +77,7 @@ class Listener:
         self._pending: dict[socket.socket, asyncio.Task[None]] = {}  # oldest first
 
     async def run(self) -> None:
-        """Accept connections until cancelled, then abort the unauthenticated ones."""
+        """Accept connections until cancelled, then abort the pending ones."""
         loop = asyncio.get_running_loop()
         rate = RateLimiter(self._limits.connections_per_s, self._limits.connection_burst)
         async with asyncio.TaskGroup() as tasks:
@@ -89,7 +94,7 @@ class Listener:
                 await asyncio.sleep(0)  # `sock_accept` does not yield while the backlog has connections
 
     def keep(self, transport: asyncio.BaseTransport) -> None:
-        """Exempt an authenticated connection from the limits. The caller becomes responsible for closing it."""
+        """Mark a connection as authenticated. The caller becomes responsible for closing it."""
         descriptor = transport.get_extra_info("socket").fileno()
         for accepted in [each for each in self._pending if each.fileno() == descriptor]:
             self._pending.pop(accepted).cancel()

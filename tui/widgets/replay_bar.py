@@ -1,12 +1,10 @@
-"""The replay bar: the timeline of a recording, and a summary of the current chapter.
+"""The replay bar: a timeline that shows the position in a recording, and a row that summarizes what happens there.
 
-A *chapter* is a section of the recording that begins at a fault or another significant event. The timeline shows it as
-a one-cell *mark*.
+A recording is divided into *chapters*, each of which begins at a significant event, such as a fault. The timeline shows
+the start of each chapter, and each change of leader, as a one-cell *mark*. The summary row describes the current
+chapter in short *statements*, one for each of its events.
 
-Invariants:
-- A period without a leader occupies at least one cell of the timeline, however short it is.
-- A chapter has one short statement for each of its events. The summary shows as many complete statements as fit.
-- While the user searches with the filter, marks for the matches replace the chapter marks. Violations stay marked.
+Invariant: a period without a leader occupies at least one cell of the timeline, however short it is.
 """
 
 from __future__ import annotations
@@ -27,9 +25,10 @@ _NEXT_CHAPTER_KEY_HINT: Row = (("   n ", "key"), (" ", ""))
 
 
 def render_timeline(position: Position, ui: UiState, width: int) -> list[Row]:
-    """Return the timeline: ` ▶ 1× ▒1━━━┼━━●╌╌┼▒2╌╌ 0:12.3 / 1:40.0`.
+    """Return the timeline, such as ` ▶ 1× ▒1━━━┼━━●╌╌┼▒2╌╌ 0:12.3 / 1:40.0`.
 
-    Digits are Raft terms, `▒` is a period without a leader, `┼` is a chapter or a search match, and `✖` is a violation.
+    `●` is the current position, a digit is a new leader's Raft term, and `▒` is a period without a leader. `┼` is a
+    chapter, or a matching log line while the user is searching. `✖` is an invariant violation.
     """
     playing, paused = ">=" if ui.ascii else "▶‖"
     prefix = f" {paused if ui.paused else playing} {ui.speed:g}{'x' if ui.ascii else '×'} "
@@ -57,7 +56,7 @@ def _column_at(at_us: Micros, length_us: Micros, width: int) -> int:
 def _marks_by_column(
     outline: Outline, matches: SearchMatches | None, length_us: Micros, width: int, *, ascii: bool
 ) -> dict[int, Span]:
-    """Return the marks by cell: chapters or search matches, leader terms, and periods without a leader."""
+    """Map each marked column of the timeline to its glyph and style."""
     no_leader_glyph, chapter, violation_glyph = "%+x" if ascii else "▒┼✖"
     marked: dict[int, Span] = {
         _column_at(at_us, length_us, width): (chapter, "title")
@@ -73,6 +72,7 @@ def _marks_by_column(
         )
         for begins in outline.chapters[1:]
     ]
+    # During a search, the marks of the matches replace those of the chapters. Violations stay marked.
     marks = [mark for mark in marks if matches is None or mark[2] == violation_glyph]
     marks += [
         (led.at_us, 1, str(led.term % 10), term_style(led.term)) if led.term else (led.at_us, 1, no_leader_glyph, "bad")

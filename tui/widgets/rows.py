@@ -1,13 +1,11 @@
 """`RowPane`: the widget that displays rows of styled text and repaints only those that changed.
 
-A *row* is a sequence of (text, style name) pairs. It is displayed on one *line* of the pane. A *strip* (`Strip`) is
-Textual's type for one rendered line.
+A *row* is a sequence of (text, style name) pairs, such as `(("n1", "title"), (" leader", "dim"))`. The caller passes
+all rows to `show` for each frame. Each row fills one *line* of the pane, and is rendered into a `Strip`, Textual's type
+for a rendered line. Strips are cached by row content, so a row that only moves is not rendered again.
 
 Invariants:
-- Rendered lines are cached by row content, so a row that moves is not rendered again.
-- Replacing the rows requests at most one refresh from Textual, however many lines have changed.
-- Styles are resolved once per theme and name. Nothing is parsed while painting.
-- The pane knows nothing about clusters. It reports the clicked row and column, and the app interprets them.
+- The pane knows nothing about clusters. It reports where the user clicked, and the app interprets that.
 - Control characters in a row never reach the terminal.
 - The pane draws its own border, and uses none of Textual's borders, padding or opacity. Its lines can therefore be
   written to the terminal without further processing.
@@ -145,12 +143,13 @@ class RowPane(Widget):
         changed = [y for y, (new, previous) in enumerate(zip_longest(lines, old)) if new != previous]
         if self._selection is not None and any(self._selection.columns_on_line(y) != (0, 0) for y in changed):
             self.deselect()  # the selected text has changed
+        # Request at most one refresh from Textual, however many lines have changed.
         if changed and width:
             self.refresh(*_merge_into_regions(changed, width))
         return len(changed)
 
     def _add_border(self, rows: list[Row], title: Row, footer: Row, is_focused: bool) -> list[Row]:
-        """Add the border. Its top and bottom are ordinary rows, so a new title repaints only one line."""
+        """Return `rows` surrounded by the border."""
         style = "frame.lit" if is_focused else "frame"
         edge = ("│", style)
         width = self.outer_size.width
@@ -166,6 +165,7 @@ class RowPane(Widget):
         }
         self._frame_key = key
         body = [self._framed_rows[row] for row in rows]
+        # The top and the bottom are ordinary rows, so a new title repaints only one line.
         return [border_row("╭", "╮", title, (), width, style), *body, border_row("╰", "╯", (), footer, width, style)]
 
     def refresh(self, *regions: Region, repaint: bool = True, layout: bool = False, recompose: bool = False) -> Self:
@@ -175,7 +175,7 @@ class RowPane(Widget):
         return super().refresh(*regions, repaint=repaint, layout=layout, recompose=recompose)
 
     def render_lines(self, crop: Region) -> list[Strip]:
-        """Bypass Textual's border and padding pass, which costs more than rendering the lines."""
+        """Render the region `crop`. Skip Textual's border and padding pass, which costs more than the rendering."""
         strips = self.render_strips(crop.line_range)
         return (
             strips
@@ -206,10 +206,7 @@ class RowPane(Widget):
         return [each for each in self.get_line_filters() if not isinstance(each, ANSIToTruecolor)]
 
     def render_escaped(self, lines: Collection[int], console: Console) -> list[str]:
-        """Render whole lines as text with terminal escape sequences.
-
-        Where possible, rows inside a border are converted directly, without building a strip first.
-        """
+        """Render the given lines as text with terminal escape sequences."""
         if not self.framed or self.ascii_only or self._selection is not None or self._colour_filters():
             return [strip.render(console) for strip in self.render_strips(lines)]
         texts = []
@@ -218,6 +215,7 @@ class RowPane(Widget):
                 texts.append(self.render_strips((y,))[0].render(console))
                 continue
             row = self._rows[y]
+            # Rows inside the border are converted directly, without building a strip first.
             text = self._escaped_rows.get(row)
             if text is None:
                 text = self._escaped_rows[row] = self._theme_styles.render_escaped(row, console)

@@ -1,12 +1,13 @@
 """The colour themes, and the mapping from style names to styles. No other module defines colours for panes.
 
-Invariants:
-- Rows contain style names, never colours. An unknown name is drawn in the theme's default colours.
+Panes label their text with style names, such as "leader" or "dim". `ThemeStyles` turns each name into the colours of
+the current theme. It parses each style once, so nothing is parsed while painting.
+
+The colours are chosen for accessibility:
 - Hues come from the Okabe-Ito palette, which is colour-blind safe. State is shown by shape and letter as well.
-- The failure detector's suspicion levels (φ) use the cividis colour map. Each level contrasts more with the background
-  than the one below, so the levels can be told apart in greyscale and on a 256-colour terminal.
-- Text and glyphs have a contrast of at least `MIN_CONTRAST`, also in the selected row and on badges. A colour with less
-  contrast is adjusted just enough to reach it. Borders, separators and disabled keys have lower minimums.
+- A text colour with too little contrast against its background is adjusted just enough to reach `MIN_CONTRAST`.
+- The failure detector's ten suspicion levels (styles `phi.0` to `phi.9`) use the cividis colour map. Contrast rises
+  with each level, so the levels can be told apart in greyscale and on a 256-colour terminal.
 """
 
 from __future__ import annotations
@@ -122,6 +123,7 @@ ANSI_LIGHT = Theme(
 )
 THEMES = (FAULTLINE, PAPER, DEUTERANOPIA, TRITANOPIA, ANSI_DARK, ANSI_LIGHT)
 
+# Replaces the default hues of some styles, by theme name and then by style name.
 _THEME_HUE_OVERRIDES: dict[str, dict[str, str]] = {
     # Darkened yellow and orange look alike, so separate them by brightness.
     "paper": {"leader": "#4a4000", "term.3": "#4a4000"},
@@ -156,18 +158,16 @@ class ThemeStyles:
         self._styles: dict[str, Style] = {"": self.base}
 
     def style(self, name: str) -> Style:
-        """Return the style called `name`. In `a+b`, `b` is layered over `a`."""
+        """Return the style called `name`, or `base` for an unknown name. In `a+b`, `b` is layered over `a`."""
         result = self._styles.get(name)
         if result is None:
             result = self._styles[name] = self._build_style(name)
         return result
 
     def style_for_span(self, text: str, name: str) -> Style:
-        """Return the style for `text` with the style name `name`.
-
-        Tables use the style "cursor" for the column that marks the selected row. In the other rows, that column holds a
-        space. Such whitespace gets the base style, so that the column does not appear as a coloured stripe.
-        """
+        """Return the style for drawing `text`. It is `style(name)`, except that "cursor" does not highlight spaces."""
+        # Tables use the style "cursor" for the column that marks the selected row. In the other rows, that column holds
+        # a space. Such whitespace gets the base style, so that the column does not appear as a coloured stripe.
         return self.base if name == "cursor" and text.isspace() else self.style(name)
 
     def render_escaped(self, row: Row, console: Console) -> str:
@@ -240,7 +240,7 @@ class ThemeStyles:
 
 
 def find_theme(text: str, theme_names: Collection[str]) -> str:
-    """Return the entry of `theme_names` that `text` spells, such as `Deuteranopia`, or raise `UsageError`."""
+    """Return the theme name that matches `text`, ignoring variations such as case. Raise `UsageError` if none does."""
     found = match_name(text, theme_names)
     if found is None:
         raise UsageError(f"unknown theme {text!r} (choose from {', '.join(sorted(theme_names))})")

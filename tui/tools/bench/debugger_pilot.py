@@ -1,6 +1,10 @@
-"""Measures the CPU use and input latency of the timeline in `faultline debug --live`, for `bench dashboard`.
+"""Measures the CPU use and input latency of the debugger's message timeline, for `bench dashboard`.
 
-There are three phases: watching the running cluster, stepping through messages, and holding down an arrow key.
+It runs `faultline debug --live` in a pseudo-terminal, in three phases:
+
+1. Watch the running cluster, and measure the CPU use.
+2. Step through the messages, and time each key press.
+3. Hold down an arrow key, and measure the CPU use.
 """
 
 from __future__ import annotations
@@ -32,7 +36,7 @@ _SELECTED_MESSAGE = re.compile(r"message (m\d+)")
 def measure_timeline(
     node_count: int, size: tuple[int, int], duration_s: float, presses: int
 ) -> tuple[dict[str, dict[str, float]], Latencies]:
-    """Return the CPU use per phase in percent of a core, and the key latencies in ms."""
+    """Return the CPU use (in percent of a core, by phase and then by kind of process) and the key latencies in ms."""
     command = [
         sys.executable,
         "-P",
@@ -85,13 +89,10 @@ def measure_timeline(
 
 
 def _seek_steady_traffic(terminal: Terminal) -> str:
-    """Move the cursor next to a long sequence of routine messages, and return the arrow key that scrolls through it.
-
-    The cursor first goes to the end of the run. If the last row is a collapsed group of messages, the group is expanded
-    and the result is the down key. Otherwise, the result is the up key.
-    """
+    """Move the cursor next to a long sequence of routine messages, and return the arrow key that scrolls through it."""
     terminal.type(END)
     terminal.read_for(KEY_PAUSE_S)  # the screen may still show an earlier collapsed row as selected
+    # If the last row is a collapsed group of messages, expand it and scroll down through it. Otherwise scroll up.
     if terminal.until(_on_collapsed_row, 2 * KEY_PAUSE_S) is None:
         return UP
     terminal.type(ENTER)
@@ -113,9 +114,7 @@ def _selection_differs_from(previous_selection: tuple[str, str]) -> ScreenCondit
 
 
 def _read_selection(screen: Screen) -> tuple[str, str]:
-    """Return the cursor's row (its number and text) and the ID of the selected message.
-
-    The row alone does not identify the selection, because several messages can share a row.
-    """
+    """Return the cursor's row (its number and text) and the ID of the selected message."""
+    # The row alone does not identify the selection, because several messages can share a row.
     chosen = _SELECTED_MESSAGE.search("\n".join(screen.rows))
     return next((f"{y} {row}" for y, row in enumerate(screen.rows) if "▸" in row), ""), chosen[1] if chosen else ""

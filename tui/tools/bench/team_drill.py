@@ -1,11 +1,11 @@
-"""The team drill part of `bench share`: measures key-to-screen latency with eight responders (simulated trainees).
+"""The team drill part of `bench share`: measures how quickly a shared on-call drill responds to key presses.
 
-The *host* is the process that runs `faultline drill --share`. Each responder connects to it over loopback, and
-continuously searches the logs, scrolls and opens dialogs. A key's latency is the time until a frame that shows its
-effect arrives. It excludes the time that a browser would need to draw the frame.
+It starts `faultline drill --share` (the *host*) and connects eight simulated trainees (*responders*) over loopback.
+Each responder continuously searches the logs, scrolls and opens dialogs. For example, it presses `/` and measures the
+time until a frame with the search prompt arrives. The time that a browser would need to draw the frame is not included.
 
-A drill runs its workload repeatedly, in *batches*. A batch is *voided* (not scored) if its result is unusable, usually
-because the machine was overloaded. The benchmark also counts these batches.
+A drill runs its workload repeatedly, in *batches*. The benchmark also counts the *voided* batches: those that could not
+be scored, usually because the machine was overloaded.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ SCROLLED_LINES = 4
 KEY_TIMEOUT_S = 5.0
 START_TIMEOUT_S = 120.0
 BATCH_TIMEOUT_S = 120.0
-# The search phrase of each responder. They differ in case, so that no responder benefits from another's cached result.
+# The search phrase of each responder. Their capitalization differs, so that no search is served from another's cache.
 PHRASES = ("info", "infO", "inFo", "inFO", "iNfo", "iNfO", "iNFo", "iNFO")
 LATENCY_P99_MS = 200.0  # the performance target
 _SELECTED_LINE = re.compile(r"log: \d[\d ]*\d lines.* e pin (\S+)")  # in a log of at least ten lines
@@ -120,7 +120,8 @@ class _Responder:
                 await self._socket.send_json({"type": "key", "key": "escape"})
 
     async def _select_previous_line(self) -> None:
-        """Press up, unless the log is so short that the selection may be at its start."""
+        """Press the up key to select the previous log line."""
+        # In a very short log, the selection may already be at the start, where the key has no effect to time.
         if before := self._find_selected_line():
             await self._press("up", lambda: self._find_selected_line() != before)
 

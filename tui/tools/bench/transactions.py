@@ -1,6 +1,7 @@
 """Generates transaction histories for the checker benchmark, as EDN in the layout of Jepsen's `history.edn`.
 
-A transaction is a list of *steps* (Jepsen's micro-operations). Each reads, writes or appends to one key.
+A transaction is a list of *steps* (Jepsen's micro-operations). For example, `[[:append 3 1] [:r 4 nil]]` appends 1 to
+key 3 and reads key 4. The history has two records per transaction: its invocation and its outcome.
 """
 
 from __future__ import annotations
@@ -15,7 +16,8 @@ _ACTIVE_KEYS = 10  # the number of keys in use at any time
 _WRITES_PER_KEY_MAX = 16  # after this many writes, a key is replaced by a new one
 _STEPS_MAX = 4
 _INDEFINITE_RATIO = 0.01  # the share of transactions that end with an unknown outcome ("info")
-_STALE_SNAPSHOT_AGE = 50  # the age, in commits, of the snapshot that `stale` isolation reads
+# With the isolation level "stale", transactions read a snapshot that is this many commits old.
+_STALE_SNAPSHOT_AGE = 50
 
 Step = tuple[str, int, Any]  # function, key, value
 
@@ -24,10 +26,9 @@ class DatabaseSpec(NamedTuple):
     """The behavior of a simulated database.
 
     Attributes:
-        write_function: The write step, `append` or `w`.
-        isolation: `strict` runs each transaction atomically. `snapshot` is snapshot isolation. `stale` reads from an
-            old snapshot and detects no conflicts, so nearly all transactions form one strongly connected component
-            of the dependency graph.
+        write_function: "append" if keys hold lists, or "w" if a write replaces the key's value.
+        isolation: "strict" runs each transaction atomically. "snapshot" is snapshot isolation. "stale" is deliberately
+            broken: it reads old data and detects no conflicts.
     """
 
     write_function: str
@@ -48,7 +49,7 @@ class _Simulation:
         self._commits = 0
 
     def run(self, transaction_count: int) -> Iterator[tuple[str, int, list[Step]]]:
-        """Yield the type, process and value of each record."""
+        """Yield each record as (type, client number, steps). The type is "invoke", "ok", "fail" or "info"."""
         tickets = iter(range(transaction_count))
         clients = [self._run_client(process, tickets) for process in range(CLIENTS)]
         while clients:
@@ -87,8 +88,12 @@ class _Simulation:
         return self._store.write_function, key, value
 
     def _commit(self, request: list[Step], start_commit: int) -> list[Step] | None:
-        """Execute a transaction that was invoked at commit number `start_commit`. Return None if it aborts."""
+        """Execute a transaction, and return its steps with the values that it read, or None if it aborts.
+
+        `start_commit` is the number of transactions that had committed when this one was invoked.
+        """
         isolation = self._store.isolation
+        # With "stale", nearly all transactions form one strongly connected component of the dependency graph.
         snapshot = {"strict": self._commits, "snapshot": start_commit, "stale": start_commit - _STALE_SNAPSHOT_AGE}[
             isolation
         ]

@@ -1,7 +1,10 @@
-"""`BrowserConsole`: one member's console in a team drill, with its own focus, selection, search and dialogs.
+"""`BrowserConsole`: the screen on which one member of a team drill works, with its own focus, search and dialogs.
 
-The console reuses the `Store`, the `Keyboard` and the drill's controller from the terminal dashboard, and implements
-the `Dashboard` protocol for them. It handles no network connections: the caller passes input to it and requests frames.
+The console handles no network connections. Its caller passes input to it and draws it. For example,
+`press("slash", "/")` opens the log search, and `draw()` then returns the new screen.
+
+It reuses the terminal dashboard's key handling and drill controller. They call back into the console through the
+`Dashboard` protocol.
 
 Invariants:
 - Keys can trigger only the actions that the member's role allows (see `tui.web.drill.permissions`).
@@ -92,7 +95,7 @@ class BrowserConsole:
 
     @property
     def watched(self) -> str:
-        """The name of the responder whose screen this console shows, or ""."""
+        """The name of the responder whose screen an instructor is watching on this console, or ""."""
         state = self.store.ui.of(TeamState)
         return state.watched if state.page == "watch" and self.member.role == Role.INSTRUCTOR else ""
 
@@ -108,13 +111,10 @@ class BrowserConsole:
         return self.screen.draw(self._view, self.store.ui, size or self.size, self._toast)
 
     def draw_watching(self, other: BrowserConsole) -> list[Row]:
-        """Return the screen of `other`, for an instructor who watches that responder.
-
-        The screen is laid out for this console's size. The rows at the bottom (messages and keys) are this console's
-        own.
-        """
+        """Return the screen of `other` at this console's size, for an instructor who is watching that responder."""
         self.sync()
         width, height = self.size
+        # The rows at the bottom (messages and keys) remain this console's own.
         bottom = self.screen.draw_bottom(self._view, self.store.ui, self.size, self._toast)
         if self.store.ui.prompt is None:
             bottom = bottom[-2:] if self._toast else [(), bottom[-1]]
@@ -162,11 +162,9 @@ class BrowserConsole:
         self._toast = ()
 
     def _end_input(self) -> None:
-        """Limit the scroll offset of a full-screen text, such as the help, and request a frame.
-
-        Without the limit, the offset could pass the end of the text, and scrolling back would have no effect at first.
-        """
+        """Keep a full-screen text, such as the help, from scrolling past its end, and request a frame."""
         state = self.store.ui.of(TeamState)
+        # If the offset passed the end of the text, scrolling back would have no effect at first.
         for box in self.row_panes(state.page) if state.top and state.page != "watch" else ():
             top_max = max(
                 0, len(self.screen.page_text(self._view, self.store.ui, box.content_width)) - box.content_height

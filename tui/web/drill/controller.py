@@ -1,7 +1,8 @@
-"""Extends the dashboard's drill mode and its controller for a team drill in a browser.
+"""Handles the keys of one member of a team drill, who takes part in a browser.
 
-The *console* is the screen on which a member of the team works. This module adds the instructor's keys, and *pages*:
-full-screen texts that cover the console, such as the help. The *debrief* shows the results after the drill.
+The classes extend those of the single-user drill, whose working screen is the *console*. They add two things:
+- The instructor's keys, for example to send a hint or to pause the drill.
+- *Pages*, which cover the whole console, such as the help or the list of team members.
 """
 
 from __future__ import annotations
@@ -36,6 +37,7 @@ _INSTRUCTOR_PROMPTS = {
         "Type a fault, such as `pause {0} 3s` or `crash {0}`. Press enter to inject or esc to cancel.",
     ),
 }
+# Any key without a binding closes these pages.
 _TEXT_PAGES = ("guide", "help", "team")
 
 
@@ -96,13 +98,11 @@ class TeamController(DrillController):
             self.open_page("watch", responders[number - 1].member.name)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
-        """Correct the UI state as the drill's controller does, and update `TeamState` from the drill.
-
-        When the debrief opens, close any open page.
-        """
+        """Correct the UI state after a change, and copy into it whether the drill has started or is paused."""
         ui = super().reconcile(before, ui)
         has_started = self._store.get(TeamView).has_started
         state = replace(ui.of(TeamState), has_started=has_started, is_paused=self._console.view.is_held)
+        # The debrief (the results after the drill) has just opened, so close any open page.
         if before.screen == CONSOLE_SCREEN and ui.screen != CONSOLE_SCREEN:
             state = replace(state, page="", previous_page="", top=0)
         return ui.updated(state)
@@ -128,18 +128,16 @@ class TeamController(DrillController):
             self.open_page(state.previous_page)
 
     def dismiss_dialog(self) -> bool:
-        """Close the open dialog or text page, so that the pressed key acts on the console.
-
-        Return true if the key should then be looked up again.
-        """
+        """Close the open dialog or page after a key without a binding. Return whether to look up that key again."""
         if self._state.page in _TEXT_PAGES and self._state.has_started:
             self._close_page()
             return True
         return super().dismiss_dialog()
 
     def move(self, by: int) -> None:
-        """Scroll the open page, or else move the selection. The console limits the scrolling to the page's text."""
+        """Scroll the open page, or move the selection if no page is open."""
         if self._state.page:
+            # `BrowserConsole` keeps the offset from passing the end of the page's text.
             self._store.dispatch(r.StateChanged(replace(self._state, top=max(0, self._state.top + by))))
         else:
             super().move(by)
@@ -147,15 +145,12 @@ class TeamController(DrillController):
     # ---- commands ---------------------------------------------------------------------------------------------------
 
     def _execute_typed_line(self, line: str) -> None:
-        """Execute a typed command.
-
-        The base class handles the commands in `ALLOWED_QUERIES` and those that the member's role permits. Any other
-        command bypasses the base class, which could open a pane or a dialog for it, and is rejected by the drill.
-        """
+        """Execute a typed command if the member may use it. Otherwise the drill rejects it."""
         verb, _ = split_command(line)
         if verb in ALLOWED_QUERIES or self._member.may_perform(verb):
             super()._execute_typed_line(line)
         else:
+            # Bypass the base class, which could open a pane or a dialog for the forbidden command.
             self._console.execute(line)
 
     def _prompt_instructor(self, command: str) -> None:

@@ -1,11 +1,13 @@
 """`SharedDrill`: holds the state of a team drill and executes all commands that change it.
 
-A *member* takes part through a console in a browser. The *host* is the user who runs the drill's process.
+The *host* is the user who runs the drill's process. The team's *members* take part in their browsers, each with a role.
+For example, responders investigate the incident, while an instructor sends hints and injects faults. The drill ends
+with the *debrief*, which shows the results.
 
 Invariants:
-- No view that this module provides contains a file path of the host's machine.
-- Until the debrief (the results after the drill), only the instructor's view reveals the incident and its root cause.
 - Every command is checked against the role of the member who sent it.
+- Until the debrief, only an instructor can see which incident is running and what its root cause is.
+- The data that this module provides to members contains no file path of the host's machine.
 """
 
 from __future__ import annotations
@@ -66,9 +68,9 @@ class SharedDrill:
         await self.run.run()
 
     def start(self, member: Member | None = None) -> None:
-        """Start the drill at the request of `member`. None stands for the host.
+        """Start the drill at the request of `member`, or of the host if `member` is None.
 
-        Raise `UsageError` if the member's role may not start the drill, or if it has already started.
+        Raise `UsageError` if the member's role may not start the drill, or if the drill has already started.
         """
         if member is not None and member.role not in (Role.COMMANDER, Role.INSTRUCTOR):
             raise NotPermitted("only the incident commander, the instructor or the host can start the drill")
@@ -146,15 +148,16 @@ class SharedDrill:
         self.publish()
 
     def publish(self) -> None:
-        """Report a change of the drill or the team."""
+        """Notify the listeners that the drill or the team has changed."""
         self._team_views.clear()
         self.revision += 1
         for listener in self.listeners:
             listener()
 
     def team_view(self, member: Member) -> TeamView:
-        """Return what `member` may know. The shared parts are built once per change."""
+        """Return the information about the team and the drill that `member` may see."""
         is_instructor = member.role == Role.INSTRUCTOR
+        # Build the view once per change for instructors, and once for everyone else.
         if is_instructor not in self._team_views:
             self._team_views[is_instructor] = self._build_team_view(is_for_instructor=is_instructor)
         return replace(self._team_views[is_instructor], member=member)

@@ -1,12 +1,12 @@
-"""`DrillSite`: creates the links of a team drill and connects each browser tab to a console.
+"""`DrillSite`: connects the browser tabs of a team drill to the members' screens.
 
-A *link* is a secret URL for one member of the team. A *console* is the screen on which that member works.
+Each member of the team gets a *link*, which is a secret URL, and a *console*, which is the screen on which that member
+works. For example, if Ana opens her link in two tabs, both show her console. If she closes them and returns later, the
+console is unchanged.
 
-Invariants:
-- The link alone identifies the member. No message from a browser can change the member's name or role.
-- Each member other than an observer has one console, which is kept when the member's tabs close. Observers are
-  anonymous and read-only, and each of their tabs has its own console.
-- After a change of the drill, consoles are redrawn one at a time, so that a key press never waits for all redraws.
+*Observers* are anonymous, read-only visitors. They share one link, and each of their tabs gets its own console.
+
+Invariant: the link alone identifies the member. No message from a browser can change the member's name or role.
 """
 
 from __future__ import annotations
@@ -37,11 +37,12 @@ OBSERVERS_CORE_SHARE: Final = 0.2
 OBSERVERS_LABEL: Final = "observers"
 POST_MORTEM_FILE: Final = "post-mortem.md"
 TIMELINE_FILE: Final = "timeline.md"
-REDRAW_GAP_S: Final = 0.01  # between two consoles that are redrawn for the same change
+# The pause between redrawing two consoles after a change of the drill. It lets key presses be handled in between.
+REDRAW_GAP_S: Final = 0.01
 
 
 class _Display:
-    """A console, the channel that sends its frames, and the tabs that show it."""
+    """A console, the `Channel` that broadcasts it, and the browser tabs (`viewers`) that show it."""
 
     def __init__(self, console: BrowserConsole, channel: Channel) -> None:
         self.console = console
@@ -81,14 +82,14 @@ class _Tab(Handler):
 
 
 class DrillSite:
-    """Serves the drill `shared`. It adds a link to `table` for each member of the team, and one for all observers.
+    """Serves the drill `shared`, and adds its links to `table`.
 
     `spawn` runs a coroutine in the background. The caller must run `redraw_on_change` as a task.
 
     Attributes:
-        links: The link of each member. Observers share the link of `OBSERVER`.
-        last_input: A marker for detecting idle periods. It is replaced with a new object whenever input or a toast
-            changes a console.
+        links: The link of each member. The observers' link has the key `OBSERVER`.
+        last_input: An object that is replaced whenever input or a toast changes a console. For as long as
+            it stays the same, the users are idle.
         on_presence: Called with a member and True when the member's first tab connects, and False when the last closes.
     """
 
@@ -135,7 +136,7 @@ class DrillSite:
         return member
 
     def revoke(self, member: Member) -> None:
-        """Invalidate a member's link and close its tabs. The console is kept for a new link."""
+        """Invalidate a member's link and close the member's tabs. The console is kept in case the link is renewed."""
         self.links[member].revoke()
         self._shared.dismiss_instructor(member)
 

@@ -1,6 +1,9 @@
-"""The immutable data that a team drill adds to the on-call console, and the console's extra UI state.
+"""The data that a team drill shows in addition to a single-user drill, such as who is connected and who did what.
 
-A *page* here is a full-screen text that covers the console, such as the help. It is unrelated to being paged.
+Each member works on a screen called the *console*. A *page* covers the whole console, as the help does. It has nothing
+to do with paging an engineer.
+
+The *ground truth* is the set of facts about the incident, such as its root cause. Only the instructor sees it.
 """
 
 from __future__ import annotations
@@ -13,9 +16,11 @@ from scenarios.drill.team import Member, Role
 from tui.modes.drill.view import NO_DRILL, DrillView
 from tui.state import ModeState, ModeView
 
+# The open page, or "" for none:
 # - "guide" introduces the user's role, and is shown until the drill starts.
+# - "help" lists the keys.
 # - "team" lists the members and their activity.
-# - "overview" (instructor only) shows the *ground truth*: the facts about the incident, such as its root cause.
+# - "overview" (instructor only) shows the ground truth.
 # - "watch" (instructor only) shows a responder's screen.
 Page = Literal["", "guide", "help", "team", "overview", "watch"]
 OBSERVER = Member("observer", Role.OBSERVER)
@@ -75,10 +80,10 @@ class TeamView(ModeView, frozen=True):
 
 
 class TeamState(ModeState, frozen=True):
-    """The page that a console shows.
+    """The UI state that a team drill adds to a console, mainly the open page.
 
     Attributes:
-        page: The open page; "" for the console or the debrief.
+        page: The open page, or "" for none.
         previous_page: The page that closing the help or the team page returns to.
         top: The first visible line of the page's text.
         watched: On the "watch" page, the name of the responder whose screen is shown.

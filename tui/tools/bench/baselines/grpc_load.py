@@ -1,11 +1,10 @@
-"""A minimal gRPC load generator for the etcd baseline of `bench raft`.
+"""A minimal gRPC load generator, with which `bench raft` measures etcd for comparison with faultline.
 
-It keeps a fixed number of unary calls in flight over one HTTP/2 connection. A *slot* has one call in flight, and starts
-its next call when the previous one ends (a closed loop).
+It keeps a fixed number of put calls in flight over one HTTP/2 connection. For example, 64 calls in flight are 64
+*slots*, each of which starts its next call as soon as its previous one ends.
 
-A general-purpose client uses more CPU per call than etcd does. This one supports a single method, encodes the header
-block and the messages in advance, and parses responses only far enough to detect the end of a call (RFC 9113 §4–6).
-Header fields are static table entries or literals without indexing (RFC 7541 §6.2.2), so no dynamic table is needed.
+A general-purpose gRPC client uses more CPU per call than etcd does. To use less, this one encodes its requests in
+advance, and parses responses only far enough to detect the end of a call (RFC 9113 §4–6).
 
 Invariant: a call waits until it fits in the server's connection-level flow-control window.
 """
@@ -110,7 +109,7 @@ class GrpcLoad(asyncio.Protocol):
             outgoing_frames.append(self._start_call(call.slot))
 
     def _start_call(self, slot: int) -> bytes:
-        """Return the frames of the slot's next call. If the window is too small, queue the slot and return b""."""
+        """Return the frames of the slot's next call, or b"" if flow control makes the call wait."""
         messages = self._messages[slot]
         message = messages[self._next_request[slot]]
         if len(message) > self._window:
@@ -139,11 +138,10 @@ def _encode_frame(kind: int, flags: int, stream: int, payload: bytes) -> bytes:
 
 
 def _encode_headers(path: bytes) -> bytes:
-    """Encode the request headers with HPACK.
-
-    In the static table (RFC 7541, appendix A), 3 is `:method: POST` and 6 is `:scheme: http`. 4, 1 and 31 are the
-    names `:path`, `:authority` and `content-type`.
-    """
+    """Encode the headers of a gRPC request for `path` with HPACK."""
+    # Each field is a static table entry or a literal without indexing (RFC 7541 §6.2.2), so no dynamic table is needed.
+    # In the static table (appendix A), 3 is `:method: POST` and 6 is `:scheme: http`. 4, 1 and 31 are the names
+    # `:path`, `:authority` and `content-type`.
     fields = (
         bytes([0x80 | 3, 0x80 | 6, 4]) + _encode_hpack_literal(path) + bytes([1]) + _encode_hpack_literal(b"localhost")
     )

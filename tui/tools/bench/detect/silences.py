@@ -1,11 +1,12 @@
 """Evaluates many failure detector settings on one recording of heartbeat arrivals.
 
-A *silence* is the period between two heartbeats of a peer, as seen by the *observer*, the node that monitors the peer.
-The detector *convicts* (suspects) the peer if the silence exceeds a limit. The *arrival window* holds the recent
-heartbeat intervals, and a *policy* is one combination of detector settings.
+One node, the *observer*, receives heartbeats from a peer. The time between two heartbeats is a *silence*. A detector
+*convicts* the peer (marks it down) when a silence reaches a limit. For example, with a limit of 500 ms, a silence of
+600 ms is a conviction.
 
-A detector's verdict depends only on the length of a silence and on the statistics of the arrival window, and the window
-does not depend on the detector or its threshold. Each silence is therefore recorded once, with those statistics.
+The limit depends on the detector's settings (a *policy*), and on the mean and standard deviation of the recent
+heartbeat intervals. Those statistics are the same for every detector and threshold. Each silence is therefore recorded
+once, with its statistics, and then tested against each policy.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from cluster.core.types import Micros, NodeId
 
 
 class Silence(NamedTuple):
-    """The length of a silence, and the mean and standard deviation of the arrival window during that silence."""
+    """The length of a silence, and the mean and standard deviation of the heartbeat intervals that preceded it."""
 
     length_us: Micros
     mean_us: Micros
@@ -37,16 +38,14 @@ class SilenceRecorder:
         self._resumed_us: Micros | None = None
 
     def record_heartbeat(self, peer: NodeId, now_us: Micros) -> Silence | None:
-        """Record a heartbeat, and return the silence that it ends, or None for the peer's first heartbeat.
-
-        After the observer itself was paused, it convicts no peer for a short grace period. If the heartbeat arrives in
-        that period, the silence is measured only up to the moment at which the observer resumed.
-        """
+        """Record a heartbeat, and return the silence that it ends, or None for the peer's first heartbeat."""
         silence = None
         if peer in self._windows:
             resumed_us = self._resumed_us
             if resumed_us is not None and now_us < resumed_us + self._policy.local_pause_us:
-                silence = self.silence_at(peer, resumed_us)  # convictions have been suspended since then
+                # After its own pause, the observer convicts no peer for a short grace period. The silence therefore
+                # counts only up to the moment at which the observer resumed.
+                silence = self.silence_at(peer, resumed_us)
             else:
                 silence = self.silence_at(peer, now_us)
             self._windows[peer].add(now_us - self._arrivals_us[peer])
@@ -70,7 +69,7 @@ class SilenceRecorder:
 
 
 def conviction_limit_us(silence: Silence, policy: DetectPolicy) -> Micros:
-    """Return the length at which the policy's detector convicts, given the statistics of `silence`."""
+    """Return how long `silence` must last for `policy` to convict the peer."""
     return silence_limit_us(
         policy.decider,
         policy.threshold,

@@ -1,13 +1,13 @@
-"""Simulates a gossip cluster for `bench detect`, and records the silences (gaps between heartbeats) that nodes see.
+"""Simulates a gossip cluster for `bench detect`, and records the gaps between heartbeats (*silences*) that nodes see.
 
-Each trial runs under one *condition*: the message loss, jitter or pauses that can make a healthy node look dead.
+The benchmark later uses the silences to compute each failure detector's false positives and detection times. A *trial*
+is one simulation under one *condition*, such as 10% message loss. It has three phases:
 
-A trial has three phases: a warm-up on a healthy network, a period under the condition in which no node crashes, and
-a series of crashes. Loss and jitter continue during the crashes; pauses do not.
+1. A warm-up on a healthy network.
+2. A period under the condition in which no node crashes. Any suspicion in this period is a false positive.
+3. A series of crashes, which yields the detection times.
 
-A *round* is one gossip interval.
-
-An *observer* is a node that monitors a peer. It *convicts* the peer when it marks the peer down.
+Durations are given in *rounds*. A round is one gossip interval.
 """
 
 from __future__ import annotations
@@ -27,8 +27,8 @@ from tui.tools.bench.gossip_cluster import GossipCluster
 WARM_UP_ROUNDS: Final = 40
 # Nodes crash one at a time until there are this many detection times. Each crash yields one per surviving node.
 DETECTION_SAMPLES: Final = 200
-# The number of rounds for which a crashed node stays down. In this time, its last heartbeat reaches every node. The
-# detectors exclude such a long gap from their statistics, so one crash does not affect the detection of the next.
+# How long a crashed node stays down. It is long enough for the node's last heartbeat to reach every node. It is also
+# long enough for the detectors to exclude the gap from their statistics, so one crash does not affect the next.
 _DOWN_ROUNDS: Final = 2 * MAX_INTERVAL_FACTOR
 _RECOVERY_ROUNDS: Final = 10  # the wait after a crashed node is revived
 # One node is paused at a time, with this many rounds between the pauses.
@@ -54,8 +54,8 @@ class TrialResult(NamedTuple):
     """The silences of one trial.
 
     Attributes:
-        healthy: Every silence of the period without crashes. A conviction for any of them is a false positive.
-        at_crashes: For each crash and observer, the silence at the moment of the crash.
+        healthy: Every silence of the period without crashes.
+        at_crashes: For each crash and each surviving node, the silence at the moment of the crash.
     """
 
     healthy: list[Silence]
@@ -83,6 +83,7 @@ class Trial:
         self._silences.clear()
         self._run_without_crashes(duration_us)
         healthy = list(self._silences)
+        # Loss and jitter continue during the crashes; pauses do not.
         crashes = ceil(DETECTION_SAMPLES / (len(self._recorders) - 1))
         return TrialResult(healthy, [silence for _ in range(crashes) for silence in self._crash_one_node()])
 
@@ -99,7 +100,7 @@ class Trial:
         cluster.run_for(end_us - cluster.now_us)
 
     def _crash_one_node(self) -> list[Silence]:
-        """Crash a random node at a random point in its round, and return each observer's silence at that moment."""
+        """Crash a random node at a random time, and revive it. Return each other node's silence at the crash."""
         cluster = self._cluster
         cluster.run_for(self._rng.randrange(self._round_us))
         crashed = self._rng.choice(cluster.nodes)

@@ -1,7 +1,8 @@
-"""The cases and results of `bench gossip`, and the expected number of rounds for each case.
+"""The inputs and results of `bench gossip`, which measures how fast a rumor reaches every node.
 
-A *trial* starts one rumor and waits until every node has it. A *round* is one gossip interval, and the *fan-out* is the
-number of peers that a node contacts per round.
+A *case* is one configuration, such as 50 nodes with 10% message loss and a *fan-out* of 3: each node contacts three
+peers per gossip interval. A *trial* times one rumor in that configuration. Times are in *rounds*, that is, in gossip
+intervals.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-# A trial is stopped after this multiple of the expected rounds, and is recorded with the rounds that it has run.
+# A trial times out after this multiple of the expected rounds, but never before `_LIMIT_ROUNDS_MIN` rounds.
 _LIMIT_FACTOR: Final = 10
 _LIMIT_ROUNDS_MIN: Final = 20
 
@@ -25,16 +26,13 @@ class Case(NamedTuple):
     loss: float
 
     def expected_rounds(self) -> float:
-        """Return the mean rounds for a rumor to reach every node, by the simple epidemic model.
-
-        Each node starts `fanout` exchanges per round, at independent times. An exchange consists of three messages. It
-        can pull the rumor from the peer if the first two arrive, and push the rumor to the peer if all three arrive.
-
-        Let r be the expected number of such pulls and pushes per node and round. While i of N nodes have the rumor, the
-        mean wait for the next node is (N − 1) / (r · i · (N − i)) rounds. The result is the sum over i = 1 … N − 1.
-        """
+        """Return the mean number of rounds for a rumor to reach every node, according to the simple epidemic model."""
+        # Each node starts `fanout` exchanges per round, at independent times. An exchange consists of three messages.
+        # It can pull the rumor from the peer if the first two arrive, and push the rumor to the peer if all three
+        # arrive. `rate` is the expected number of such pulls and pushes per node and round.
         delivery = 1 - self.loss
         rate = min(self.fanout, self.nodes - 1) * (delivery**2 + delivery**3)
+        # Each term is the mean wait for the next node while `informed` nodes have the rumor.
         return sum((self.nodes - 1) / (rate * informed * (self.nodes - informed)) for informed in range(1, self.nodes))
 
     def limit_rounds(self) -> float:
@@ -43,10 +41,10 @@ class Case(NamedTuple):
 
 
 class Spread(NamedTuple):
-    """The spread of one rumor, from its start until the last node received it.
+    """The result of one trial.
 
     Attributes:
-        rounds: The elapsed time, in gossip intervals.
+        rounds: The time until the last node received the rumor, or until the trial timed out.
         bytes_sent: The size of all gossip datagrams that were sent in that time, including heartbeats and lost ones.
         wall_s: The real time that the trial took.
     """
