@@ -1,11 +1,10 @@
-"""Opens the dashboard's timeline tab (key 4): the debugger screen, showing the messages of the running lab or a replay.
+"""Opens the dashboard's timeline tab (key 4), which shows the messages of a running lab or a replay in the debugger.
 
-The tab needs message tracing, in which the nodes report every message. Tracing starts when the tab is first opened, or
-at startup with `--messages`. It stays on while other tabs are shown, so that faults injected there appear in the
-timeline. The `lab_timeline` module builds the trace (the ordered record of the messages) from the reports.
+In a running lab, the tab needs *tracing*: the nodes report every message, and the reports are merged into a *trace* of
+numbered *steps*. Tracing starts when the tab is first opened, or at startup with `--messages`. It stays on while other
+tabs are shown, so that faults injected there appear in the timeline.
 
-A *question* is a debugger command such as `why n3 suspected`, and an *answer* is its output. A *step* is one numbered
-event of the trace.
+The user can ask a *question* about the trace, such as `why n3 suspected`. The debugger's output is the *answer*.
 """
 
 from __future__ import annotations
@@ -42,9 +41,8 @@ LOADING_NOTICE = "loading messages …"
 TRACING_STARTED_NOTICE = (
     "Message tracing started. The lab is still running. Press p to partition, f to freeze, or 1 to go back."
 )
-# One of the three notices below is shown if an answer needs events from before the trace. `NEW_TRACE_NOTICE` is used
-# while the trace is younger than this.
-NEW_TRACE_AGE_MAX_US: Micros = 5 * SECOND
+NEW_TRACE_AGE_MAX_US: Micros = 5 * SECOND  # a trace younger than this has "just started"
+# The next three notices are for an answer that needs events from before the start of the trace.
 NEW_TRACE_NOTICE = (
     "Tracing has just started, so earlier suspicions and other events cannot be explained. "
     "Try again after the event recurs."
@@ -96,7 +94,7 @@ class TimelineTab:
             self._dashboard.show_toast("no timeline: this session has no messages", bad=True)
 
     def collect_trace(self) -> None:
-        """Collect the trace of a lab whose nodes already report their messages, without showing the timeline."""
+        """Start collecting the trace without opening the tab. Tracing must already be on."""
         if self._trace is None and isinstance(self._session, TracedSession):
             self._start_trace(self._session)
 
@@ -113,18 +111,17 @@ class TimelineTab:
         )
 
     def open_and_run_command(self, question: str) -> None:
-        """Show the timeline, and ask a question about the lab's newest step or about the replay's position."""
+        """Show the timeline, and ask `question` about the present: the lab's newest step, or the replay's position."""
         self.open()
         self._dashboard.run_in_background(self._run_command_when_shown(question, self._store.view), "timeline")
 
     async def _run_command_when_shown(self, question: str, view: ClusterView) -> None:
-        """Run `question` once the timeline is shown.
+        """Ask `question` once the timeline is shown.
 
-        First wait up to `FIRST_STEPS_WAIT_S` for the trace to include the state of every node's failure detector.
-
-        `view` is the cluster view from when the user asked, because a replay keeps playing while its timeline loads.
+        `view` is the cluster's state at the time of the question. A replay keeps playing while its timeline loads.
         """
         await self._not_opening.wait()
+        # A new trace cannot explain a suspicion until it includes the state of every node's failure detector.
         for _ in range(round(FIRST_STEPS_WAIT_S / FIRST_DRAW_INTERVAL_S)):
             if self._store.ui.screen != "time":
                 return  # there is no timeline, or the user has moved on
@@ -155,7 +152,7 @@ class TimelineTab:
 
     @property
     def is_following_suspended(self) -> bool:
-        """Whether the selection stopped following the newest row only because of command output or a zoomed pane."""
+        """Whether the selection would be following the newest row, but is held by an answer or a zoomed pane."""
         state = selection.debugger_state(self._store.ui)
         return self._held_selection == (state.row, state.step)
 
@@ -261,14 +258,10 @@ class TimelineTab:
         self._dashboard.run_in_background(timeline.advance(), "timeline")
 
     def _selection_after(self, new_view: DebugView) -> DebuggerState:
-        """Return the selection for the redrawn view `new_view`.
+        """Return the selection to use after the timeline is redrawn as `new_view`.
 
-        If the last row was selected, the selection follows to the last row of `new_view`, unless one of these is true:
-        - A pane is zoomed.
-        - A command is running, or its output is shown.
-        - A search match is selected.
-
-        In all other cases, the selection stays on its step.
+        A selection on the last row follows new rows, unless the user is inspecting something. Any other selection stays
+        on its step.
         """
         old = self._store.get(DebugView)
         ui = self._store.ui
@@ -277,6 +270,7 @@ class TimelineTab:
             return state
         at_end = selection.selected_index(old, ui) >= len(selection.visible_rows(old, ui)) - 1
         is_following = at_end or self.is_following_suspended
+        # The user is inspecting a zoomed pane, an answer, a command in progress or a search match.
         is_held = bool(ui.zoom or new_view.command or new_view.running_command or state.match_number)
         self._held_selection = (state.row, state.step) if is_following and is_held and not state.match_number else None
         if is_following and not is_held:

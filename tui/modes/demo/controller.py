@@ -1,21 +1,15 @@
-"""The demo controller: steps through the presentation and manages its runs.
+"""Steps through a demo presentation, and starts and stops the incident runs that it shows.
 
-A demo presents the incidents on its agenda in turn. Each incident has five steps: question, broken run, fixes, fixed
-run and lesson.
+A demo presents the incidents on its agenda in turn. Each has five steps: question, broken run, fixes, fixed run and
+lesson. In the code, `slug` is the incident's name, and `side` names one of its two runs: "broken", or "canonical" for
+the fixed run.
 
-Terms:
-- A *slug* is an incident's name.
-- A *side* identifies one of the two runs, and the step that shows it: "broken", or "canonical" for the fixed run.
-- A *recording* is a stored pair of runs that can be replayed instead of live runs. It is *good* if the broken run
-  failed and the fixed run passed.
-- A *switch* is a change to another incident or to a recording. Each one gets a new `switch_id`, so that background work
-  for an earlier switch can be skipped.
+The live runs can be replaced by a *recording*: a stored pair in which the broken run failed and the fixed run passed.
 
 Invariants:
 - Both runs are set up while the question is shown. A run's workload starts when the presenter reaches its step.
 - Going back shows an earlier step without affecting a run. Keys that discard a run are capital letters.
-- A run that is too slow or has an unexpected verdict is replaced by the latest good recording, if there is one, and the
-  screen reports the replacement.
+- If a live run is too slow or has an unexpected verdict, the demo announces a switch to the latest recording, if any.
 """
 
 from __future__ import annotations
@@ -63,7 +57,8 @@ class DemoController(Controller):
         self._runs = runs
         self._pair_lock = asyncio.Lock()  # held by the pair of runs on screen
         self._playback = PairPlayback(runs)
-        self._latest_switch_id = 0  # counts the requests for a pair of runs, so that outdated ones can be dropped
+        # Each change to another incident or to a recording gets a new ID, so that outdated background work can stop.
+        self._latest_switch_id = 0
         self._recorded_request = 0  # the latest request that shows a recording
         self._start_delay_s = 0  # how long the current step has waited for its run to start
         self._handlers: dict[str, Callable[[], None]] = {
@@ -147,11 +142,11 @@ class DemoController(Controller):
         return "the run did not start" if self._start_delay_s > START_TIMEOUT_S else ""
 
     def _reached_sides(self) -> list[str]:
-        """Return the sides whose step has been reached."""
+        """Return the sides whose run step the presenter has reached, such as ["broken"] during the fixes step."""
         return [side for side in DemoState.STEPS[: DemoState.STEPS.index(self._state.step) + 1] if side in SIDES]
 
     async def _replace_by_recording(self, reason: str) -> None:
-        """Replace the live runs with the latest good recording, if there is one, and show `reason`."""
+        """Replace the live runs with the latest recording, if there is one, and show `reason`."""
         try:
             pair = await self._runs.find_recorded_pair(self._state.slug)
         except UsageError:
@@ -228,7 +223,10 @@ class DemoController(Controller):
         self._dashboard.run_in_background(self._set_up_runs(self._latest_switch_id), "pair")
 
     async def _set_up_runs(self, switch_id: int) -> None:
-        """Set up both runs once the previous pair has stopped. Do nothing if a later switch has happened."""
+        """Stop the previous runs, and set up those of the current incident.
+
+        `switch_id` identifies this request. If a newer request has been made in the meantime, nothing is set up.
+        """
         await self._stop_runs()
         async with self._pair_lock:
             if switch_id != self._latest_switch_id:
@@ -255,7 +253,7 @@ class DemoController(Controller):
         self._set_state(replace(self._state, is_discarding_runs=False))
 
     def _show_recorded_pair(self) -> None:
-        """Replace the live runs with the latest good recording."""
+        """Replace the live runs with the latest recording."""
         self._latest_switch_id += 1
         self._recorded_request = self._latest_switch_id  # a recording has no fallback
         self._dashboard.run_in_background(self._show_recorded(self._latest_switch_id), "recorded")
@@ -266,7 +264,7 @@ class DemoController(Controller):
         await self._replay_if_latest(pair, switch_id)
 
     async def _replay_if_latest(self, run_dirs: tuple[Path, Path], switch_id: int) -> None:
-        """Stop the current runs and replay `run_dirs`, unless a later switch has happened."""
+        """Stop the current runs, and replay `run_dirs` unless the request `switch_id` has been superseded."""
         await self._stop_runs()
         async with self._pair_lock:
             if switch_id == self._latest_switch_id:
@@ -274,7 +272,7 @@ class DemoController(Controller):
                 await self._replay(run_dirs)
 
     async def _replay(self, run_dirs: tuple[Path, Path]) -> None:
-        """Replay a pair from the current step. Runs of earlier steps appear complete immediately."""
+        """Replay a recording from the current step on. The runs of earlier steps appear as already finished."""
         incident = self._store.get(IncidentView).incident
         scale = incident.demo.scale if incident is not None and incident.demo is not None else 1.0
         for side in self._reached_sides():

@@ -1,15 +1,11 @@
-"""The immutable data that the on-call console and the debrief render, built by `tui.modes.drill.run`.
+"""The immutable data that the screens of an on-call drill render.
 
-Before the debrief, a view must not reveal the incident's name, title or faults.
+In a drill, a service runs its workload repeatedly, and each run is a *batch*. When an incident begins, a trainee
+receives a *page* (an alert), investigates on the *console*, and changes settings to mitigate it. The trainee names the
+root cause and *pins* log lines as evidence. The drill ends with the *debrief*, a review with the score.
 
-Terms:
-- A *pin* is a log line, or a whole log file, that the trainee has attached as evidence.
-- A log line's *reference* identifies it by batch, file and line number, such as `4:ledger/payd:12`.
-- The *detail question* asks for a fact that only the logs show, such as the affected order.
-- A *page* is an alert that is sent to the trainee.
-- A setting's *measured effect* is the result of a separate run in which only that setting was changed.
-- A *release* is a simulated deployment that changes a setting.
-- The *scoring clock* measures response times. An instructor can stop it.
+`DrillView` holds the console's data and, at the end, the `Debrief`. Until then, it must not reveal the incident's name,
+title or faults.
 """
 
 from __future__ import annotations
@@ -132,7 +128,10 @@ class Mitigation(msgspec.Struct, frozen=True):
 
 
 class SettingEffect(msgspec.Struct, frozen=True):
-    """The measured effect of one setting on its own. `served_note` describes a change in the requests served."""
+    """The effect of one setting change, as measured in a separate run with only that change.
+
+    `served_note` describes how the change affected the share of requests that were served.
+    """
 
     setting: str
     rating: Rating
@@ -142,7 +141,10 @@ class SettingEffect(msgspec.Struct, frozen=True):
 
 
 class DebriefedDetail(msgspec.Struct, frozen=True):
-    """The detail question, the trainee's answer ("" for none) and the accepted answers."""
+    """A follow-up question to the diagnosis, such as which order was affected, which only the logs can answer.
+
+    `answer` is the trainee's answer ("" for none), and `accepted` lists the correct ones.
+    """
 
     question: str
     answer: str
@@ -157,25 +159,25 @@ class Debrief(msgspec.Struct, frozen=True):
         total: Score out of 100.
         unscored_reason: Why the drill was not scored; "" if it was.
         parts: The components of the score.
-        events: The timeline of pages, actions, batches and releases, as (seconds since the start, text).
+        events: The timeline of pages, actions, batches and deployments, as (seconds since the start, text).
         root_cause: The actual root cause.
         ruled_out_by: The evidence against the submitted diagnosis.
         key_signal: The observation that identifies the root cause.
         evidence: A description of what the trainee pinned, and of what shows the root cause.
         action_items: The action items for the post-mortem.
-        setting_effects: The measured effect of each setting on its own.
-        unmitigated_violations: The measured violation count without any mitigation.
+        setting_effects: The effect of each setting change on its own, measured in separate runs outside the drill.
+        unmitigated_violations: The violation count of the measurement run that changed no setting.
         minimal_fix: The fewest setting changes that fix the incident; empty if it was not measured.
-        measured_locally: Whether the effects were measured on this host.
-        measurable: Whether the effects can be measured. False for the drill on the Raft lab, where the right
-            mitigation depends on the fault.
+        measured_locally: Whether `setting_effects` were measured on this host.
+        measurable: Whether `setting_effects` can be measured. False if the service is the built-in Raft cluster, where
+            the right mitigation depends on the injected fault.
         summary: The trainee's summary.
         penalties: The deductions from the sum of the parts, such as those for hints and needless changes.
         incomparable_reason: Why the score cannot be compared with those of other trainees; "" if it can.
         pins: The trainee's pins, each with its relevance. Empty under version 1 of the scoring rules.
-        detail: The trainee's answer to the detail question; None if no detail was scored.
+        detail: The follow-up question and its answer; None if no such question was scored.
         command_argument: The slug or path that names the incident on the command line.
-        warnings: Why a file of measured effects could not be used.
+        warnings: Why a file with `setting_effects` could not be used.
         impact_unit: The unit of a batch's customer impact, as a plural noun such as "violations".
         severity: The severity that the trainee set last.
         expected_severity: The correct severity for the incident.
@@ -225,27 +227,27 @@ class DrillView(ModeView, frozen=True):
         batch_interval_s: Interval between batch starts.
         next_batch_in_s: Time until the next batch, while none is running.
         impact_unit: The unit of a batch's customer impact, as a plural noun such as "violations".
-        older_batch: The older batch whose log has been loaded.
+        older_batch: An earlier batch that the trainee has selected, with its log lines loaded.
         pages: The pages, oldest first.
         alerts: The present state of each alert that has paged.
         has_hints: Whether the trainee can request another hint.
         hint_cost: Points deducted for each hint.
-        is_held: Whether the instructor is holding the next batch.
+        is_held: Whether an instructor has paused the drill, so that the next batch does not start.
         acknowledged_s: When the page was acknowledged.
         settings: The settings that the trainee can change.
         root_causes: The candidate root causes.
         summary: The trainee's summary.
-        detail_question: The question that completes the diagnosis; "" if the drill asks none.
-        detail: The trainee's answer to the detail question.
-        pins: The text of each pin, keyed by its reference. The text is "" for a whole file.
+        detail_question: A follow-up question to the diagnosis, such as which order was affected; "" if there is none.
+        detail: The trainee's answer to `detail_question`.
+        pins: The text of each pinned log line, keyed by batch, file and line number, such as `4:ledger/payd:12`. A
+            whole file can be pinned too, and its text is "".
         last_update: The text of the latest status update.
-        update_age_s: The time on the scoring clock since `last_update`, or since the first page if there is no update
-            yet.
-        paused_since_page_s: For how long the scoring clock has been stopped since the first page.
+        update_age_s: The time since `last_update`, or else since the first page. Pauses do not count.
+        paused_since_page_s: The total time for which the drill has been paused since the first page.
         update_interval_s: The longest time without a status update that earns full points.
         search: The latest search of the completed batches.
+        changes: The log of setting changes, made by the trainee or by releases (simulated deployments).
         release_ids: The ID of each release, keyed by the text of its entry in `changes`.
-        changes: The service's change log: releases and the trainee's own changes.
         recovered: Whether enough consecutive batches have run without customer impact.
         resolve_requested: Whether the trainee has declared the incident resolved. The drill ends once `recovered` is
             also true.
@@ -321,7 +323,7 @@ class DrillView(ModeView, frozen=True):
 
     @property
     def page_age_s(self) -> float:
-        """The time since the first page, on the scoring clock."""
+        """The time since the first page, not counting pauses."""
         return self.now_s - self.pages[0].at_s - self.paused_since_page_s if self.pages else 0.0
 
     @property
@@ -330,17 +332,18 @@ class DrillView(ModeView, frozen=True):
         return bool(self.pages) and not self.recovered and self.update_age_s > UPDATE_DUE_SHARE * self.update_interval_s
 
     def shown_batch(self, number: int) -> Batch | None:
-        """Return a batch by number. For 0, return the newest batch that has log lines, else the newest batch."""
+        """Return the batch with this number, or None. The number 0 means the newest batch."""
         if number:
             latest_run = next((batch for batch in reversed(self.batches) if batch.number == number), None)
             loaded = self.older_batch
             is_loaded = loaded and latest_run and (loaded.number, loaded.began_s) == (number, latest_run.began_s)
             return loaded if is_loaded else latest_run
+        # Skip a batch that has no log lines yet, unless no batch has any.
         written = [batch for batch in self.batches if batch.observation.lines]
         return written[-1] if written else next(reversed(self.batches), None)
 
     def is_superseded(self, entry: LogEntry) -> bool:
-        """Return whether a line's batch has been run again, so that its reference now names a different line."""
+        """Return whether a log line is outdated because its batch has since been run again."""
         runs = [batch for batch in self.batches if batch.number == entry.batch]
         return len(runs) > 1 and entry.at_s < runs[-1].began_s
 

@@ -1,13 +1,11 @@
-"""Pure functions that update the UI state of the incidents mode when the user selects something or the view changes.
+"""Updates the user's selection on the incident screens, with pure functions.
 
-The view (`IncidentView`) holds the incident and its runs. The UI state (`IncidentState`) holds what the user has
-selected in it. If the selected item no longer exists, the selection moves to an existing item.
+The *view* (`IncidentView`) holds an incident and its runs, and `IncidentState` holds what the user has selected in it.
+When the view changes, the selection is adjusted. For example, if the selected process no longer exists, another one is
+selected.
 
-The minimal fix is the smallest set of setting changes that fixes the incident. A live setting can be changed during a
-run. A manual run freezes before each planned fault and asks the user what to inject.
-
-A side is a variant of the incident: "broken", or "canonical" for the fixed one. Panes 1 and 2 of the run screen show
-the two sides, so focusing one of these panes also selects its side.
+A *side* is a variant of the incident: "broken", or "canonical" for the fixed one. The run screen has one pane for each
+side, and the focused one determines the selected side.
 """
 
 from __future__ import annotations
@@ -21,10 +19,7 @@ from tui.state import UiState
 
 
 class SelectionChanged(ModeChange, frozen=True):
-    """Sets the `IncidentState` field named `field` to `value`.
-
-    If the side changes while pane 1 or 2 of the run screen has the focus, the focus moves to the new side's pane.
-    """
+    """Sets the `IncidentState` field named `field` to `value`."""
 
     field: str
     value: str | int
@@ -32,19 +27,18 @@ class SelectionChanged(ModeChange, frozen=True):
     def apply(self, ui: UiState) -> UiState:
         ui = ui.changed(IncidentState, **{self.field: self.value})
         if self.field == "side" and ui.screen == "run" and ui.pane <= len(SIDES):
+            # A side's pane has the focus, so move the focus to the pane of the newly selected side.
             return replace(ui, pane=1 + SIDES.index(ui.of(IncidentState).side))
         return ui
 
 
 def apply_view_change(ui: UiState, old: IncidentView, new: IncidentView) -> UiState:
-    """Update the UI state after the view has changed from `old` to `new`.
-
-    - If the comparison of the two runs has just become available, move the focus to it from either side's pane.
-    - While a manual run waits for the user to choose a fault, show the incident's number as a badge in the title bar.
-    """
+    """Update the focus and the title bar after the view has changed from `old` to `new`."""
+    # When the comparison of the two runs becomes available, the focus moves to it from either side's pane.
     if old.differences is None and new.differences is not None and ui.screen == "run" and ui.pane <= len(SIDES):
         # Fixes are tried on the broken side, whichever side ran last.
         ui = replace(ui, pane=COMPARISON_PANE).changed(IncidentState, side="broken")
+    # While a run waits for the user to choose a fault, the title bar shows the incident's number as a badge.
     running = new.running_view
     waiting = (
         running.incident.short_name
@@ -55,7 +49,7 @@ def apply_view_change(ui: UiState, old: IncidentView, new: IncidentView) -> UiSt
 
 
 def reconcile_selection(ui: UiState, view: IncidentView) -> UiState:
-    """Replace selections that no longer exist, and copy the run status that the keys and footer need from `view`."""
+    """Replace selections that no longer exist in `view`, and copy the run's status into the `IncidentState`."""
     state = ui.of(IncidentState)
     # The first panes of the run screen show the sides.
     side = SIDES[ui.pane - 1] if ui.screen == "run" and ui.pane <= len(SIDES) else state.side
@@ -88,17 +82,8 @@ def reconcile_selection(ui: UiState, view: IncidentView) -> UiState:
 def _selected_setting(state: IncidentState, view: IncidentView, side: str, *, is_running: bool) -> SettingInfo | None:
     """Return the setting to select, or None if the incident has no settings.
 
-    The selected setting stays selected, except in these cases:
-    - It no longer exists.
-    - A run has just started, and the setting is not live although the incident has a live setting.
-    - A run has just ended, and used the setting's default value.
-    - A run has just ended without the complete minimal fix, and the setting belongs to that fix.
-
-    A new setting is chosen by these criteria, most important first:
-    1. It is live, if a run is in progress.
-    2. It belongs to the minimal fix, and the displayed run lacked it.
-    3. It belongs to the minimal fix.
-    4. It differs between the variants.
+    The user's selection is normally kept. When a run starts or ends, the selection can move to the setting that is most
+    useful to change next.
     """
     run_starts = view.is_busy and not state.is_busy
     run_ends = state.is_busy and not view.is_busy
@@ -111,9 +96,14 @@ def _selected_setting(state: IncidentState, view: IncidentView, side: str, *, is
     if selected is not None:
         not_live = run_starts and not selected.is_live and any(setting.is_live for setting in view.settings)
         modified = values.get(selected.name) != selected.default_value(side)
+        # Give up the selection if a run starts and only other settings can change during it. Also give it up if a run
+        # ends and either used the setting's default value, or lacked part of the minimal fix to which the setting
+        # belongs.
         if not (not_live or (run_ends and (not modified or (missing and selected.name in fix)))):
             return selected
     is_running = is_running or run_starts
+    # Prefer, in this order, a setting that can change during the active run, that the displayed run lacked for the
+    # minimal fix, that belongs to the minimal fix, and that differs between the variants.
     return min(
         view.settings,
         key=lambda setting: (

@@ -1,15 +1,14 @@
 """The immutable data that the incident screens display: the catalog, the selected incident and its two runs.
 
-`tui.modes.incidents.runs` builds a new `IncidentView` whenever a stored run is loaded or a live run sends an event.
+An *incident* is a reproducible failure. It is identified by its *slug*, such as "stale-lock-holder", and defined by its
+*spec*. It has two variants that differ in their settings, such as `fencing=off` and `fencing=on`. The screen shows them
+side by side, so each is called a *side*: "broken", or "canonical" for the fixed variant. The *minimal fix* is the
+smallest set of setting changes that fixes the broken side.
 
-Terms:
-- A slug is an incident's name, such as "stale-lock-holder".
-- A side is a variant of the incident, shown beside the other one: "broken", or "canonical" for the fixed variant.
-- In a manual run, the run freezes before each planned fault and the user decides what to inject.
-- A session is one start of the dashboard. Runs from earlier sessions are loaded from disk.
-- A pair is a broken run and a fixed run that are comparable: they have the same seed, time scale and user actions, and
-  each uses the default settings of its side.
-- The minimal fix is the smallest set of setting changes that fixes the incident.
+A run normally injects the faults that the spec plans. A *manual run* freezes before each of them and lets the user
+decide what to inject. The screens also show stored runs from earlier *sessions* (earlier starts of the dashboard).
+
+`tui.modes.incidents.runs` builds a new `IncidentView` whenever a run is loaded or makes progress.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ from tui.modes.incidents.process_order import ordered_processes
 from tui.state import ModeView
 
 SIDES = ("broken", "canonical")
-# Verdicts of a pair that reproduces the incident and its fix.
+# The verdict of each side if the incident and its fix both reproduce.
 EXPECTED_VERDICTS = {"broken": "FAIL", "canonical": "PASS"}
 # Pane numbers (`UiState.pane`) on the run screen. Panes 1 and 2 are the run panels.
 TIMELINE_PANE = 3
@@ -85,12 +84,12 @@ class SettingInfo(msgspec.Struct, frozen=True):
         return self.broken_value if side == "broken" else self.fixed_value
 
     def values_after(self, current: str, previous: str = "") -> tuple[str, ...]:
-        """Return all values in the order in which the `t` key cycles through them, starting after `current`.
+        """Return all values in the order in which the user cycles through them, starting after `current`.
 
-        `previous` is the value that the previous run used. In the cycle, the fixed value directly follows `previous`,
-        so that one key press selects the fix. If `previous` is empty or is already the fixed value, the fixed value
-        follows the broken value instead.
+        `previous` is the value that the last run used, if any.
         """
+        # The fixed value directly follows `previous`, so that one key press selects the fix. If `previous` is empty or
+        # is already the fixed value, the fixed value follows the broken value instead.
         first = (previous,) if previous in self.values and previous != self.fixed_value else (self.broken_value,)
         values = tuple(dict.fromkeys((*first, self.fixed_value, *self.values)))
         start = values.index(current) + 1 if current in values else 0
@@ -125,7 +124,10 @@ class IncidentDetails(msgspec.Struct, frozen=True):
         return [assignment for assignment in self.minimal_fix if assignment not in actual]
 
     def why_not_comparable(self, broken: Outcome, fixed: Outcome) -> str:
-        """Return why two runs cannot be compared, such as different seeds or changed settings, or "" if they can."""
+        """Return why the results of two runs cannot be compared, or "" if they can.
+
+        Comparable runs have the same seed, time scale and user actions, and each uses its side's default settings.
+        """
         if broken.seed != fixed.seed:
             return f"different seeds ({broken.seed} and {fixed.seed})"
         if broken.scale != fixed.scale:
@@ -252,14 +254,11 @@ class IncidentView(ModeView, frozen=True):
 
     @property
     def answers_to_repeat(self) -> tuple[str, ...] | None:
-        """The user's answers to the fault prompts of the broken run, so that both sides can be rerun with them.
-
-        None means that the spec's faults should be used. That is the case if there were no prompts, or if the user
-        accepted every planned fault. It is also the case if the user skipped every fault, because two runs without
-        faults would show no difference.
-        """
+        """The user's fault choices in a manual broken run, for rerunning both sides. None means the planned faults."""
         run = self.runs.get("broken")
         answers = run.answers if run is not None else ()
+        # Use the planned faults if there were no prompts, or if the user accepted every planned fault. Also use them if
+        # the user skipped every fault, because two runs without faults would show no difference.
         return None if {*answers} in (set(), {AS_PLANNED}, {NO_FAULT}) else answers
 
     @property
@@ -274,15 +273,13 @@ class IncidentView(ModeView, frozen=True):
 
     @property
     def comparable_outcomes(self) -> tuple[Outcome, Outcome] | None:
-        """The broken and fixed outcomes, or None unless they are comparable.
-
-        A run from this session is never paired with one from an earlier session.
-        """
+        """The broken and fixed outcomes, or None unless both runs have finished and can be compared."""
         broken, fixed = (self.runs[side].outcome if side in self.runs else None for side in SIDES)
         if (
             broken is None
             or fixed is None
             or self.incident is None
+            # A run from this session is never compared with one from an earlier session.
             or self.is_from_earlier_session("broken") != self.is_from_earlier_session("canonical")
         ):
             return None
@@ -305,7 +302,7 @@ class IncidentView(ModeView, frozen=True):
         )
 
     def current_values(self, side: str) -> dict[str, str]:
-        """Return the setting values of a side's run in progress, or else of its next run."""
+        """Return the settings that a user's change applies to: those of the side's active run, or else its next run."""
         if self.accepts_commands(side) and side in self.runs and self.runs[side].settings:
             return self.runs[side].settings
         return {
@@ -314,12 +311,12 @@ class IncidentView(ModeView, frozen=True):
         }
 
     def next_values(self, setting: SettingInfo, side: str) -> tuple[str, ...]:
-        """Return the values that the `t` key cycles through on a side, starting with the next one."""
+        """Return a setting's values in the order in which the user cycles through them, starting with the next one."""
         tried = "" if self.accepts_commands(side) else self.shown_values(side).get(setting.name, "")
         return setting.values_after(self.current_values(side).get(setting.name, setting.broken_value), tried)
 
     def shown_values(self, side: str) -> dict[str, str]:
-        """Return the setting values of a side's displayed or starting run, or the defaults if there is no such run."""
+        """Return the settings of a side's displayed run, even a finished one, or the defaults if it has no run."""
         run = self.runs.get(side)
         if run is not None and run.settings:
             return run.settings
@@ -333,17 +330,15 @@ class IncidentView(ModeView, frozen=True):
         return {name: (value, fixed[name]) for name, value in broken.items() if fixed.get(name, value) != value}
 
     def overrides_were_run(self, side: str) -> bool:
-        """Return whether a side has overrides and its latest finished run already used them."""
+        """Return whether the user has changed a side's settings, and its latest finished run already used them."""
         run = self.runs.get(side)
         return side in self.overrides and run is not None and run.is_over and self.current_values(side) == run.settings
 
     def seed_to_keep(self, sides: Sequence[str]) -> int:
-        """Return the seed that the next run of `sides` should use, or 0 if any seed will do.
-
-        If the other side has run, return its seed, so that the two runs are comparable. Otherwise, if a single side is
-        rerun with changed settings, return the seed of its previous run. Runs from earlier sessions are ignored.
-        """
+        """Return the seed of an existing run that the next run of `sides` should reuse, or 0 if any seed will do."""
         modified = len(sides) == 1 and self.current_values(sides[0]) != self.shown_values(sides[0])
+        # Prefer the other side's seed, so that the two runs are comparable. Otherwise, a single side that is rerun with
+        # changed settings keeps its previous seed. Runs from earlier sessions are ignored.
         compared = [*(side for side in self.runs if side not in sides), *(sides if modified else ())]
         seeds = (
             run.description.seed
@@ -353,11 +348,10 @@ class IncidentView(ModeView, frozen=True):
         return next(seeds, 0)
 
     def settings_to_carry_over(self, side: str, setting_name: str) -> dict[str, str]:
-        """Return the settings that a side's next run keeps when the user changes `setting_name`.
+        """Return the parts of the minimal fix that a side's last manual run used, to keep them for its next run.
 
-        The user may have applied part of the minimal fix in the side's finished manual run. Those settings are kept, so
-        that the user can complete the fix one setting at a time. The result is empty if `setting_name` is not part of
-        the minimal fix, or if the side already has overrides.
+        This lets the user complete the fix one setting at a time. The result is empty unless `setting_name`, the
+        setting that the user is changing now, also belongs to the fix.
         """
         run = self.runs.get(side)
         minimal_fix = (
@@ -369,14 +363,14 @@ class IncidentView(ModeView, frozen=True):
             run is None
             or not run.is_over
             or not run.answers
-            or self.overrides.get(side)
+            or self.overrides.get(side)  # the user has already chosen settings for the next run
             or setting_name not in minimal_fix
         ):
             return {}
         return {name: value for name, value in minimal_fix.items() if run.settings.get(name) == value}
 
     def find_mid_run_fix(self, run: RunView) -> MidRunFix:
-        """Return the first setting that has a `mid_run_limitation` and was set to its fixed value during `run`."""
+        """Find a fix that the user applied during `run` and that could not repair earlier damage."""
         set_mid_run = {fault.target for fault in run.faults if fault.fault_type == "set"}
         for setting in self.settings:
             assignment = f"{setting.name}={setting.fixed_value}"
@@ -414,10 +408,7 @@ EMPTY_INCIDENT_VIEW = IncidentView()
 
 
 def with_differences(view: IncidentView) -> IncidentView:
-    """Return the view with the comparison of its runs and `baseline_violations` recomputed.
-
-    Values that are bad in both runs are marked as effects of the fault rather than of the bug.
-    """
+    """Return the view with `differences` and `baseline_violations` recomputed from its runs."""
     outcome = view.runs["broken"].outcome if "broken" in view.runs else None
     if (
         outcome is not None
@@ -428,6 +419,7 @@ def with_differences(view: IncidentView) -> IncidentView:
     if view.comparable_outcomes is None:
         return msgspec.structs.replace(view, differences=None)
     broken, fixed = (view.runs[side] for side in SIDES)
+    # Values that are bad in both runs are marked as effects of the fault rather than of the bug.
     fault_effects = bad_in_both_runs(broken, fixed)
     runs = {side: msgspec.structs.replace(run, bad_in_both=fault_effects) for side, run in view.runs.items()}
     return msgspec.structs.replace(

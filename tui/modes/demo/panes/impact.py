@@ -1,13 +1,12 @@
 """Shows a run's customer impact in the demo as one large number, such as "10 customers charged twice".
 
-The number is the first of these that is available:
-1. The number that the incident spec defines in [demo.counter] (see `scenarios.spec.demo`).
-2. The violation count, once the run has a verdict.
-3. The first counter in the spec's [view] section that has a `bad` condition, such as `bad = "> 10"`.
-4. The number of rows in the [view] table, such as orders, with a value that its column's `bad` or `same_as`
-   condition marks as wrong. See `scenarios.spec.view` for these conditions.
+An incident can define this number in the [demo.counter] section of its spec. Otherwise, a finished run shows its
+violation count, and a run in progress shows a provisional number.
 
-The number is never red before the verdict, because a run can count effects of the fault and still pass.
+The provisional number comes from the spec's [view] section, which defines counters and a table for the run. Each can
+have a condition such as `bad = "> 10"` that says which values are wrong (see `scenarios.spec.view`). The number is
+never red before the verdict, because a run can have wrong values and still pass.
+
 The module also provides the label that marks a replayed run as recorded.
 """
 
@@ -64,7 +63,7 @@ def measure_impact(run: RunView, demo_counter: HeadlineNumber | None = None) -> 
 
 
 def _impact_from_counters(run: RunView) -> Impact | None:
-    """Return the first whole-number counter that has a `bad` condition."""
+    """Return a provisional impact from the first whole-number counter that has a `bad` condition, or None."""
     for counter, cell in zip(run.view.counter, run.counters, strict=True):
         match = _WHOLE_NUMBER.match(format_cell(cell.compared))
         if counter.bad and match is not None:
@@ -84,7 +83,10 @@ def describe_allowed_values(bad_condition: str) -> str:
 
 
 def _impact_from_rows(run: RunView) -> Impact | None:
-    """Count the table rows with a wrong value. Return None if no column has a `bad` or `same_as` condition."""
+    """Return a provisional impact: the number of table rows, such as orders, that have a wrong value.
+
+    Return None if the table is empty or has no condition for wrong values.
+    """
     tested = [i for i, column in enumerate(run.view.column) if (column.bad or column.same_as) and not column.strip]
     if not (tested and run.rows):
         return None

@@ -1,12 +1,10 @@
-"""Draws a drill's signals as time series, each with its current value and its baseline.
+"""Draws the bar charts of the on-call console, one for each metric of the service, such as its p99 latency.
 
-All charts share one time axis, which gives every batch the same number of columns and skips the idle time between
-batches. A column shows the highest one-second sample in its period. If there are too few columns per batch, each column
-shows the value of the whole batch instead.
+A drill runs the service's workload repeatedly, and each run is a *batch*. A `Signal` holds one metric's values in one
+batch, and a `SignalTrend` holds them for all batches. Beside each chart are the current value and the *baseline*, which
+is the mean over the healthy batches before the incident.
 
-A *batch* is one run of the service's workload. A *signal* is a service-level metric of one batch, such as its traffic,
-and a *trend* is that signal over all batches. The *baseline* is the signal's mean in the healthy batches before the
-incident.
+All charts share one time axis. It gives every batch the same number of columns, and skips the time between batches.
 """
 
 from __future__ import annotations
@@ -34,7 +32,7 @@ _BAR_HEIGHTS_PER_ROW = len(BARS) - 1
 
 
 class _TimeAxis(NamedTuple):
-    """The indexes of the batches shown, and the columns that each takes."""
+    """The indexes of the batches that are shown, and the number of columns per batch."""
 
     batches: range
     batch_width: int
@@ -97,16 +95,16 @@ def _build_columns(trend: SignalTrend, axis: _TimeAxis) -> list[_Column]:
 
 
 def _resample(signal: Signal | None, longest_s: int, width: int) -> list[float | None]:
-    """Return one value per column for a batch's signal, with None for an empty column.
+    """Convert one batch's samples to `width` column values, with None for an empty column.
 
-    The first `width - 1` columns cover `longest_s` seconds, the length of the longest batch. The last column is the gap
-    before the next batch. If `width` is below `SAMPLED_BATCH_WIDTH_MIN`, every column holds the value of the whole
-    batch.
+    `longest_s` is the length of the longest batch, which sets the time scale.
     """
     if signal is None:
         return [None] * width
-    if width < SAMPLED_BATCH_WIDTH_MIN:
+    if width < SAMPLED_BATCH_WIDTH_MIN:  # too narrow for samples: show the value of the whole batch
         return [signal.value] * width
+    # The first `width - 1` columns cover `longest_s` seconds, and each shows its highest one-second sample. The last
+    # column is the gap before the next batch.
     edges = [cell * longest_s // (width - 1) for cell in range(width)]
     periods = (signal.samples[start : max(start + 1, stop)] for start, stop in pairwise(edges))
     return [*(max((sample for sample in period if sample is not None), default=None) for period in periods), None]
@@ -115,7 +113,7 @@ def _resample(signal: Signal | None, longest_s: int, width: int) -> list[float |
 def _draw_bars(
     columns: Sequence[_Column], baseline: float | None, width: int, height: int, *, ascii: bool
 ) -> list[Row]:
-    """Draw bars from the top row down. Zero is the lowest bar, and a missing value is blank."""
+    """Render the rows of one chart, top row first. A missing value is blank, whereas zero still has a minimal bar."""
     values = [value for value in (0.0, baseline, *(column.value for column in columns)) if value is not None]
     lowest = min(values)
     extent = max(values) - lowest or 1.0

@@ -1,9 +1,10 @@
-"""The LOG pane of the on-call console: the merged log of all processes, optionally filtered by process or text.
+"""Draws the LOG pane of the on-call console, which merges the logs of all processes and can filter them.
 
-The pane shows one batch (one run of the service's workload) at a time, or the matches of a search in all batches.
+A drill runs the service's workload repeatedly, and each run is a *batch*. The pane shows either the log of one batch,
+or the results of a search in all batches.
 
-A line's *origin* is its service and process, such as `payment-worker[w1]`. Its *reference* identifies it by batch, file
-and line number, such as `4:ledger/payd:12`.
+A log line's *origin* is its service and process, such as `payment-worker[w1]`. Its *reference* identifies it by batch,
+file and line number, such as `4:ledger/payd:12`. A long *line* wraps over several screen *rows*.
 """
 
 from __future__ import annotations
@@ -24,26 +25,27 @@ from tui.state import Row, UiState
 from tui.widgets.drawing.blocks import visible_blocks
 from tui.widgets.drawing.spans import fit, width_of, window_around
 
-ID_FREQUENCY_MAX = 0.3  # a value in a larger share of a batch's lines is not an ID
+ID_FREQUENCY_MAX = 0.3  # a value that occurs in more than this share of a batch's lines is too common to be an ID
 ALIGNED_WIDTH_MIN = 100  # a narrower pane has no room to align the messages in a column
 ALIGNED_LINES = 200  # this many of the newest lines set the width of the origin column, so scrolling does not change it
 NARROW_INDENT = 10
-CACHED_RESULTS_MAX = 64  # enough for the largest team drill, where each console caches two results
+CACHED_RESULTS_MAX = 64  # enough for two results per console in the largest team drill
 LEVEL_STYLES = {"DEBUG": "faint", "INFO": "dim", "WARN": "warn", "ERROR": "bad"}
 _FIELD_VALUE_WITH_DIGIT = re.compile(r"=([^\s=]*\d[^\s=]*)")
 _FIRST_FIELD = re.compile(r"\S+=|\Z")
 
 
 class _ResultCache:
-    """Caches one search result per key.
-
-    `sources` are the objects from which a result is computed. The result is recomputed if any of them was replaced.
-    """
+    """Caches one search result per key."""
 
     def __init__(self) -> None:
         self._results: dict[Hashable, tuple[tuple[object, ...], SearchResult]] = {}
 
     def get(self, key: Hashable, sources: tuple[object, ...], compute: Callable[[], SearchResult]) -> SearchResult:
+        """Return the cached result for `key`, or call `compute` if there is none or it is outdated.
+
+        `sources` are the inputs of `compute`. The result is outdated if any of them is a different object than before.
+        """
         cached_sources, result = self._results.pop(key, ((), None))
         if result is None or len(sources) != len(cached_sources) or any(map(operator.is_not, sources, cached_sources)):
             result = compute()
@@ -70,17 +72,15 @@ def find_matches(view: DrillView, ui: UiState) -> SearchResult:
 
 
 def matching_entries(view: DrillView, ui: UiState) -> tuple[LogEntry, ...]:
-    """Return the log lines to list: those from `find_matches`, plus the selected line.
-
-    The selected line can drop out of the matches when a search keeps only its newest ones, or when the line's batch is
-    run again.
-    """
+    """Return the log lines to list: those that match the filters, plus the selected line."""
     found = find_matches(view, ui).entries
     selected = ui.of(DrillState).selected_entry
     if selected is None:
         return found
     index = find_line(found, selected.reference)
     if index is None:
+        # The selected line can drop out of the matches when a search keeps only its newest ones, or when the line's
+        # batch is run again.
         index = bisect(found, selected.at_s, key=lambda entry: entry.at_s)
         return (*found[:index], selected, *found[index:])
     return (*found[:index], selected, *found[index + 1 :]) if view.is_superseded(selected) else found
@@ -99,7 +99,8 @@ def _filter_batch(batch: Batch, ui: UiState) -> SearchResult:
 
 
 def _search_all(view: DrillView, phrase: str) -> SearchResult:
-    """Return the matches in all batches: the background search's result, plus the batches that it has not covered."""
+    """Return the lines of all batches that contain `phrase`."""
+    # Start from the result of the background search, and add the batches that it has not covered.
     result = view.search if view.search.phrase == phrase else SearchResult(phrase)
     numbers = [batch.number for batch in view.batches]
     for batch in view.batches[-2:]:
@@ -113,7 +114,7 @@ def _search_all(view: DrillView, phrase: str) -> SearchResult:
 
 
 def is_search_pending(view: DrillView, ui: UiState) -> bool:
-    """Return whether the background search has yet to report on the current search text."""
+    """Return whether the search in all batches, which runs in the background, has no result for the filter yet."""
     return view.search.phrase != ui.filter
 
 
@@ -136,14 +137,7 @@ def selected_entry(view: DrillView, ui: UiState) -> LogEntry | None:
 
 
 def find_correlation_id(view: DrillView, ui: UiState) -> str:
-    """Return an ID from the selected line that other processes also logged, such as an order or a key, or "".
-
-    A value is skipped if the log is already filtered by it, or if it is so common that it identifies a peer rather than
-    a request. Among the remaining values, prefer in this order:
-    1. Values that contain a letter.
-    2. Values that are not process names.
-    3. The value that occurs in the most lines.
-    """
+    """Return an ID in the selected line that other processes also logged, such as an order ID, or "" if none."""
     selected = selected_entry(view, ui)
     if selected is None:
         return ""
@@ -157,12 +151,15 @@ def find_correlation_id(view: DrillView, ui: UiState) -> str:
     ):
         others = observation.matching(value)
         logged_by = {entry.process for entry in others}
+        # Skip a value by which the log is already filtered. Also skip a very common value, which identifies a peer
+        # rather than a request.
         if (
             len(value) > 1
             and value != ui.filter
             and len(logged_by) > 1
             and len(others) <= len(observation.lines) * ID_FREQUENCY_MAX
         ):
+            # Prefer a value with a letter, then one that is not a process name, then the one in the most lines.
             names.append((bool(re.search("[a-z]", value, re.IGNORECASE)), value not in processes, len(others), value))
     return max(names)[-1] if names else ""
 
@@ -190,14 +187,12 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _render_line_prefix(view: DrillView, ui: UiState, entry: LogEntry, origin_width: int, *, is_selected: bool) -> Row:
-    """Render what precedes a line's message: the cursor, pin mark, time, level and origin.
-
-    During a search of all batches, the prefix also includes the batch number.
-    """
+    """Render what precedes a log line's message: the cursor, a star if it is evidence, the time, level and origin."""
     line = entry.line
     return (
         ("▸", "cursor") if is_selected else (" ", ""),
         ("★" if entry.reference in view.pins else " ", "accent"),
+        # Only a search in all batches shows the batch number.
         (f"#{entry.batch:<2} " if is_searching_all_batches(ui) else "", "axis"),
         (f"{_format_timestamp(entry.at_s)} ", "dim"),
         (f"{line.level:<5} ", LEVEL_STYLES[line.level]),
@@ -206,12 +201,13 @@ def _render_line_prefix(view: DrillView, ui: UiState, entry: LogEntry, origin_wi
 
 
 def _wrap_message(prefix: Row, entry: LogEntry, indent: int, width: int, *, is_selected: bool) -> list[Row]:
-    """Append a line's message to `prefix`, and wrap it with a hanging indent. The event's name is emphasized."""
+    """Append a line's message to `prefix`, and wrap it with a hanging indent."""
     highlight = "+cursor" if is_selected else ""
     message = entry.line.message
     first_field = _FIRST_FIELD.search(message)
     assert first_field is not None, "the pattern matches at the end of any text"
     text, *more = _wrap_fields(message, width - width_of(prefix), width - indent)
+    # The text before the first `name=value` field is the event's name, which is emphasized.
     name_end = first_field.start()
     return [
         (*prefix, (text[:name_end], f"title{highlight}"), (text[name_end:], f"text{highlight}")),
@@ -220,10 +216,11 @@ def _wrap_message(prefix: Row, entry: LogEntry, indent: int, width: int, *, is_s
 
 
 def _wrap_fields(message: str, first_width: int, width: int) -> list[str]:
-    """Wrap at spaces, with `first_width` for the first row. Only a field that is longer than a whole row is split."""
+    """Wrap a message at spaces. The first row is `first_width` wide, and the others are `width` wide."""
     width = max(1, width)
     lines = [""]
     for word in message.split():
+        # Split a word only if it is longer than a whole row.
         for start in range(0, len(word), width):
             piece = word[start : start + width]
             joined = f"{lines[-1]} {piece}".lstrip()

@@ -1,15 +1,10 @@
-"""Bar charts of an incident run's values over time, as defined by the `[[view.curve]]` tables of the incident spec.
+"""Draws the bar charts at the bottom of an incident's run panel, such as a queue's length over time.
 
-The charts appear at the bottom of the run panel. A `Curve` (see `scenarios.spec.view`) defines one chart. Its vertical
-axis runs from `-curve.depth` to `curve.full`, so a `depth` of 0 means that no negative values are drawn.
+The incident spec defines each chart as a `Curve` (see `scenarios.spec.view`). A value is highlighted as *bad* if it
+meets the curve's condition, such as `bad = "> 1"`. The data is a series of *samples*, each a value with a timestamp
+(the type `Cell`). A value holds until the next sample.
 
-A sample (the type `Cell`) is a value with its timestamp. A value is bad if it meets the curve's `bad` condition, such
-as `bad = "> 1"`.
-
-Invariants:
-- The broken and fixed runs share the time and value scales.
-- A value holds until the next sample. A terminal column that covers several samples shows their maximum.
-- Negative values are drawn below a zero line, on the same scale as positive values as far as the height allows.
+The charts of the broken and the fixed run have the same time and value scales, so that they can be compared.
 """
 
 from __future__ import annotations
@@ -80,7 +75,7 @@ def _style_of_value(curve: Curve, value: float) -> str:
 
 
 def _resample(run: RunView, samples: Sequence[Cell], width: int, duration_ns: int) -> list[float]:
-    """Convert samples to one value per terminal column, where `width` columns cover the duration `duration_ns`.
+    """Convert samples to one value per terminal column, where `width` columns cover `duration_ns`.
 
     A column takes the maximum of its samples. The result stops at the run's end, or at its current time.
     """
@@ -102,6 +97,8 @@ def _resample(run: RunView, samples: Sequence[Cell], width: int, duration_ns: in
 def _render_bars(curve: Curve, values: Sequence[float], chart_height: int, *, ascii: bool) -> list[list[Span]]:
     """Render the bars of one chart, top row first."""
     bars, negative_bars = (BARS_ASCII, NEGATIVE_BARS_ASCII) if ascii else (BARS, NEGATIVE_BARS)
+    # The vertical axis runs from `-curve.depth` to `curve.full`, so a depth of 0 draws no negative values. Negative
+    # values go below a zero line, on the same scale as positive values as far as the height allows.
     negative_rows = (
         min(chart_height - 1, max(1, round(chart_height * curve.depth / (curve.full + curve.depth))))
         if curve.depth

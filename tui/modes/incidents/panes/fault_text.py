@@ -1,13 +1,11 @@
-"""Short descriptions of a run's faults, such as "paused w1 for 2.5 s, inside the window".
+"""Describes a run's faults in short phrases, such as "paused w1 for 2.5 s, inside the window".
 
-The incident panes use them for labels and narration. Similar faults are described once, with all their targets.
+"The window" is the *vulnerable window*: the interval in which a fault triggers the incident's bug.
 
-Terms:
-- The fault kind "cut" is a partition.
-- A link fault affects the network between processes rather than a process.
-- The vulnerable window ("the window") is the interval in which a fault triggers the incident's bug.
-- A side is a group of nodes: one part of a partition, or one end of the affected links.
-- A role names a target by its function or location, such as `kv.leader` (a leader) or `db.r3` (a rack).
+A fault has a *kind*, such as "pause" or "cut" (a partition), and a *target*. The target is one of:
+- A process, such as `w1`.
+- A *role*, which selects processes by function or location, such as `kv.leader` or the rack `db.r3`.
+- For a *link fault*, the network links between groups of nodes, such as `n1 n2 | n3`. Each group is a *side*.
 """
 
 from __future__ import annotations
@@ -61,12 +59,14 @@ _NUMBERED_NAME = re.compile(r"(\D+)(\d+)")
 
 
 class FaultTarget(NamedTuple):
-    """The target of a fault.
+    """The target of a fault, classified by how it is described.
 
     `names` depends on `kind`:
-    - "isolated": the nodes on the smaller side of a partition.
-    - "responses", "between" and "one_way": the two ends of the affected links.
     - "process": the process or role.
+    - "isolated": the nodes on the smaller side of a partition.
+    - "between": the two sides whose links are affected in both directions.
+    - "one_way": the sender and the receiver on a link that is affected in one direction.
+    - "responses": the caller and the callee of RPCs whose responses are affected.
     - "all_links": empty.
     """
 
@@ -75,14 +75,13 @@ class FaultTarget(NamedTuple):
 
 
 def describe_faults(run: RunView, *, with_position: bool = True, with_duration: bool = True) -> list[str]:
-    """Describe the run's faults in injection order, merging similar ones.
+    """Describe the run's faults in injection order. Similar faults share one phrase, which lists their targets.
 
-    A link fault is omitted if it occurs during a longer fault of the same kind on the same target.
-
-    `with_position` adds whether the fault started inside the vulnerable window. `with_duration` adds how long it lasts.
+    `with_position` adds "inside the window" where it applies, and `with_duration` adds how long each fault lasts.
     """
     groups: dict[tuple[str, bool, str], list[ObservedFault]] = {}
     for fault in _sort_by_injection(run.faults):
+        # Omit a link fault that occurs during a longer fault of the same kind on the same target.
         if any(_is_within(fault, other) for other in run.faults):
             continue
         placement = window_position(run, fault)
@@ -101,16 +100,14 @@ def describe_faults(run: RunView, *, with_position: bool = True, with_duration: 
 
 
 def _sort_by_injection(faults: Sequence[ObservedFault]) -> list[ObservedFault]:
-    """Order faults by injection time.
-
-    Faults that start within `SIMULTANEOUS_NS` keep their order in the incident spec, which lists the main fault first.
-    """
+    """Order faults by injection time."""
     simultaneous: list[list[ObservedFault]] = []
     for fault in faults:
         if simultaneous and fault.started_ns - simultaneous[-1][0].started_ns <= SIMULTANEOUS_NS:
             simultaneous[-1].append(fault)
         else:
             simultaneous.append([fault])
+    # Simultaneous faults keep their order in the incident spec, which lists the main fault first.
     return [fault for group in simultaneous for fault in sorted(group, key=lambda fault: fault.step)]
 
 

@@ -1,13 +1,13 @@
-"""The narrator of the incident screens: a sentence or two on the run in progress or on its result.
+"""Writes the narration line of the incident screens: a sentence or two on the current state, and what to press next.
 
-The narrator picks the most important current fact from the run's events, and suggests the next key to press.
+For example: "The broken run had 10 violations. Press v to run both variants with the same seed."
 
-Terms:
-- A side is a variant of the incident: "broken", or "canonical" for the fixed one.
-- A rule is a property that the incident's oracle checks. Each violation names the rule that it breaks.
-- A manual run freezes before each fault that the incident spec plans, and asks the user what to inject.
-- The minimal fix is the smallest set of setting changes that fixes the incident.
-- Coverage conditions are the events that must occur for a run to pass. A run that misses one is inconclusive.
+An incident has two variants, called *sides*: "broken", or "canonical" for the fixed one. They differ in their settings,
+and the *minimal fix* is the smallest set of setting changes that fixes the broken side. A run injects the faults that
+the incident's *spec* plans. In a *manual run*, the user chooses each fault instead.
+
+A finished run is checked against the incident's *rules*, and each breach is a *violation*. A run is *inconclusive* if
+it missed a condition that a verdict requires, for example because the fault was skipped.
 """
 
 from __future__ import annotations
@@ -32,9 +32,8 @@ from tui.widgets.drawing.spans import duration, fit, format_number, join_names
 from tui.widgets.narration import wrap_narration
 
 Sentence = tuple[str, str]  # text and style
-UNMET_CONDITIONS_MAX = 2  # coverage conditions to name; the rest are counted
-# The number of characters that fit in two rows of 80 columns. The names of the violated rules are omitted from a
-# narration that would be longer.
+UNMET_CONDITIONS_MAX = 2  # missed conditions to name for an inconclusive run; the rest are counted
+# The number of characters that fit in two rows of 80 columns. A longer narration may omit the violated rules.
 TWO_ROWS_LENGTH = 150
 NARRATED_FAULT_MIN_MS = 300.0  # shorter faults are not narrated, because the text would only flicker
 
@@ -129,7 +128,7 @@ def _describe_catalog_entry(view: IncidentView, ui: UiState) -> Sentence:
 def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: bool = False) -> Sentence:
     """Describe what is happening in a run.
 
-    If `at_onset` is set, the elapsed time of a fault that began less than a second ago is omitted.
+    Set `at_onset` to describe a fault that has just begun by its planned duration, without the time elapsed.
     """
     name = variant_name(side)
     if not run.workload_start_ns:
@@ -216,7 +215,7 @@ def _describe_fault(side: str, run: RunView, fault: ObservedFault, *, at_onset: 
 
 
 def _describe_response_fault(fault: ObservedFault) -> str:
-    """Describe a response fault: "responses from payd to checkout are delayed by 1.5 s each"."""
+    """Describe a fault that affects RPC responses: "responses from payd to checkout are delayed by 1.5 s each"."""
     caller, _, callee = fault.target.partition(" > ")
     effect = (
         f"delayed by {fault.duration_ms / 1_000:g} s each"
@@ -307,7 +306,7 @@ def _explain_fixed_run(view: IncidentView, broken: Outcome, fixed: Outcome) -> S
 
 
 def _describe_manual_run(incident: IncidentDetails, run: RunView, outcome: Outcome) -> str:
-    """Describe the user's actions in a manual run, their result, and what the `v` key (run both) would repeat."""
+    """Describe the user's actions in a manual run and their result, and say how to rerun both variants."""
     repeated = run.answers and {*run.answers} != {NO_FAULT}  # otherwise v uses the spec's faults
     result = f"{outcome.verdict} with {_format_violation_count(outcome.violations.count)}"
     final_outcome = replace(outcome, settings=outcome.settings | run.settings)  # includes changes made during the run
@@ -360,16 +359,14 @@ def _violated_rules(run: RunView, outcome: Outcome) -> list[str]:
 
 
 def _describe_missing_settings(incident: IncidentDetails, outcome: Outcome) -> str:
-    """Name the settings of the minimal fix that the run lacked.
-
-    If the run had all of them, name the other settings in which it differs from the fixed variant.
-    """
+    """Name the settings that a failed run lacked for a fix."""
     if lacking := incident.missing_fix_settings(outcome):
         return (
             f" The fix also needs {join_names(lacking, 3)}."
             if len(lacking) < len(incident.minimal_fix)
             else f" The fix is {join_names(lacking, 3)}."
         )
+    # The run had the whole minimal fix, so name the other settings in which it differs from the fixed variant.
     other_settings = [
         f"{setting.name}={setting.fixed_value}"
         for setting in incident.settings

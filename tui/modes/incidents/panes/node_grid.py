@@ -1,13 +1,10 @@
-"""A diagram for the run panel that draws each node as a colored box, to show dozens of nodes converging.
+"""Draws the nodes of an incident run as a grid of colored boxes, for example to show fifty nodes converging.
 
-An incident selects it with `cells = true` in the [view] section of its spec (see `scenarios.spec.view`). The diagram
-replaces the run's table, which has one row per node. Each row becomes a box, called a cell here, whose color shows
-whether the value in the first column is good or bad. `all_runs` holds the broken and fixed runs that are displayed.
+The grid replaces the run's table, which has one row per node, if the incident spec sets `cells = true` under [view].
+Each node's box is called a *cell*. Its color shows whether the spec rates the node's first table value as good or bad.
+Color is never the only signal: a cell also shows the node's name and a glyph or the value.
 
-Invariants:
-- Color is never the only signal: each cell has a name and a glyph or value.
-- All cells have the same size, the largest that fits. They are ordered by name, identically in both runs.
-- The cell of a paused or dead process shows only that state.
+A node has the same position in the grids of the broken and the fixed run. Parameters named `all_runs` hold those runs.
 """
 
 from __future__ import annotations
@@ -25,7 +22,7 @@ from tui.state import Span, UiState
 FILLED_STYLE_SUFFIX = "+caret"  # style modifier: use the color as the background
 CELL_WIDTH_MAX = 12
 PADDED_WIDTH_MIN = 7  # a cell at least this wide starts with a space
-# Pairs of cell height and minimum width. The last line of a three-line cell is blank, to separate it from the next.
+# The possible cell sizes as (height, minimum width). The last line of a three-line cell is a blank separator.
 CELL_SIZES = ((3, 9), (2, 7), (1, 0))
 
 
@@ -90,7 +87,7 @@ def _render_correct_count(correct_count: int, node_count: int) -> Span:
 
 
 def _render_cell(run: RunView, name: str, ui: UiState, width: int) -> Span:
-    """Return the text and style of one node's cell."""
+    """Return the text and style of one node's cell. The cell of a paused or dead node shows only that state."""
     process = run.processes.get(name)
     if process is not None and display_state(process, run) in ("down", "paused"):
         shape, process_style = process_glyph(process, run, ascii=ui.ascii)
@@ -106,11 +103,8 @@ def _render_cell(run: RunView, name: str, ui: UiState, width: int) -> Span:
 
 
 def _format_cell_label(name: str, value: str, width: int, glyph: str = "") -> str:
-    """Return a cell's label in the first form that fits: "n1 VALUE", "n1 GLYPH", or "n1GLYPH" without a space.
-
-    The last form uses the glyph because a numeric value would look like part of the name. If `glyph` is empty, `value`
-    takes its place.
-    """
+    """Return a label with the node's name and its value. If `value` does not fit, show the shorter `glyph`."""
     short = glyph or value
+    # The last resort has no space. It uses the glyph, because a numeric value would look like part of the name.
     label = next((text for text in (f"{name} {value}", f"{name} {short}") if len(text) <= width), f"{name}{short}")
     return f" {label}" if width >= PADDED_WIDTH_MIN else label

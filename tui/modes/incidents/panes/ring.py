@@ -1,14 +1,13 @@
-"""A diagram for the run panel that draws servers on a consistent-hashing ring, with their status inside it.
+"""Draws the servers of an incident run on a consistent-hashing ring, with their status inside the ring.
 
-The servers divide the ring into arcs. An arc's *primary* is the server at its clockwise end. The primary owns the arc
-unless it has been removed from the ring, in which case the next remaining server does.
+The servers divide the ring into *arcs*. An arc is owned by the server at its clockwise end or, if that server has been
+removed, by the next remaining one. The arc is drawn with the last character of its owner's name. For example, if db3 is
+removed, its arc changes from "333" to "444".
 
-An arc is drawn with the last character of its owner's name: "3" for db3.
-
-The data comes from the `[[view.column]]` tables of the incident spec, which hold one value per server:
+The data comes from the run's table, which has one row per server and these columns:
 - Column 0 is non-empty while the server is removed from the ring.
 - Column 1 is the number of database rows that the server has received.
-- Further columns are shown as status text inside the ring.
+- Further columns are shown as status text.
 """
 
 from __future__ import annotations
@@ -56,9 +55,9 @@ def render_ring(run: RunView, ui: UiState, width: int, height: int) -> list[list
 
 
 def _thin_outline(points: list[tuple[Point, int]]) -> list[tuple[Point, int]]:
-    """Drop repeated cells and corner cells, leaving a line one cell thick.
+    """Drop repeated points and corner points from the circle's outline, so that it is one character thick.
 
-    Each item of `points` is a terminal cell on the circle and its angle. A full circle is `ANGLE_STEPS` units.
+    Each item of `points` is a screen position and its angle, from 0 to `ANGLE_STEPS`.
     """
     line: list[tuple[Point, int]] = []
     for place, step in points:
@@ -71,13 +70,10 @@ def _thin_outline(points: list[tuple[Point, int]]) -> list[tuple[Point, int]]:
 
 
 def _arc_owner(run: RunView, primary_index: int) -> int:
-    """Return the index of the server that currently owns the arc of the server with index `primary_index`.
-
-    The owner is the primary or, if that was removed, the next remaining server. If all are removed, return
-    `primary_index`.
-    """
+    """Return the index of the server that now owns the arc ending at server number `primary_index`."""
     servers = run.view.ring
     after = [(primary_index + offset) % len(servers) for offset in range(len(servers))]
+    # If all servers are removed, the arc keeps its original owner.
     return next((number for number in after if not _is_removed(run, servers[number])), primary_index)
 
 
@@ -106,12 +102,10 @@ def _draw_server(run: RunView, ui: UiState, canvas: Canvas, name: str, position:
 
 
 def _draw_statuses(run: RunView, ui: UiState, canvas: Canvas, width: int) -> None:
-    """Draw the servers' status texts inside the ring.
-
-    If they do not fit, multi-line texts are shortened, starting with the first server's.
-    """
+    """Draw the servers' status texts inside the ring, shortening them if they do not fit."""
     statuses = [status for name in run.view.ring if (status := _render_server_status(run, ui, name, width))]
     max_lines = canvas.height - 4 if canvas.height > 7 else canvas.height - 2
+    # Shorten the multi-line texts, starting with the first server's.
     while sum(map(len, statuses)) > max_lines and (
         long := next((status for status in statuses if len(status) > 1), None)
     ):

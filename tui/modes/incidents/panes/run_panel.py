@@ -1,19 +1,12 @@
-"""The run panel, which shows one incident run: a state line, counters, a table or diagram, and charts.
+"""Draws the panel of one incident run: a state line, counters, a table or diagram, and charts.
 
-A side is a variant of the incident: "broken", or "canonical" for the fixed one. Each side has a panel. Functions take
-the `run` to draw, and `all_runs`, the runs whose panels must line up with each other.
+The [view] section of the incident spec defines the content (see `scenarios.spec.view`). A typical table has one row per
+order and a column such as "charges". A column can have a *condition*, such as `bad = "> 1"`, that marks values as bad
+(red) or good (green). A bad value also has a glyph, for terminals without color. Bad values do not mean that the run
+failed: only the state line shows the verdict.
 
-The [view] section of the incident spec defines the content (see `scenarios.spec.view`). A typical table has one row
-per order and a column such as "charges". A column can have a condition, such as `bad = "> 1"`, that colors its values:
-red if they meet the `bad` condition, and green if they meet the `good` condition.
-
-Invariants:
-- Red marks a value that meets its `bad` condition, and does not mean that the run failed. The verdict appears only on
-  the state line.
-- A red value also has a glyph, for terminals without color.
-- Corresponding rows are at the same height in both panels.
-- If not all rows fit, the most relevant ones are shown (see `_select_rows`). A zoomed panel can scroll to the others.
-- If not all columns fit, whole columns are hidden, starting with those without a condition. The heading shows "+N".
+The screen has one panel for each *side*: "broken", or "canonical" for the fixed variant. Corresponding rows are at the
+same height in both panels, so functions take `all_runs`, the runs to line up, as well as the `run` to draw.
 """
 
 from __future__ import annotations
@@ -130,7 +123,7 @@ def render_diagram(
 
 
 def _has_same_rows(other: RunView, run: RunView) -> bool:
-    """Return whether two runs have the same rows and can be aligned. Runs with different seeds may not."""
+    """Return whether the tables of two runs have the same rows, so that their panels can be lined up."""
     if other.description is None or run.description is None:
         return False
     if not (run.description.rows or run.view.rows == "process"):  # row names may depend on the seed
@@ -139,8 +132,9 @@ def _has_same_rows(other: RunView, run: RunView) -> bool:
 
 
 def _counters_fit_on_state_line(view: IncidentView, width: int) -> bool:
-    """Return whether the counters fit on the state line on both sides. The panes' widths may differ by one cell."""
+    """Return whether the counters fit on the state line in both panels."""
     runs = {side: view.runs[side] for side in SIDES if side in view.runs and view.runs[side].description is not None}
+    # The panels' widths may differ by one cell, so round down to an even width.
     return all(
         width_of(_render_state_line(view, side)) + width_of(_render_counters(run)) <= width - width % 2
         for side, run in runs.items()
@@ -225,9 +219,10 @@ def _format_values_by_row(run: RunView, row_names: list[str]) -> dict[str, list[
 
 
 def _columns_that_fit(columns: tuple[Column, ...], widths: list[int], max_width: int) -> list[int]:
-    """Return the indexes of the columns that fit, preferring those with a condition and leaving room for "+N"."""
+    """Return the indexes of the columns to show in `max_width`. Columns without a condition are hidden first."""
     kept = list(range(len(columns)))
     while len(kept) > 1:
+        # Leave room for the "+N" that counts the hidden columns.
         reserved = OMITTED_COUNT_WIDTH if len(kept) < len(columns) else 0
         if sum(widths[i] + COLUMN_GAP for i in kept) - COLUMN_GAP <= max_width - reserved:
             break
@@ -272,15 +267,9 @@ def _format_value(run: RunView, row_name: str, column_index: int, now_ns: int) -
 
 
 def _select_rows(all_names: list[str], all_runs: list[RunView], height: int) -> list[str]:
-    """Select the rows to show, in their original order, leaving one line to count the omitted ones.
+    """Choose the most relevant rows that fit in `height`, and return them in their original order.
 
-    Rows are preferred in this order:
-    1. Rows with a red value in either run.
-    2. Rows that a violation names.
-    3. Rows that differ between the runs.
-    4. Rows with a pending value, such as a lock that is still held.
-    5. Rows with a green value. This criterion is skipped while only one of the two runs has finished.
-    6. The most recently changed rows.
+    One line is left for the count of hidden rows, which the user can scroll to in a zoomed panel.
     """
     if len(all_names) <= height:
         return all_names
@@ -301,6 +290,9 @@ def _select_rows(all_names: list[str], all_runs: list[RunView], height: int) -> 
     good = {
         name for name in all_names for side_run in all_runs if active == all_runs and _has_style(side_run, name, "good")
     }
+    # Prefer, in this order, rows with a red value in either run, rows that a violation names, rows that differ between
+    # the runs, rows with a pending value, and rows with a green value. The last group is empty while only one run has
+    # finished. Among equals, the most recently changed rows win.
     priority_groups = (bad, named, differing, pending, good)
     by_priority = sorted(all_names, key=lambda name: (*(name not in group for group in priority_groups), -newest[name]))
     kept = frozenset(by_priority[: max(0, height - 1)])
@@ -319,7 +311,7 @@ def _rows_named_by_violations(run: RunView) -> frozenset[str]:
 
 
 def _has_pending_value(run: RunView, row_name: str) -> bool:
-    """Return whether a row has a value that a later record should clear, such as a held lock (see `Column.until`)."""
+    """Return whether a row shows a temporary state that has not ended yet, such as a lock that is still held."""
     cells = run.rows.get(row_name, {})
     return any(
         column.until and (cell := cells.get(i)) is not None and cell.value is not None
@@ -328,10 +320,7 @@ def _has_pending_value(run: RunView, row_name: str) -> bool:
 
 
 def _differs_between_sides(all_runs: list[RunView], row_name: str) -> bool:
-    """Return whether a value in the row is rated differently (bad, neutral or good) in the two runs.
-
-    Return False until both runs have verdicts.
-    """
+    """Return whether both runs have verdicts, and a value in the row is rated differently (bad, neutral or good)."""
     if len(all_runs) < 2 or any(run.outcome is None for run in all_runs):
         return False
     return any(
@@ -345,7 +334,7 @@ def _has_style(run: RunView, row_name: str, style: str) -> bool:
 
 
 def _render_record_counts(run: RunView) -> list[list[Span]]:
-    """Render how many records of each kind the processes wrote. This is shown if the spec has no table or diagram."""
+    """Render how many log records of each kind the processes wrote, for an incident without a table or diagram."""
     counts = sorted((key, count) for key, count in run.record_counts.items() if not key.startswith("trace/"))
     counts = counts or sorted(run.record_counts.items())  # traces are shown only if there is nothing else
     return [[(f" {key.replace('.jsonl:', '  '):<32}", "dim"), (str(count), "")] for key, count in counts]

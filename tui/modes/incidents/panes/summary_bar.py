@@ -1,17 +1,10 @@
-"""The one-line summary below the title of the incident screens.
+"""Draws the one-line summary below the title of the incident screens.
 
-In the catalog, it lists the main keys. On the run screen, it shows the first of these that applies:
-1. The faults that the broken and fixed runs share, if both have finished and are comparable. Comparable runs have
-   the same seed, time scale and user actions, and each uses the default settings of its variant.
-2. The settings that the user changed for a finished run, and the result.
-3. A note that the user applied a fix in the middle of a run, too late to prevent the failure.
-4. The unmet coverage conditions of an inconclusive run that has both user actions and violations. Coverage conditions
-   are the events that must occur for a run to pass.
-5. For each run, one state glyph per process and the number of records written.
+In the catalog, the line lists the main keys. During a run, it shows one state glyph per process. Afterward, it explains
+the result where possible, as in "BROKEN fencing off → on: FAIL 28 → PASS, fixed".
 
-Items 2 to 4 are skipped while a run is in progress or queued. A user action is an intervention during a run, such as a
-fault that the spec did not plan.
-In the code, `side` names a variant of the incident: "broken", or "canonical" for the fixed one.
+A *side* is a variant of the incident: "broken", or "canonical" for the fixed one. A *user action* is an intervention
+during a run, such as injecting a fault that the incident spec did not plan.
 """
 
 from __future__ import annotations
@@ -44,6 +37,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
             height,
             ascii=ui.ascii,
         )
+    # Both runs have finished with the same seed, time scale and user actions, and with their default settings.
     if view.comparable_outcomes is not None:
         broken = view.runs["broken"]
         shared_faults = (
@@ -93,12 +87,11 @@ def _describe_faults(run: RunView, max_width: int) -> str:
 
 
 def _render_changed_run_summary(view: IncidentView, ui: UiState, width: int) -> list[Span]:
-    """Summarize a run with changed settings: "BROKEN fencing off → on: FAIL 28 → PASS, fixed".
+    """Show which settings the user changed for a finished run, and the result before and after the change.
 
-    The example shows the variant, the setting with its old and new values, and the results before and after the change.
-    A run is summarized only if it had no user actions and its verdict is PASS or FAIL. If both runs meet these
-    conditions, the selected run is used. If neither does, return no spans.
+    Return no spans if no run has such a result.
     """
+    # Try the selected side first. Only a run without user actions and with the verdict PASS or FAIL is summarized.
     for side in sorted(SIDES, key=lambda side: side != ui.of(IncidentState).side):
         outcome = view.runs[side].outcome if side in view.runs else None
         if outcome is None or outcome.manual_action_log or outcome.verdict not in ("FAIL", "PASS"):
@@ -127,7 +120,7 @@ def _render_changed_run_summary(view: IncidentView, ui: UiState, width: int) -> 
 
 
 def _render_late_fix_summary(view: IncidentView, ui: UiState) -> list[Span]:
-    """Explain that the selected run failed because the fix was applied mid-run. Return no spans in other cases."""
+    """If the selected run failed because the user applied the fix too late, say so. Otherwise, return no spans."""
     state = ui.of(IncidentState)
     run = view.runs.get(state.side)
     assignment, limitation = view.find_mid_run_fix(run) if run is not None else ("", "")
@@ -141,9 +134,9 @@ def _render_late_fix_summary(view: IncidentView, ui: UiState) -> list[Span]:
 
 
 def _render_unmet_conditions(view: IncidentView, ui: UiState, width: int) -> list[Span]:
-    """List the selected run's unmet coverage conditions.
+    """Explain an inconclusive run by listing the events that had to occur for a verdict but did not.
 
-    Return no spans unless the run is inconclusive (VACUOUS), had user actions, and has at least one violation.
+    Return no spans unless the selected run is inconclusive and had both user actions and violations.
     """
     state = ui.of(IncidentState)
     outcome = view.runs[state.side].outcome if state.side in view.runs else None
@@ -171,8 +164,7 @@ def _describe_setting_changes(changes: dict[str, tuple[str, str]], max_width: in
 def _classify_result(view: IncidentView, outcome: Outcome) -> str:
     """Return "not fixed", "partial fix" or "fixed" for a run with changed settings.
 
-    A run that did not pass is "not fixed". A run that passed is a "partial fix" if it used some but not all settings of
-    the minimal fix, which is the smallest set of changes that fixes the incident.
+    A "partial fix" passed, but used only some of the settings that a reliable fix needs.
     """
     if outcome.verdict != "PASS":
         return "not fixed"

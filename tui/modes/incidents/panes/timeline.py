@@ -1,12 +1,11 @@
-"""The timeline pane of an incident run: one horizontal lane for each fault, the vulnerable window and each process.
+"""Draws the timeline pane of an incident run, as horizontal *lanes* in which time runs from left to right.
 
-The vulnerable window is the interval, defined in the incident spec, in which a fault triggers the bug. A record is an
-entry that a process writes to its own log file.
+From top to bottom, the lanes show:
+- The injected faults, such as "pause w1".
+- The *vulnerable window*, which is the interval in which a fault triggers the incident's bug.
+- Each process: whether it was up, paused or down, with a mark wherever it wrote a record to its log files.
 
-Invariants:
-- A process lane shows the process's actual state (up, paused or down), with marks for the process's records.
-- The broken and fixed runs (the two sides) share one time axis.
-- If not all lanes fit, idle processes are hidden first. Processes with a bad value in the run's table are hidden last.
+The broken run and the fixed run are the two *sides*. They use the same time scale, so that they can be compared.
 """
 
 from __future__ import annotations
@@ -45,7 +44,7 @@ TICK_WIDTH = 8  # minimum distance between two axis labels
 ABBREVIATION_LENGTH_MIN = 3  # letters that an abbreviated process name keeps
 MANUAL_SUFFIX = " (you)"  # follows the label of a fault that the user injected
 MANUAL_LABEL_WIDTH = LABEL_WIDTH - 1 - len(MANUAL_SUFFIX)
-# The number of free rows needed to list the selected process's trace events (see `_render_trace_events`).
+# The number of free rows needed below the lanes to list the selected process's latest progress notes.
 TRACE_ROWS_MIN = 3
 PROCESS_LANES_MIN = 3  # the lane of the vulnerable window is shown only if this many process lanes still fit
 # Each entry is (symbol, style, meaning). A narrow legend drops entries from the end.
@@ -60,7 +59,7 @@ LEGEND = (
     ("○", "learner", "exited"),
     ("◌", "starting", "not started"),
 )
-DEMO_LEGEND_ENTRIES = 6  # the demo's timeline shows only this many entries of `LEGEND`
+DEMO_LEGEND_ENTRIES = 6  # the timeline of `faultline demo` shows only this many entries of `LEGEND`
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -99,10 +98,10 @@ def render_legend(width: int, entry_count: int = len(LEGEND), *, ascii: bool = F
 
 
 def _lane_priorities(runs: list[RunView]) -> dict[str, int]:
-    """Map process names to the priority of their lanes, where a lower number is more important.
+    """Rank the processes whose lanes matter most if not all fit. A lower number is more important.
 
-    A process with a bad value in the run's table has priority 0. Any other process for which `has_events` is true has
-    priority 1. The remaining processes are idle. They are not in the result, and the caller ranks them last.
+    A process with a value that the incident spec rates as bad has rank 0. Any other active process has rank 1. Idle
+    processes are omitted.
     """
     priorities = {process.name: 1 for run in runs for process in run.processes.values() if has_events(run, process)}
     bad = (
@@ -112,7 +111,7 @@ def _lane_priorities(runs: list[RunView]) -> dict[str, int]:
 
 
 def axis_duration_ns(runs: Iterable[RunView]) -> int:
-    """Return the time that the axis of these runs covers, with a margin into which a running workload can grow."""
+    """Return the duration that the time axis covers: that of the longest run, plus a margin."""
     return max([TIME_SPAN_MIN_NS, *(elapsed_us(run) * 1_000 * (105 if run.is_over else 120) // 100 for run in runs)])
 
 
@@ -133,7 +132,7 @@ class TimeAxis:
 
 
 def has_events(run: RunView, process: ObservedProcess) -> bool:
-    """Return whether a process's lane shows anything: a record, or a pause, exit or restart during the workload."""
+    """Return whether a process wrote a record, or paused, exited or restarted during the workload."""
     had_outage = any(span.state != "up" and (not run.ended_ns or span.from_ns < run.ended_ns) for span in process.spans)
     return (
         had_outage
@@ -177,10 +176,9 @@ def _render_side(
 
 
 def _render_trace_events(run: RunView, process_name: str, axis: TimeAxis, height: int) -> list[list[Span]]:
-    """Render the latest trace events of process `process_name`, if there is room.
+    """List the latest progress notes (trace events) that a process wrote, if there is room.
 
-    A trace event is a timestamped note that a process writes about its own progress. A long gap between two of them
-    reveals a pause.
+    A long gap between two timestamps in the list reveals a pause.
     """
     marks = [mark for mark in run.trace_events if mark.process == process_name]
     if height < TRACE_ROWS_MIN or not marks:
@@ -248,10 +246,9 @@ def _faults_by_lane(run: RunView) -> list[list[ObservedFault]]:
 
 
 def merge_typed_words(faults: Iterable[ObservedFault]) -> list[ObservedFault]:
-    """Merge consecutive `type` actions that target the same editor into one.
+    """Merge consecutive entries that type text into the same editor, so that they do not crowd out real faults.
 
-    In a collaborative editing incident, a `type` action enters text into an editor. The run lists these actions among
-    its faults, so without merging they would crowd out the real faults.
+    In a collaborative editing incident, the run lists each such `type` action among its faults.
     """
     merged: list[ObservedFault] = []
     for fault in faults:

@@ -1,17 +1,11 @@
-"""Marks each value in an incident run's table as good or bad, for the run panel and its diagrams.
+"""Chooses the *mark*, a (glyph, style) pair, that shows whether a value of an incident run is good or bad.
 
-The incident spec rates values with conditions such as `bad = "> 1"` (see `scenarios.spec.view`). A value is shown as:
-- Green ✓ if it is good.
-- Red ✖ if it is bad because of the incident's bug.
-- A warning (▒) if it is bad because of the injected fault. The fault is assumed to be the cause if the value is bad in
-  both the broken and the fixed run, or if the run passed.
-- Plain text otherwise.
+For example, a run's table has one row per order and a "charges" column. If the incident spec gives that column the
+condition `bad = "> 1"`, an order that was charged twice gets a red ✖. A value that meets a `good` condition gets a
+green ✓, and other values get no mark.
 
-A fault counts as *handled* in a row that has both a warning and a good value. `value_mark` shows such a warning as ✓,
-whereas `plain_value_mark` still shows it as ▒.
-
-The module also marks counters, which are single values for the whole run, and draws gauges (bars beside numbers).
-A *mark* is a (glyph, style) pair.
+Some bad values are an expected result of the injected fault, and do not show the incident's bug. They get the warning
+mark ▒ instead of ✖.
 """
 
 from __future__ import annotations
@@ -28,7 +22,7 @@ _MARK_BY_RANK = {-1: ("✖", "bad"), 0: ("", ""), 1: ("✓", "good")}  # by rank
 
 
 def plain_value_mark(run: RunView, row_name: str, column_index: int) -> Span:
-    """Return the mark of one table value: ✓, ✖, ▒ or none. The mark stays ▒ even if the fault was handled."""
+    """Return the mark of a table value, judged without the other values in its row: ✓, ✖, ▒ or none."""
     rank = rank_of_cell(run, row_name, column_index)
     return (
         CAUSED_BY_FAULT_MARK if rank < 0 and _is_caused_by_fault(run, row_name, column_index) else _MARK_BY_RANK[rank]
@@ -36,12 +30,10 @@ def plain_value_mark(run: RunView, row_name: str, column_index: int) -> Span:
 
 
 def counter_mark(run: RunView, counter_index: int) -> Span:
-    """Return the mark of a counter.
-
-    A count or sum that is below its required minimum is neutral until the run is over, because it may still grow.
-    """
+    """Return the mark of a counter, which is a single value for the whole run."""
     counter = run.view.counter[counter_index]
     rank = rank_of(counter, run.counters[counter_index].compared)
+    # A count or sum that is below its required minimum is neutral until the run is over, because it may still grow.
     if rank < 0 and not run.is_over and _may_still_reach_minimum(counter):
         return _MARK_BY_RANK[0]
     return CAUSED_BY_FAULT_MARK if rank < 0 and _is_caused_by_fault(run, "", counter_index) else _MARK_BY_RANK[rank]
@@ -53,7 +45,7 @@ def _may_still_reach_minimum(counter: Column) -> bool:
 
 
 def value_mark(run: RunView, row_name: str, column_index: int) -> Span:
-    """Return the mark of one table value, with a green ✓ in place of ▒ if the run handled the fault."""
+    """Return the mark of a table value, judged together with its row: ▒ becomes ✓ if the row also has a good value."""
     rank = rank_of_cell(run, row_name, column_index)
     if rank < 0 and _is_caused_by_fault(run, row_name, column_index):
         return ("✓", "good") if is_fault_handled(run, row_name, column_index) else CAUSED_BY_FAULT_MARK
@@ -61,18 +53,19 @@ def value_mark(run: RunView, row_name: str, column_index: int) -> Span:
 
 
 def is_fault_handled(run: RunView, row_name: str, column_index: int) -> bool:
-    """Return whether a value is bad because of the fault, and another value in the same row is good."""
+    """Return whether the fault made a value bad, but a good value in the same row shows that the system coped."""
     bad = rank_of_cell(run, row_name, column_index) < 0 and _is_caused_by_fault(run, row_name, column_index)
     return bad and any(rank_of_cell(run, row_name, other) > 0 for other in run.rows[row_name])
 
 
 def _is_caused_by_fault(run: RunView, row_name: str, column_index: int) -> bool:
-    """Return whether a bad value occurs in both runs, or in a run that passed. For a counter, `row_name` is ""."""
+    """Return whether to blame a bad value on the fault rather than on the bug. For a counter, `row_name` is ""."""
+    # The bug is not the cause if the value is bad in both the broken and the fixed run, or if the run passed.
     return (row_name, column_index) in run.bad_in_both or (run.outcome is not None and run.outcome.verdict == "PASS")
 
 
 def format_with_gauge(column: Column, value: object) -> str:
-    """Format a value, with an aligned bar if the column defines a gauge maximum."""
+    """Format a value. If the column sets `gauge`, add a bar that shows the value as a share of that maximum."""
     if not column.gauge or not isinstance(value, int | float):
         return format_cell(value)
     return f"{format_cell(value).rjust(len(f'{column.gauge:g}'))} {draw_bar(value / column.gauge, GAUGE_WIDTH)}"
