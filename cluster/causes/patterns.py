@@ -1,14 +1,10 @@
-"""Defines the debugger's search patterns and finds their matches in a trace, for `to`, `find` and `why`.
+"""Defines the debugger's search patterns and finds their matches in a trace.
 
-Example patterns: `RequestVote from n4`, `role leader`, `commit 21 of n1`, `crash`. `pattern_parser` has the syntax.
-A step is one numbered event of the run, and a turn is one node's handling of one input. A `Hit` is one match.
+For example, `to RequestVote from n4` goes to the next delivery of a vote request from n4, and `find crash` lists the
+crashes. `pattern_parser` has the syntax.
 
-The debugger stops:
-- Before an input (a received message, timer, disk write or request): `to RequestVote` leaves the message unread.
-- After any other match, including a lost message: `to role leader` shows the node as the new leader.
-
-A pattern can name nodes by role: `from leader` matches any node that considered itself leader when it sent the
-message. `start`, `crash` and `pause` use the role that the node had just before the event.
+A pattern matches either messages or an *event*, such as a commit or a crash. Each match is a `Hit` at one of the
+trace's numbered *steps*. Most matches occur in a *turn*: one node's handling of one input.
 """
 
 from __future__ import annotations
@@ -33,9 +29,9 @@ from cluster.telemetry.observed import ObservedMessage
 from cluster.telemetry.turns import DISK, REQUEST, TIMER, ExternalEvent, LostMessage, SentMessage, Turn
 
 Targets = tuple[str, ...]  # node names, or the roles "leader" and "followers"
-MESSAGE: Final = "message"
-ROLE_OR_LEADER_CHANGE: Final = "becomes"  # a node changes its role or its leader
-PARTITION: Final = "partition"  # as the value of `fault`: any fault that partitions the network
+MESSAGE: Final = "message"  # the `Pattern.event` of a pattern that matches messages
+ROLE_OR_LEADER_CHANGE: Final = "becomes"  # the event in which a node changes its role or its leader
+PARTITION: Final = "partition"  # an argument of the event `fault`, which selects the faults that partition the network
 _PARTITION_KINDS: Final = ("cut", "isolate", "reject")
 OPERATORS: Final[dict[str, Callable[[float, float], bool]]] = {
     "=": lambda a, b: a == b,
@@ -57,20 +53,18 @@ class Condition(msgspec.Struct, frozen=True):
 
 
 class Pattern(msgspec.Struct, frozen=True, kw_only=True):
-    """A parsed search pattern.
+    """A parsed search pattern. An empty field places no restriction.
 
     Attributes:
         text: The pattern as the user typed it.
-        event: The event to match: a message (`MESSAGE`), a change of role or leader (`ROLE_OR_LEADER_CHANGE`), or the
-            name of another event, such as "commit".
-        kinds: The message kinds to match, such as "RequestVote"; empty for any.
+        event: The name of the event, such as "commit", or `MESSAGE`.
+        kinds: The message kinds to match, such as "RequestVote".
         lost: Whether to match lost messages instead of received ones.
         conditions: The comparisons that a message must satisfy, such as `term > 1`.
-        body_terms: For user-supplied nodes, the words or values that a message's body must contain. If there are any,
-            the pattern matches both received and lost messages.
-        value: The event's argument, such as a role, an index or a key; "" for any.
-        at_nodes: The nodes at which the event occurs; empty for any.
-        subjects: The nodes that the event is about, such as the suspected ones; empty for any.
+        body_terms: The words or values that a message's body must contain. Only for a user's own program.
+        value: The event's argument, such as "21" in `commit 21`.
+        at_nodes: The nodes at which the event occurs.
+        subjects: The nodes that the event is about, such as the suspected node of a suspicion.
     """
 
     text: str
@@ -95,9 +89,10 @@ class Hit(msgspec.Struct, frozen=True):
     """One match of a pattern.
 
     Attributes:
-        step: The step at which the event occurred.
-        stop_step: The step at which the debugger stops: `step - 1` for an input, otherwise `step`.
-        text: A one-line description of the event.
+        step: The step of the match.
+        stop_step: The step at which the debugger stops. For a node's input, such as a received message or a timer, it
+            is `step - 1`, so that the input is not handled yet. Otherwise it is `step`.
+        text: A one-line description of the match.
         message: The id of the message that was received or lost, or 0 if there is none.
     """
 
@@ -111,7 +106,7 @@ def _has_input_kind(turn: Turn, pattern: Pattern) -> bool:
     return turn.input_kind == pattern.event
 
 
-# The events that every run has. Those without a match function are not node inputs: see `_matches_external_event`.
+# The events that do not depend on a protocol.
 _COMMON_EVENTS: Final = (
     EventType(TIMER, "a timer fires", _has_input_kind, is_input=True),
     EventType(DISK, "a disk write completes", _has_input_kind, is_input=True),
@@ -132,6 +127,7 @@ def event_types(protocols: ProtocolSet) -> Mapping[str, EventType]:
 
 def find_hits(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator[Hit]:
     """Yield the matches after step `after_step`, oldest first."""
+    # A search in message bodies matches both received and lost messages.
     if pattern.body_terms and not pattern.lost:
         received = _hits_of_received(trace, pattern, after_step)
         yield from merge(received, _hits_of_lost(trace, pattern, after_step), key=attrgetter("step"))
@@ -194,6 +190,7 @@ def _hit_of_loss(trace: RunTrace, lost: LostMessage, sent: SentMessage) -> Hit:
 def _matches_message(trace: RunTrace, sent: SentMessage, pattern: Pattern) -> bool:
     return (
         (not pattern.kinds or sent.kind in pattern.kinds)
+        # Roles are as of the sending: `from leader` matches any node that considered itself leader at that time.
         and _is_among_targets(trace, sent.sender, pattern.sender, sent.step)
         and _is_among_targets(trace, sent.receiver, pattern.receiver, sent.step)
         and all(meets_condition(sent, condition) for condition in pattern.conditions)
@@ -239,6 +236,7 @@ def _hit_of_turn(trace: RunTrace, turn: Turn, pattern: Pattern, *, stop_before: 
 def _matches_external_event(trace: RunTrace, external_event: ExternalEvent, pattern: Pattern) -> bool:
     event = external_event.event
     if isinstance(event, ProcessChanged):
+        # Use the role that the node had just before its process started, crashed or paused.
         is_target = _is_among_targets(trace, event.node, pattern.at_nodes, external_event.step - 1)
         return event.state == _PROCESS_STATE_OF_EVENT.get(pattern.event) and is_target
     if pattern.event != "fault" or not isinstance(event, FaultBegan):

@@ -1,17 +1,15 @@
-"""The indexed trace of a run: look up what happened in a step, the outcome of a message, or a field's last change.
+"""Stores the trace of a run, and indexes it for the debugger's queries, such as "what was n1's term at step 500?"
 
-Terms:
-- *Step*: one numbered unit of the run, such as a message delivery or the start of a fault.
-- *Turn*: one node's handling of one input, during a step.
-- *Event*: a fault, a process change or a violation.
-- *Field*: a traced value of a node, such as its role or term.
-- *Gap*: a period that is missing from a node's trace.
-- *Record*: one item of the trace: a turn, an event, a lost message or the start of a gap.
+A run is a sequence of numbered *steps*, such as a message delivery or the start of a fault. The trace records:
+- *Turns*. In a turn, one node handles one input. It may send messages and change its *fields*, such as role or term.
+- Lost messages.
+- *Events*: faults, process state changes and invariant violations.
+- *Gaps*: periods in which a node's turns were not recorded.
 
-A node's first turn reports its whole state. The input kind of that turn is START if the process started, or RECORD if
-tracing began on a running process.
+Two special kinds of turn report a node's whole state instead of handling an input. A START turn occurs when its process
+starts, and a RECORD turn when tracing begins or resumes on a running process.
 
-Invariant: records are appended in the order in which they occurred, so an answer about past steps stays true.
+Invariant: the trace only grows, in chronological order, so the result of a query about past steps stays true.
 """
 
 from __future__ import annotations
@@ -46,7 +44,7 @@ IndexT = TypeVar("IndexT", bound=TraceIndex)
 
 
 class TracedMessage(msgspec.Struct, frozen=True, gc=False):
-    """A message with the turn that received it (`received`), or its loss. With neither, it is in flight or queued."""
+    """A message and its outcome. `received` and `lost` are both None while it is in flight or queued."""
 
     sent: SentMessage
     received: Turn | None
@@ -121,13 +119,11 @@ class RunTrace:
             )
 
     def _close_gap(self, turn: Turn) -> None:
-        """End the node's open gap, if any, at a START or RECORD turn.
-
-        If no gap is open but the turn shows that earlier turns are missing, record a gap that ends at this turn. That
-        is the case for a RECORD turn, and for a first turn that has durable state from an earlier process.
-        """
+        """Record that a gap ends at `turn`, a START or RECORD turn, if earlier turns of the node are missing."""
         node = turn.node
         is_first = node not in self._turns_of_node
+        # Turns can be missing although no gap is open: before any RECORD turn, and before a first turn that has durable
+        # state from an earlier process.
         if turn.input_kind == RECORD or (is_first and any(map(turn.change, self.protocols.durable_fields))):
             self._open_gap(TraceInterrupted(turn.step, node, GapCause.TRACING_OFF))
         self._began_mid_run |= is_first and turn.input_kind == RECORD
@@ -156,11 +152,11 @@ class RunTrace:
             self._changes.setdefault((turn.node, changed.field), []).append(turn)
 
     def index(self, kind: type[IndexT]) -> IndexT:
-        """Return the protocol-specific index of type `kind`. A protocol must have listed it in `Explainer.indexes`."""
+        """Return the instance of `kind`, a class with which a protocol indexes the turns (see `Explainer.indexes`)."""
         return cast(IndexT, self._indexes[kind])
 
     def trimmed_to(self, step: int, nodes: Sequence[NodeId]) -> RunTrace:
-        """Return a new trace with each node's state and the active faults at `step`, and all later records."""
+        """Return a copy that starts at `step`, with a snapshot of the nodes and active faults for the earlier part."""
         trimmed = RunTrace(self.protocols)
         fields = self.protocols.fields
         for node in nodes:
@@ -333,7 +329,10 @@ class RunTrace:
         )
 
     def change_before(self, turn: Turn, field: str) -> Turn | Gap | None:
-        """Return the last change of `field` before `turn`, a gap that may hide it, or None if it never changed."""
+        """Return the node's last turn before `turn` that changed `field`, or None.
+
+        If a gap may hide that change, return the gap instead.
+        """
         found = self._recorded_change_before(turn, field)
         if found is not None and found.input_kind == RECORD:
             return self.find_gap(turn.node, found.step, turn.step) or self.gap_before(found)

@@ -1,16 +1,15 @@
-"""Searches for one linearization of a *burst*: a highly concurrent section of a register's history.
+"""Checks the linearizability of a *burst*: a section of a register's history in which many operations overlap.
 
-The online checker (`linearizability`) normally tracks every *configuration*, that is, every way in which the history
-so far can be linearized (see `register`). When many compare-and-sets overlap, that is infeasible, but finding one
-linearization is usually easy. This module supplies the register's state graph and heuristics for `search` (Wing & Gong
-1993, with Lowe's memoization).
+The live checker normally tracks every way in which the history so far can be linearized. Each such way is a
+*configuration*. With many concurrent compare-and-sets (CAS), for example, there are too many to track. Finding just one
+linearization is usually easy, and this module does that with a depth-first search (Wing & Gong 1993, with Lowe's
+memoization).
 
-The search linearizes one operation at a time. An operation is *eligible* to be next once every successful operation
-that completed before its invocation is linearized. The *last write* is the write that was linearized most recently. An
-operation is *hidden* if it takes effect just before the last write, so that no later operation sees its effect. Sets of
-operations are bit masks, with one bit per operation. A *position* is the place of an event in the history.
+The search linearizes one operation at a time. An operation is *eligible* to be next once every operation that succeeded
+before its invocation is linearized. A write may also be linearized as *hidden*: it is placed just before the latest
+linearized write, which overwrites it.
 
-A search that reaches its step limit raises `SearchLimitExceeded`, and never produces a verdict.
+Sets of operations are bit masks. A *position* is an index into the burst's invocations and completions.
 """
 
 from __future__ import annotations
@@ -21,22 +20,21 @@ from cluster.check.configuration import Config, Value
 from cluster.check.register import Op
 from cluster.check.search import Search, SearchLimitExceeded, StepCounter, find_shortest_failing_prefix
 
-SEARCH_STEPS_MAX = 4_000  # the step limit of one search
+SEARCH_STEPS_MAX = 4_000  # a search that needs more steps raises `SearchLimitExceeded` and gives no verdict
 NEVER = 1 << 62  # the completion position of an operation that has not succeeded: after every event
 
 # The record type ("invoke", "ok", "fail" or "info") and its operation.
 HistoryEvent = tuple[str, Op]
-# A partial linearization, as `(done, state, maybe_hidden)`. `done` is the mask of linearized operations, `state` is the
-# register's value, and `maybe_hidden` is the mask of operations that can still be linearized as hidden.
+# A partial linearization: (the linearized operations, the register's value, the operations that can still be hidden).
 SearchNode = tuple[int, Value, int]
 
 
 class Burst:
-    """The state graph of one burst.
+    """The graph of a burst's partial linearizations, which `search.Search` explores.
 
     Args:
         start_configs: The configurations before the burst.
-        pending: The operations that were pending before the burst. The masks in `start_configs` use their `Op.bit`.
+        pending: The operations that were invoked before the burst and had not completed when it began.
         events: The invocations and completions of the burst, in history order.
         step_counter: Accumulates the search steps taken.
     """
@@ -82,6 +80,7 @@ class Burst:
     def is_linearizable(self) -> bool:
         """Return whether the burst has a linearization. Raise `SearchLimitExceeded` after `SEARCH_STEPS_MAX`."""
         starts = [start for config in self._starts if (start := self._to_search_node(config)) is not None]
+        # This test needs no search, and finds most violations.
         if not self._are_observed_values_written(starts):
             return False
         search = Search(self, starts)
@@ -109,10 +108,7 @@ class Burst:
         return not self._required_mask & ~node[0]
 
     def _are_observed_values_written(self, start_nodes: list[SearchNode]) -> bool:
-        """Return False if a successful read or CAS needs a value that is in no start node and is never written.
-
-        This test needs no search, and finds most violations.
-        """
+        """Return False if a successful read or CAS needs a value that the register can never hold in this burst."""
         values = {state for _, state, _ in start_nodes} | {op.value for op in self._ops if op.f != "read"}
         already_linearized = 0  # linearized in some start configuration, so the values they observed may be gone
         for done, _, _ in start_nodes:
@@ -124,10 +120,11 @@ class Burst:
         return True
 
     def _to_search_node(self, config: Config) -> SearchNode | None:
-        """Translate a configuration to this search's bits. Return None if it relies on an operation that failed."""
+        """Convert a configuration to a search node, or return None if it linearized an operation that later failed."""
         state, done, maybe_hidden = config
         if any(op.f != "read" and done & op.bit for op in self._failed_pending):
             return None
+        # A configuration's masks use each operation's `Op.bit`, whereas this search assigns its own bits.
         new_bits = {op.bit: self._bit[op] for op in self._pending}
         return (
             sum(bit for old, bit in new_bits.items() if done & old),
@@ -136,9 +133,9 @@ class Burst:
         )
 
     def _next_completion_position(self, done: int) -> int:
-        """Return the position of the earliest `ok` whose operation is not in the mask `done`, or `NEVER`.
+        """Return the position of the first successful completion whose operation is not in `done`, or `NEVER`.
 
-        Only operations that were invoked before this position are eligible.
+        An operation is eligible if it was invoked before this position.
         """
         return next((returned_at for returned_at, bit in self._required_completions if not done & bit), NEVER)
 
@@ -175,10 +172,7 @@ class Burst:
         return [after for _, _, after in ranked]
 
     def _values_needed(self, done: int) -> set[Value]:
-        """Return the values that the remaining successful reads and CAS operations must observe.
-
-        If a pending or indeterminate CAS can produce such a value, the value that it expects is needed too.
-        """
+        """Return the values that the register must still hold for the remaining successful reads and CAS operations."""
         wanted: set[Value] = set()
         optional: list[Op] = []
         for op in self._ops:
@@ -187,6 +181,7 @@ class Burst:
                     wanted.add(op.value if op.f == "read" else op.expect)
                 else:
                     optional.append(op)
+        # If a CAS with an unknown outcome can produce a needed value, the value that it expects is needed too.
         changed = True
         while changed:
             useful = {op.expect for op in optional if op.value in wanted} - wanted
@@ -195,7 +190,7 @@ class Burst:
         return wanted
 
     def _with_hidden_write(self, done: int, state: Value, maybe_hidden: int, op: Op, bit: int) -> SearchNode:
-        """Linearize the write `op` as hidden, together with the pending reads of its value that can be hidden."""
+        """Linearize the write `op` as hidden, along with the reads of its value that are in `maybe_hidden`."""
         linearized = bit | (self._pending_reads_of.get(op.value, 0) & maybe_hidden)
         return done | linearized, state, maybe_hidden & ~linearized
 

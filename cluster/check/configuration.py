@@ -1,13 +1,14 @@
-"""Bit operations with which the linearizability checker (`register`) compares and simplifies configurations.
+"""Bit operations with which the linearizability checker compares and simplifies configurations.
 
-A *configuration* is one way in which a register's history so far can be linearized: `(state, done, maybe_hidden)`.
+A *configuration* is one way in which a register's history so far can be linearized. For example, while a write of 2 is
+pending, the register still has its old value in one configuration, and has the value 2 in another.
+
+A configuration is the tuple `(state, done, maybe_hidden)`. The last two are masks with one bit per pending operation.
 - `state` is the register's value.
-- `done` marks the pending operations that are already linearized.
-- `maybe_hidden` marks the pending operations that may have taken effect just before the last write, which
-  overwrote their effect.
-Both masks have one bit per pending operation.
+- `done` has the operations that are already linearized.
+- `maybe_hidden` has the operations that may have taken effect unnoticed, just before the latest write.
 
-One configuration *dominates* another if it allows every continuation of the history that the other allows.
+Configuration A *dominates* B if A allows every continuation of the history that B allows. B is then redundant.
 """
 
 from __future__ import annotations
@@ -15,16 +16,13 @@ from __future__ import annotations
 Value = str | None  # the register's value, or None if it is absent
 Config = tuple[Value, int, int]  # a configuration: (state, done, maybe_hidden)
 Configs = dict[Config, None]  # an ordered set, so that the search is deterministic
-# Three masks that are derived from a configuration A, for fast dominance tests. A dominates a configuration B with the
-# same state if all of the following hold:
-# - B's `done` has every bit of the first mask.
-# - B's `done` has no bit of the second mask.
-# - B's `maybe_hidden` has no bit of the third mask.
+# Precomputed for a configuration A, to test quickly whether it dominates a configuration B with the same state:
+# (bits required in B's `done`, bits forbidden in B's `done`, bits forbidden in B's `maybe_hidden`).
 DominanceMasks = tuple[int, int, int]
 
 
 def is_dominated(config: Config, other_masks: list[DominanceMasks]) -> bool:
-    """Return whether any of the configurations in `other_masks` dominates `config`. All must have the same state."""
+    """Return whether another configuration with the same state dominates `config`, given the masks of each."""
     _, done, maybe_hidden = config
     undone = ~done
     for required_done, forbidden_done, forbidden_hidden in other_masks:  # `any` with a generator is 10 % slower
@@ -39,11 +37,12 @@ def without_operation(config: Config, bit: int) -> Config:
 
 
 def canonicalize(config: Config, identical_mask: int) -> Config:
-    """Return the canonical form of `config` for the interchangeable operations in `identical_mask`.
+    """Reorder the bits of identical operations, so that configurations that differ only in their order become equal.
 
-    Linearized operations get the lowest bits, followed by the possibly hidden ones.
+    `identical_mask` has the bits of those operations, such as two pending writes of the same value.
     """
     state, done, maybe_hidden = config
+    # Linearized operations get the lowest bits, followed by the possibly hidden ones.
     for include_hidden in (False, True):
         first = identical_mask & (done | maybe_hidden if include_hidden else done)
         while True:

@@ -1,13 +1,14 @@
-"""A search-free linearizability test for registers in which no value is written twice.
+"""A fast linearizability test for a register in which no value is written twice.
 
-With distinct values, each read identifies the write that it observed. A *block* consists of a write and the reads of
-its value. If a compare-and-set replaced that value, the block continues with the compare-and-set and the reads of its
-new value, and so on. The operations of a block are contiguous in any linearization. A block must precede another if one
-of its operations returned before one of the other's was invoked. A linearization exists unless two blocks must each
-precede the other (Gibbons & Korach 1997, "Testing shared memories", §4, which calls them clusters).
+With distinct values, each read identifies its write: a read of 3 must come after the only write of 3, and before the
+next write. A write and the reads of its value therefore form a *block*, which is contiguous in any linearization. A
+compare-and-set extends the block of the value that it replaced, with itself and the reads of its new value.
 
-The test can prove a history linearizable, but never reports a violation. If it finds no proof, the caller runs the full
-checkers.
+Block A must precede block B if an operation of A returned before an operation of B was invoked. The blocks can be put
+in order unless two of them must each precede the other. See Gibbons & Korach 1997, "Testing shared memories", §4, which
+calls blocks clusters.
+
+The test never reports a violation. If it cannot prove the history linearizable, the caller runs the full checkers.
 """
 
 from __future__ import annotations
@@ -19,7 +20,8 @@ from itertools import pairwise
 from cluster.check.models import State
 from cluster.check.operations import NEVER, Operation
 
-# The span of a set of operations: the positions in the history of its first completion and of its last invocation.
+# For a set of operations: (index of its first completion, index of its last invocation) in the history. These two
+# numbers determine whether the set must precede or follow another.
 Span = tuple[int, int]
 _EMPTY_SPAN = (NEVER, -1)
 _INITIAL_VALUE_SPAN = (-1, -1)  # the initial value precedes every operation
@@ -102,7 +104,10 @@ def _operations_with_effect(
 
 
 def _merge_spans(spans: Iterable[Span]) -> Span | None:
-    """Merge the spans of a block's parts, given in linearization order. Return None if real time forbids that order."""
+    """Return the span of a block, given the spans of its writes and groups of reads in linearization order.
+
+    Return None if that order is impossible, because an operation returned before an earlier one was invoked.
+    """
     first_return_at, invoked_at = _EMPTY_SPAN
     for returned_at, last_invoked_at in spans:
         if returned_at < invoked_at:

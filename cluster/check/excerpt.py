@@ -1,17 +1,15 @@
-"""Checks short parts of one key's history, so that a violation late in a long history is proven in bounded time.
+"""Proves a linearizability violation from a short part of one key's history, when the whole is too slow to check.
 
-`history_checker` uses this module when a full search is too slow, and `witness` uses it to find a small counterexample.
+For example, if a write completes and a later read returns an overwritten value, a few operations prove the violation,
+however many came before them.
 
-An *excerpt* is the last part of a history, together with the mutations that were pending when that part began. It
-assumes nothing about what came before: the key may start with any value, and those pending mutations become
-*indeterminate* (they may take effect at any time, or never).
+Such a part is an *excerpt*. It assumes nothing about the earlier history, so the key may start with any value. A
+*mutation* (a write, compare-and-set or append) that was in progress when the excerpt began is included as
+*indeterminate*: it may take effect at any time, or never.
 
-A *mutation* is a write, a compare-and-set (CAS) or an append. A read *observes* the value that it returns, and a CAS
-the value that it expects.
+A read *observes* the value that it returns, and a compare-and-set (CAS) observes the value that it expects.
 
-Invariants:
-- If an excerpt is not linearizable, neither is the whole history. A linearizable excerpt proves nothing.
-- A check that runs out of search steps returns None, never a guess.
+Invariant: if an excerpt is not linearizable, neither is the whole history. A linearizable excerpt proves nothing.
 """
 
 from __future__ import annotations
@@ -29,11 +27,10 @@ from cluster.check.register_checker import RegisterChecker
 from cluster.check.search import SearchLimitExceeded
 from cluster.check.violation import OK, UNKNOWN
 
-_BUDGET_STEPS = 60_000  # the search steps that all checks of one `BudgetedChecker` share, by default
-_STEPS_PER_CHECK_MAX = 2_000  # the most of that budget that one depth-first search may use
-_PRECEDING_OPERATIONS_KEPT = 200  # the operations before an excerpt that `drop_older_operations` keeps
-# `prove_stale_read` looks for a mutation that a read missed. It tries at most this many, newest first.
-_MISSED_MUTATIONS_MAX = 8
+_BUDGET_STEPS = 60_000  # the default limit on the total search steps of one `BudgetedChecker`
+_STEPS_PER_CHECK_MAX = 2_000  # the limit on the steps of one depth-first search
+_PRECEDING_OPERATIONS_KEPT = 200  # how many operations are kept before the index given to `drop_older_operations`
+_MISSED_MUTATIONS_MAX = 8  # how many of the mutations before a read `prove_stale_read` tries, newest first
 _INDETERMINATE_MAX = 8  # with more indeterminate operations, an excerpt is checked by depth-first search
 
 
@@ -41,8 +38,8 @@ class Excerpt(msgspec.Struct, frozen=True):
     """A part of one key's history.
 
     Attributes:
-        initial_values: The possible initial values, or None for any value.
-        omitted_writes: The number of older indeterminate writes that were left out because nothing here observes them.
+        initial_values: The values that the key may have at the start of the excerpt, or None for any value.
+        omitted_writes: The number of earlier indeterminate mutations that were left out because nothing observes them.
     """
 
     operations: tuple[Operation, ...]
@@ -51,9 +48,9 @@ class Excerpt(msgspec.Struct, frozen=True):
 
 
 def build_excerpt(history: Sequence[Operation], start_index: int, initial_values: tuple[State, ...] | None) -> Excerpt:
-    """Return the history from `start_index` on, plus the mutations that were pending then.
+    """Return the excerpt of `history`, which is in invocation order, from `start_index` to the end.
 
-    `history` is in invocation order. `initial_values` applies only if the excerpt is the whole history.
+    `initial_values` are the key's possible values at the start of the whole history.
     """
     if start_index <= 0:
         return Excerpt(tuple(o for o in history if o.affects_linearizability), initial_values)
@@ -69,13 +66,11 @@ def build_excerpt(history: Sequence[Operation], start_index: int, initial_values
 
 
 def drop_older_operations(history: Sequence[Operation], start_index: int) -> tuple[list[Operation], int]:
-    """Drop the operations long before `start_index`. Return the remaining ones and the number dropped.
-
-    An older operation that was still pending at the cutoff is kept, as an indeterminate one.
-    """
+    """Drop the operations long before `start_index`. Return the remaining ones and the number dropped."""
     begin = start_index - _PRECEDING_OPERATIONS_KEPT
     if begin <= 0:
         return list(history), 0
+    # An older operation that was still in progress at the cutoff is kept, as an indeterminate one.
     older = [_with_unknown_outcome(o) for o in history[:begin] if o.returned_at > history[begin].invoked_at]
     return [*older, *history[begin:]], begin - len(older)
 
@@ -89,16 +84,14 @@ def _with_unknown_outcome(operation: Operation) -> Operation:
 
 
 def _find_observed_indeterminate(indeterminate: Sequence[Operation], recent: Sequence[Operation]) -> set[Operation]:
-    """Return the indeterminate operations whose values an operation in `recent` may have observed.
-
-    If the result includes a CAS, it also includes the operations that may have produced that CAS's expected value.
-    """
+    """Return the indeterminate operations that may have led to a value that an operation in `recent` observed."""
     wanted = {observed_value(o) for o in recent if o.f in ("read", "cas")}
     found: set[Operation] = set()
     changed = True
     while changed:
         more = [o for o in indeterminate if o not in found and may_have_produced(o, wanted)]
         found.update(more)
+        # A CAS in the result also needs the operations that may have produced its expected value.
         wanted |= {o.expect for o in more if o.f == "cas"}
         changed = bool(more)
     return found
@@ -117,19 +110,17 @@ def may_have_produced(operation: Operation, values: set[State]) -> bool:
 
 
 def _candidate_initial_values(operations: Sequence[Operation]) -> tuple[State, ...]:
-    """Return the initial values to try for an excerpt whose initial value is unknown.
-
-    They are the values that an operation may have observed before any overwrite, plus the placeholder `UNOBSERVABLE`,
-    which stands for every other value.
-    """
+    """Return the initial values to try for an excerpt that may start with any value."""
     absent = any(observed_value(o) is None for o in operations if o.f in ("read", "cas"))
+    # Try each value that may have been observed before any overwrite. `UNOBSERVABLE` stands for all other values.
     return (UNOBSERVABLE, *infer_initial_values(operations, is_excerpt=True)[not absent :])
 
 
 class BudgetedChecker:
-    """Checks excerpts of one key within a *budget*: a number of search steps that all its checks share.
+    """Checks excerpts of one key until its *budget*, a total number of search steps, runs out.
 
-    A check that does not fit in `steps_left` is undecided. `has_appends` is whether the key has append operations.
+    Args:
+        has_appends: Whether the key has append operations.
     """
 
     def __init__(self, has_appends: bool, budget_steps: int = _BUDGET_STEPS) -> None:
@@ -137,7 +128,7 @@ class BudgetedChecker:
         self.steps_left = budget_steps
 
     def is_linearizable(self, excerpt: Excerpt) -> bool | None:
-        """Return whether the excerpt is linearizable from some initial value, or None if undecided."""
+        """Return whether the excerpt is linearizable from some initial value, or None if a limit was reached."""
         if len(excerpt.operations) > self.steps_left:
             return None
         self.steps_left -= len(excerpt.operations)
@@ -193,10 +184,9 @@ class BudgetedChecker:
 def prove_stale_read(
     history: Sequence[Operation], read_index: int, initial_values: tuple[State, ...] | None
 ) -> Excerpt | None:
-    """Try to prove the most common violation, a stale read.
+    """Return an excerpt that proves that `history[read_index]` is a stale read, or None if none is found.
 
-    The read `history[read_index]` is stale if it missed a mutation that completed before the read was invoked. Return a
-    non-linearizable excerpt as the proof, or None if none was found.
+    A stale read, the most common violation, misses a mutation that completed before the read was invoked.
     """
     culprit = history[read_index]
     for mutation_index in _find_earlier_mutations(history, read_index):
@@ -232,10 +222,10 @@ def _find_earlier_mutations(history: Sequence[Operation], read_index: int) -> li
 def drop_unobserved(
     operations: Sequence[Operation], to_remove: Iterable[Operation], culprit: Operation, has_appends: bool
 ) -> list[Operation]:
-    """Return `operations` without those in `to_remove`.
+    """Return `operations` without those in `to_remove`, but keep the ones that the proof of a violation needs.
 
-    Two kinds of operation are never removed: `culprit` (the operation that cannot be linearized), and any mutation
-    whose value a remaining read or CAS may have observed.
+    The proof needs `culprit`, the operation that cannot be linearized, and every mutation whose value a remaining
+    operation may have observed.
     """
     removed = {o for o in to_remove if o is not culprit}
     while True:

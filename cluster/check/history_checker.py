@@ -1,21 +1,16 @@
 """Checks a complete history for linearizability, one key at a time.
 
-Each key goes through up to three algorithms:
-1. `distinct_values` accepts a register without repeated writes in a single pass.
-2. `register_checker` tracks all possible linearizations of a register, which is fast at moderate concurrency.
-3. `linearizations` searches depth-first. It handles appends, and registers that are too hard for `register_checker`.
+For example, if a read of key "x" returned a stale value, the result has a violation for "x" that names that read.
 
-A *step* is one unit of search work, and a *position* is the index of a record in the history. An *excerpt* is a short
-part of a key's history that is cheap to check (see `excerpt`).
+Each key is passed to up to three algorithms, until one of them decides it:
+1. `distinct_values`, a single pass that can accept a key if no value is written twice.
+2. `register_checker`, which tracks all possible linearizations and is fast at moderate concurrency.
+3. `linearizations`, a depth-first search. It is the only one that handles append operations.
 
-If the user states no initial value, the `initial_values` module infers candidates. A key then has a violation only if
-its history is non-linearizable from every candidate.
+Work is counted in *steps*, and a key that is undecided at the step limit is reported as unknown. The keys are advanced
+round-robin, one *slice* of steps at a time, so that a hard key cannot hide an easy violation on another key.
 
-Invariants:
-- Keys are checked round-robin in slices of bounded work, so a hard key cannot hide an easy violation on another key.
-- The step limit bounds memory. A key that it leaves undecided is reported as unknown, with the reason.
-- A violation names the shortest non-linearizable prefix of its key's history. If a limit is reached, the prefix is
-  still non-linearizable, but may not be the shortest.
+A *position* is the index of an invocation or a completion in the history.
 """
 
 from __future__ import annotations
@@ -40,16 +35,16 @@ from cluster.check.violation import OK, UNKNOWN, VIOLATED
 
 LINEARIZABLE = "linearizable"
 NOT_LINEARIZABLE = "not-linearizable"
-SLICE_STEPS = 500  # one slice: the search steps that a key gets before the next key is advanced
-# The default step limit for a whole history. A step costs about 20 microseconds, and 300 bytes at most.
+SLICE_STEPS = 500  # the steps in one slice
+# The default step limit for a whole history. It bounds time and memory: a step takes about 20 microseconds, and at most
+# 300 bytes.
 STEPS_MAX = 200_000
-_PREFIX_STEPS_MAX = 2_000  # the step limit for each prefix that is checked to find the shortest violating one
-# A key with more than `_FULL_SEARCH_OPERATIONS_MAX` operations is too long for searching whole prefixes. Excerpts of
-# `_EXCERPT_OPERATIONS` operations are checked instead, for at most `_EXCERPT_PREFIXES_MAX` prefixes.
+_PREFIX_STEPS_MAX = 2_000  # a violation is located by checking prefixes of the history, each with this step limit
+# If a key has more operations than this, only an *excerpt* of each prefix is checked: its last few operations.
 _FULL_SEARCH_OPERATIONS_MAX = 1_000
-_EXCERPT_OPERATIONS = 25
-_EXCERPT_PREFIXES_MAX = 100
-_STUCK_SLICES = 20  # slices without progress before an excerpt is checked instead
+_EXCERPT_OPERATIONS = 25  # the length of an excerpt
+_EXCERPT_PREFIXES_MAX = 100  # the most prefixes whose excerpts are checked
+_STUCK_SLICES = 20  # after this many slices without progress, excerpts are tried too
 # Even a search that never backtracks needs this many steps per operation, so they are added to the step limit.
 _FREE_STEPS_PER_OPERATION = 2
 
@@ -57,13 +52,15 @@ Progress = Callable[[int, int], None]  # receives the operations checked and the
 
 
 class KeyViolation(msgspec.Struct, frozen=True):
-    """A non-linearizable prefix of one key's history.
+    """A violation on one key: a non-linearizable prefix of its history.
+
+    The prefix is the shortest one, unless a limit was reached while locating it.
 
     Attributes:
-        place: The position (record index in the history) at which the prefix ends.
+        place: The position at which the prefix ends.
         operation: The operation that completed at that position.
-        grows: Whether the key has append operations, so that its value grows instead of being replaced.
-        starts: The candidate initial values of the key. The prefix is non-linearizable from each of them.
+        grows: Whether the key has append operations.
+        starts: The values that the key may have had initially. The prefix is non-linearizable from each of them.
     """
 
     key: str
@@ -78,11 +75,11 @@ class HistoryResult(msgspec.Struct, frozen=True):
 
     Attributes:
         verdict: "linearizable", "not-linearizable" or "unknown".
-        findings: At most one violation per key, earliest first.
+        findings: The violations, earliest first. There is at most one per key.
         undecided: The reason for each key whose result is unknown.
         steps: The work done, which is the same on every machine.
-        first_values: For each key that is linearizable only if it did not start absent, the initial values
-            that make it linearizable.
+        first_values: The keys that are linearizable only if they already had a value when the history began, each with
+            the values that would fit.
     """
 
     verdict: str
@@ -97,11 +94,10 @@ class KeyChecker:
 
     Attributes:
         state: "" while undecided, then "ok", "violated" (which sets `position`) or "unknown" (which sets `reason`).
-        initial_values: The candidate initial values.
-        valid_initial_values: The initial values from which the history was found linearizable.
-        inconclusive_reason: Set if there were too many candidate initial values to try. A failed search then proves
-            nothing, and the result is "unknown" with this reason.
-        uses_search: Whether the depth-first search is in use, whose steps consume memory.
+        initial_values: The values that the key may have had initially. A violation must hold for all of them.
+        valid_initial_values: Those from which the history was found linearizable.
+        inconclusive_reason: Why `initial_values` is incomplete, or "". If it is set, a violation counts as unknown.
+        uses_search: Whether the key needs the depth-first search, whose steps count towards the step limit.
     """
 
     def __init__(
@@ -202,10 +198,7 @@ class KeyChecker:
         self._graph = None if self.state else graph
 
     def _try_excerpt_when_stuck(self, blocked_position: int) -> None:
-        """Count a slice that ended at `blocked_position`, the first completion that the search has not passed.
-
-        After `_STUCK_SLICES` slices at the same position, try to prove a violation on an excerpt around that position.
-        """
+        """Check excerpts once the search has been stuck at `blocked_position` for `_STUCK_SLICES` slices."""
         if blocked_position != self._stuck_at:
             self._stuck_at = blocked_position
             self._stuck_slices = 0
@@ -214,7 +207,7 @@ class KeyChecker:
             self._seek_violation_near(blocked_position)
 
     def _seek_violation_near(self, blocked_position: int) -> None:
-        """In a long history, record a violation if an excerpt proves one at or soon after `blocked_position`."""
+        """In a long history, look for a violation in excerpts near `blocked_position`, where the check is stuck."""
         if len(self.operations) > _FULL_SEARCH_OPERATIONS_MAX:
             ends = sorted(
                 o.returned_at for o in self.operations if o.outcome == "ok" and o.returned_at >= blocked_position
@@ -232,12 +225,9 @@ class KeyChecker:
         return LinearizationGraph(history_prefix(self.operations, self._unwritten_read_at - 1))
 
     def _find_first_violation(self, reached_position: int) -> int:
-        """Return the position that ends the shortest non-linearizable prefix.
-
-        The search of the whole history could not get past `reached_position`. The prefix that ends there may still be
-        linearizable, because operations that complete later count as pending in it. Longer prefixes are therefore tried
-        too.
-        """
+        """Return the end of the shortest non-linearizable prefix, after the search failed at `reached_position`."""
+        # The prefix that ends at `reached_position` may still be linearizable, because operations that complete later
+        # count as pending in it. Longer prefixes are therefore tried too.
         ends = {o.returned_at for o in self.operations if o.outcome in ("ok", "fail")}
         positions = sorted(
             position for position in ends if reached_position <= position < min(self._unwritten_read_at, NEVER)
@@ -290,12 +280,11 @@ def check_history(
     """Check every key of a history for linearizability.
 
     Args:
-        steps_max: The step limit. `_FREE_STEPS_PER_OPERATION` is added to it for each operation.
-        initial: The initial value of every key as EDN text, None for absent, or `UNSTATED` to infer candidates.
-        on_progress: A callback that periodically receives the progress.
+        steps_max: The step limit, not counting a small allowance per operation.
+        initial: The initial value of every key as EDN text, None for absent, or `UNSTATED` to infer the possibilities.
 
     Raises:
-        Malformed: A value does not fit the model, or is spelled in two ways.
+        Malformed: A value has the wrong type for its operation, or is spelled in two ways.
     """
     reject_mixed_spellings(operations.by_key)
     key_checks = [

@@ -1,14 +1,10 @@
-"""Determines the value that a key held before its history began: parses a stated value, or infers candidates.
+"""Determines the value that a key held before its history began, for a store that did not start empty.
 
-`history_checker` needs this for histories that were recorded on a store that was not empty. If the user states no
-initial value, the *candidates* are "absent" and each value that an early read or CAS observed. The key is linearizable
-if it is linearizable from any one candidate.
+The user can state the initial value. Otherwise, this module infers *candidates* for the checker to try. For example, if
+a read returns 7 before any write has completed, the candidates are "absent" and 7.
 
-Invariants:
-- An operation that was invoked after a successful write or CAS returned cannot observe the initial value.
-- If no operation can observe the initial value, absent is the only candidate.
-- A value is not a candidate if a failed write tried to store it before it was first observed. Otherwise a failed write
-  that took effect would be mistaken for the initial value.
+"Absent" is always a candidate. The others are the values that an operation may have *observed* before the key was first
+overwritten: a read observes its result, and a compare-and-set (CAS) its expected value.
 """
 
 from __future__ import annotations
@@ -60,13 +56,15 @@ def normalize_initial_value(value: State, operations: Sequence[Operation], model
 def infer_initial_values(operations: Sequence[Operation], is_excerpt: bool = False) -> tuple[State, ...]:
     """Return the candidate initial values of one key, absent first. Raise `SearchLimitExceeded` if there are too many.
 
-    Set `is_excerpt` for an excerpt of a longer history: values of failed writes then remain candidates.
+    Set `is_excerpt` if `operations` are only a part of a longer history.
     """
     has_appends = any(o.f == "append" for o in operations)
     found: dict[State, None] = {None: None}
     for observer in _early_observations(operations):
         observed = _observed_value(observer)
         for value in _values_before_appends(observed, observer.returned_at, operations) if has_appends else (observed,):
+            # Except in an excerpt, skip a value that a failed write tried to store before it was first observed.
+            # Otherwise, a failed write that took effect would be mistaken for the initial value.
             if value not in found and (is_excerpt or not _comes_from_failed_write(value, operations)):
                 found[value] = None
             if len(found) > INITIAL_VALUES_MAX:
@@ -75,15 +73,11 @@ def infer_initial_values(operations: Sequence[Operation], is_excerpt: bool = Fal
 
 
 def _early_observations(operations: Sequence[Operation]) -> Iterable[Operation]:
-    """Return the reads and CAS operations that may have observed the initial value, in completion order.
-
-    These are the operations that were invoked before any successful write or CAS returned. The result has one operation
-    per observed value. If an operation returned before any write or CAS was invoked, it determines the initial value
-    and is returned alone.
-    """
+    """Return the reads and CAS operations that may have observed the initial value, one per value, earliest first."""
     overwrites = [o for o in operations if o.f not in ("read", "append")]
     first_invoked_at = min((o.invoked_at for o in overwrites), default=NEVER)
     first_returned_at = min((o.returned_at for o in overwrites if o.outcome == "ok"), default=NEVER)
+    # An operation that was invoked after a successful write or CAS returned cannot observe the initial value.
     early = [
         o
         for o in operations
@@ -103,9 +97,9 @@ def _observed_value(operation: Operation) -> State:
 
 
 def _values_before_appends(observed: State, before_position: int, operations: Sequence[Operation]) -> Iterator[State]:
-    """Yield the values that the key may have held before appends extended it to `observed`.
+    """Yield `observed`, then each shorter value that appends may have extended to it.
 
-    Only appends that were invoked before `before_position` count. The first result is `observed` itself.
+    Only the appends that were invoked before `before_position`, an index in the history, are considered.
     """
     pieces = {quoted_content(o.value) for o in operations if o.f == "append" and o.invoked_at < before_position} - {""}
     text = quoted_content(observed)

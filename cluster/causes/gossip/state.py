@@ -1,13 +1,11 @@
 """Reconstructs a node's gossip state at any step of a trace, for the debugger's `why` and `show` commands.
 
-Terms:
-- *Turn*: one node's handling of one input.
-- *Report*: a record that a protocol attached to a turn.
-- *Update*: a report of gossip or failure detector state. It is either a complete snapshot or a set of changes.
-- *Endpoint*: one node's copy of the heartbeat and the keys of some node, possibly itself.
-- *Gap*: a period that is missing from a node's trace.
+For example, it can look up which heartbeat and keys of n3 the node n1 knew at step 500. Such a copy of one node's state
+is called an *endpoint*.
 
-The state at a step is the last snapshot with all later updates applied.
+The trace records each *turn*, in which a node handles one input. A turn can carry *reports* from the protocols. Gossip
+and the failure detector report their state as *updates*, each of which is a complete snapshot or a set of changes. The
+state at a step is the last snapshot with the later changes applied.
 """
 
 from __future__ import annotations
@@ -52,7 +50,7 @@ def reports_of(turn: Turn, kind: type[ReportT]) -> list[ReportT]:
 
 
 def turns_back_to_start(turns: Iterable[Turn]) -> Iterator[Turn]:
-    """Yield one node's `turns`, which are newest first. Stop after a turn in which its process or tracing started."""
+    """Yield a node's `turns`, given newest first, back to the one in which its process or its tracing started."""
     for turn in turns:
         yield turn
         if turn.input_kind in (START, RECORD):
@@ -65,9 +63,9 @@ def turns_of_process_back_from(trace: RunTrace, turn: Turn) -> Iterator[Turn]:
 
 
 def updates_since_snapshot(trace: RunTrace, node: NodeId, step: int, kind: type[UpdateT]) -> list[tuple[Turn, UpdateT]]:
-    """Return the last snapshot of type `kind` from `node` and the later updates up to `step`, oldest first.
+    """Return a node's updates of type `kind`, from its last snapshot up to `step`, oldest first.
 
-    Return [] if there is no snapshot, or if a gap in the trace may hide an update.
+    Return [] if there is no snapshot, or if the node's trace is incomplete after it.
     """
     updates: list[tuple[Turn, UpdateT]] = []
     for turn in turns_back_to_start(trace.turns_back_from(node, step)):
@@ -92,7 +90,7 @@ def endpoints_at(trace: RunTrace, node: NodeId, step: int) -> dict[NodeId, Endpo
 
 
 def endpoint_claim(step: int, node: NodeId, endpoint: EndpointSnapshot) -> EndpointView:
-    """Build the claim that `node` holds the state `endpoint` after `step`."""
+    """Build the statement, for the debugger's output, that `node` holds `endpoint` after `step`."""
     keys = tuple([(entry.key, entry.value) for entry in endpoint.keys if not entry.deleted])
     tombstones = tuple([entry.key for entry in endpoint.keys if entry.deleted])
     return EndpointView(

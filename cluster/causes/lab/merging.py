@@ -1,17 +1,13 @@
 """Merges the reports of live nodes into one trace, so that the debugger can treat a lab like a simulated run.
 
-Each node reports its own *turns* (one per handled input), without step numbers or message ids. The merger sorts the
-turns into numbered *steps*, matches each received message to its sending, and adds lab events such as faults. Its
-output is a sequence of *trace records*.
+Each node reports its own *turns*, one for each input that it handles. For example, n1 reports sending a vote request,
+and n2 reports receiving one. The merger sorts the turns into numbered *steps*, recognizes that the two reports concern
+the same message, and gives that message an id. It also adds lab events, such as faults.
 
-Reports are stamped with *machine time*, the host's clock. *Trace time* counts from the start of the trace, and does not
-advance while the lab is frozen. A *gap* is a period in which a node's reports were dropped or tracing was off.
+Reports are sorted by *machine time*, the host's clock. All nodes share that clock, so a message is always received
+after it is sent. The output uses *trace time*, which starts at 0 and stops while the lab is frozen.
 
-Invariants:
-- Steps are ordered by machine time, which all nodes share, so a message is received after it is sent.
-- A message is identified by its sender, receiver and content. Identical messages are matched in the order of sending:
-  nothing else distinguishes them, and nothing depends on the choice.
-- Messages in flight to a process are lost when it exits, and so are messages sent to it while it is down.
+If a node's reports were dropped or tracing was off, its trace has a *gap*.
 """
 
 from __future__ import annotations
@@ -73,13 +69,12 @@ _TRACED_EVENT_TYPES: Final = (
 
 
 class TraceMerger:
-    """Orders reports by time and converts them to trace records.
+    """Orders reports by time and converts them to the records of a trace.
 
-    Queue input with `add_reports` and `add_event`, in any order. Then call `merge_until` to merge it up to a given
-    time.
+    Queue input with `add_reports` and `add_event`, in any order, and then call `merge_until`.
 
     Args:
-        on_record: Receives each trace record, in order.
+        on_record: Receives each record, in order.
         began_us: The machine time at which the trace starts.
     """
 
@@ -109,10 +104,8 @@ class TraceMerger:
         """Queue an encoded batch of reports from `node`. Raise `ProtocolError` if `body` is malformed.
 
         `dropped_count` is the number of reports that were dropped before this batch.
-
-        That count can include reports of other nodes that the supervisor dropped, so a nonzero count starts a gap in
-        the trace of every node.
         """
+        # The count can include other nodes' reports that the supervisor dropped, so every node's trace gets a gap.
         self._drops += bool(dropped_count)
         for report in decode_turn_reports(body):
             if self._drops_marked.get(node, 0) != self._drops:
@@ -190,7 +183,7 @@ class TraceMerger:
             self._stale.add(node)
 
     def _on_turn(self, node: NodeId, report: TurnReport) -> None:
-        """Add a node's turn. A gap makes the node's state unknown until the next report that has `raft_state`."""
+        """Add a node's turn. After a gap, also record the node's state, once a report includes it."""
         if report.input == RECORD and node in self._fields:
             self._stale.add(node)  # tracing was off
         if node not in self._stale or not report.raft_state:
@@ -206,7 +199,7 @@ class TraceMerger:
         self._add_turn(node, TurnReport(report.at_us, report.node_time_us, RECORD, report.raft_state, (), (), ()))
 
     def _configuration_report(self, node: NodeId, report: TurnReport) -> tuple[MembershipChanged, ...]:
-        """Return the Raft membership of a node that already leads when its trace begins, or () if it is unknown."""
+        """Return the cluster membership that a leader reported before its trace began or resumed, or () if none."""
         known = self._configurations.get(node)
         state = dict(zip(FIELDS, report.raft_state, strict=False))
         if known is None or state.get("role") != "leader" or state.get("term") != known.term:
@@ -264,6 +257,8 @@ class TraceMerger:
 
     def _pop_in_flight(self, sender: NodeId, receiver: NodeId, message: WireMessage) -> SentMessage | None:
         """Remove and return the oldest in-flight message with this sender, receiver and content."""
+        # Identical messages are matched in the order of sending: nothing else distinguishes them, and nothing depends
+        # on the choice.
         inbound = self._in_flight.get(receiver, {})
         copies = inbound.get((sender, message))
         if not copies:
@@ -282,23 +277,20 @@ class TraceMerger:
             self._add_record(LostMessage(sent.number, step, now, report.location, report.cause, report.fault))
 
     def _accept_event(self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged) -> bool:
-        """Check whether an event belongs in the trace, and remember it.
-
-        The trace omits:
-        - A repeated `FaultBegan`, which the lab emits when an active fault changes.
-        - A process state that is "starting", is unchanged, or is a pause caused by freezing the lab.
-        - All check results except the first violation of each invariant.
-        """
+        """Return whether an event adds new information to the trace, and remember it so that repeats are skipped."""
         if isinstance(event, CheckStatusChanged):
+            # Of all check results, keep only the first violation of each invariant.
             known = event.state != "violated" or event.check_name in self._violated_checks
             self._violated_checks |= {event.check_name} if event.state == "violated" else set()
             return not known
         if isinstance(event, FaultBegan):
+            # The lab emits `FaultBegan` again when an active fault changes.
             known = event.id in self._faults
             self._faults.add(event.id)
             return not known
         if isinstance(event, FaultEnded):
             return True
+        # Freezing the lab pauses every process, which is not an event of the run.
         if event.state == "starting" or (event.state == "paused" and self._frozen_since_us):
             return False
         known = self._processes.get(event.node) == event.state
@@ -325,7 +317,7 @@ class TraceMerger:
                     self._add_event(ProcessChanged(event.at_us, node, "paused", 0, 0, f"pause #{event.id}"), "up")
 
     def _lose_in_flight(self, node: NodeId, step: int, at_us: Micros) -> None:
-        """Record as lost all messages in flight to `node`, whose process has exited."""
+        """Record all messages in flight to `node` as lost. Call this when it exits, or is sent a message while down."""
         for copies in self._in_flight.pop(node, {}).values():
             for sent in copies:
                 self._add_record(LostMessage(sent.number, step, at_us, "receiver", "down", 0))

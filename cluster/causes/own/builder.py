@@ -1,11 +1,12 @@
-"""Converts the events of a lab of user-supplied nodes, in time order, into the records of a trace.
+"""Builds the debugger's trace for a lab that runs a user's own program.
 
-The *router* is the process that relays and logs the nodes' messages. A *step* is one numbered event of the trace. A
-*turn* is a step in which a node, client or service receives or sends messages, changes its role or restarts. A
-*routine* message is one that the debugger's diagram may collapse.
+Its nodes do not report what they do. The trace is built from the log of the *router*, the process that relays their
+messages, and from lab events such as faults.
 
-Invariant: in the trace, every message is sent before it is delivered or lost. If the router logged only the delivery or
-the loss, the builder adds the turn that sent the message.
+The trace is a sequence of numbered *steps*. A step in which a node or a client does something is a *turn*. For example,
+a logged message from n1 to n2 becomes two turns: one in which n1 sends it, and one in which n2 receives it.
+
+Invariant: in the trace, every message is sent before it is delivered or lost.
 """
 
 from __future__ import annotations
@@ -38,18 +39,17 @@ from cluster.text.plaintext import mask_controls
 
 LabEvent = FaultBegan | FaultEnded | FreezeChanged | CheckStatusChanged | ProcessChanged | RoleReported
 
-# The `Turn.input_kind` of a turn that sends messages, and of a turn that changes a role. For a turn that receives a
-# message, `input_kind` is the message's type.
-SEND_INPUT_KIND: Final = "(send)"
-ROLE_INPUT_KIND: Final = "(role)"
-# Placeholder message types. `NO_TYPE` is for a message without a type. Once the trace has `TYPES_MAX` distinct types,
-# all further types are traced as `OTHER_TYPES`.
-NO_TYPE: Final = "(no type)"
-OTHER_TYPES: Final = "(other)"
+# A turn that receives a message is labeled with the message's type. These are the labels of other turns.
+SEND_INPUT_KIND: Final = "(send)"  # the turn sends messages
+ROLE_INPUT_KIND: Final = "(role)"  # the turn changes a node's role
+# Placeholder message types.
+NO_TYPE: Final = "(no type)"  # for a message without a type
+OTHER_TYPES: Final = "(other)"  # for each new type after the limit on distinct types is reached
 # A message type is *frequent* if it was sent this many times per node, on average, within `ROUTINE_WINDOW_US`.
 ROUTINE_MESSAGES_PER_NODE: Final = 3
 ROUTINE_WINDOW_US: Final[Micros] = 3 * SECOND
 
+# Labels that have a special meaning in a trace. A message type with such a name is put in quotes.
 _RESERVED_KINDS: Final = (
     turns.START,
     turns.RECORD,
@@ -65,15 +65,15 @@ _LOSS_CAUSES: Final = {"partition": "cut", "loss": "loss", "down": "down", "manu
 
 
 class TraceBuilder:
-    """Appends one step per event to `trace`.
+    """Appends messages and lab events to `trace`. They must be added in time order.
 
-    `zero_us` is the time at which the lab opened, on the host's monotonic clock. `times[step]` is the time of a step,
-    measured from `zero_us`.
+    `zero_us` is the time at which the lab opened, on the host's monotonic clock. Times in the trace count from it.
     """
 
     def __init__(self, nodes: Sequence[NodeId], zero_us: Micros) -> None:
         self.protocols = ObservedProtocols()
         self.trace = RunTrace(self.protocols)
+        # The time of each step.
         self.times: list[Micros] = [0]
         self.participants = set(nodes)
         self._nodes = frozenset(nodes)
@@ -130,6 +130,7 @@ class TraceBuilder:
         """Add a message's edit, delivery or loss, unless the trace already has it."""
         traced = self.trace.find_message(record.id)
         if traced is None:
+            # The router logged only the delivery or the loss, so add the turn that sent the message first.
             self.add_sent_messages([record])
         elif traced.received is not None or traced.lost is not None:
             return
@@ -173,13 +174,11 @@ class TraceBuilder:
         return name
 
     def _is_routine(self, record: MessageRecord) -> bool:
-        """Count a new message, and return whether it is routine.
-
-        A message that an operator has sent, held or changed is never routine. Any other message is routine if it is to
-        or from a client or service, or if its type is frequent.
-        """
+        """Count a new message, and return whether the debugger's diagram may collapse it."""
+        # Always show a message that an operator has sent, held or changed.
         if record.is_manual:
             return False
+        # Collapse traffic to or from a client or service. Between nodes, collapse only the frequent types.
         if not (record.sender in self._nodes and record.dest in self._nodes):
             return True
         key = (self._kind_of(record), record.state == DROPPED)
@@ -221,13 +220,11 @@ class TraceBuilder:
         self.trace.add(ExternalEvent(step, replace(event, at_us=at_us), previous_state))
 
     def _add_process_change(self, event: ProcessChanged) -> None:
-        """Add the start, crash, pause or resumption of a process.
-
-        Freezing the lab also pauses processes. A pause is therefore added only if a pause fault targets the node.
-        """
+        """Add the start, crash, pause or resumption of a process."""
         previous = self._processes.get(event.node, "")
         if event.state in ("starting", previous):
             return
+        # Freezing the lab also pauses processes, so add a pause only if a pause fault targets the node.
         if event.state == "paused" and not self._find_fault_id("pause", event.node):
             return
         self._processes[event.node] = event.state

@@ -1,7 +1,8 @@
-"""Explains the messages of user-supplied nodes, using the causes that the router inferred.
+"""Lets the debugger explain a lab that runs a user's own program, whose nodes can only be *observed* from outside.
 
-The *router* is the process that relays the nodes' messages. It attributes a response to its request. It attributes any
-other message to the last message that the sender received shortly before, or to a timer if there is none.
+The *router*, the process that relays the nodes' messages, infers the cause of each message. For example, if n2 sends a
+message just after receiving one, the received message is taken to be the cause. A response is caused by its request,
+and a message that follows no input is attributed to a timer. This module follows those causes.
 
 A *turn* is one entry of the trace, in which a node receives a message, sends messages or changes its role.
 """
@@ -34,8 +35,8 @@ from cluster.text.plaintext import mask_controls
 SUMMARY_CHARS_MAX: Final = 120
 STDERR_LINES_MAX: Final = 20_000  # per node
 _STDERR_LINES_SHOWN: Final = 20
-_LEADER_BURST_US: Final[Micros] = 100 * MS  # the time in which a new leader sends to all of its peers
-# The values of `MessageRecord.cause_kind` for which the cause is a message that the sender had received.
+_LEADER_BURST_US: Final[Micros] = 100 * MS  # the time allowed for a new leader to send a message to every peer
+# The kinds of cause that are a received message: the request for a response, or the input just before another message.
 _CAUSED_BY_INPUT: Final = ("request", "input")
 _at_us = attrgetter("at_us")
 
@@ -74,7 +75,7 @@ def _becomes_leader(turn: Turn, pattern: Pattern) -> bool:
 
 
 class ObservedExplainer(Explainer):
-    """The `Explainer` for user-supplied nodes, which are *observed* from outside: by their messages and stderr."""
+    """Answers the debugger's questions from the nodes' messages and stderr output."""
 
     events = (EventType("leader", "a node starts to act as leader", _becomes_leader),)
     fields = {"role": "follower", "term": 0}  # noqa: RUF012 - declared as a ClassVar in `Explainer`
@@ -152,7 +153,7 @@ class ObservedExplainer(Explainer):
         return (NodeObserved(step, node, process, leadership),)
 
     def list_state(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
-        """List the latest stderr lines of `node` as of `step`, including those written before the next turn."""
+        """List the last lines that `node` had written to stderr by the first turn after `step`."""
         later = trace.turns_after(step)
         lines = self.stderr.between(node, 0, later[0].at_us if later else 1 << 62)[-_STDERR_LINES_SHOWN:]
         return StateListing([f"  {format_seconds(line.at_us)}  {mask_controls(line.text)}" for line in lines])
@@ -163,12 +164,12 @@ def _is_leader(trace: RunTrace, node: NodeId, step: int) -> bool:
 
 
 def _find_first_leader_output(trace: RunTrace, role_turn: Turn) -> Turn | None:
-    """Find the turn in which a node first acted as leader, shortly before the router reported it in `role_turn`.
+    """Find the turn in which a node sent its first message as leader.
 
-    The router inferred the role from the last type of message that the node sent. The result is the first turn within
-    `_LEADER_BURST_US` before `role_turn` that sent this type.
+    `role_turn` is the slightly later turn in which the router reported the node's new role.
     """
     recent = takewhile(lambda turn: role_turn.at_us - turn.at_us <= _LEADER_BURST_US, trace.turns_before(role_turn))
+    # The router inferred the role from the last type of message that the node sent. Find its earliest recent use.
     outputs = [turn for turn in recent if turn.sent]
     return next((turn for turn in reversed(outputs) if turn.sent[0].kind == outputs[0].sent[0].kind), None)
 
@@ -179,7 +180,7 @@ def _cause_if_earlier(cause: Turn | None, effect: Turn) -> Turn | None:
 
 
 class ObservedProtocols(ProtocolSet):
-    """The protocol of one run of user-supplied nodes. Its message kinds are added as they are seen."""
+    """The `ProtocolSet` of an observed lab. It starts with no message kinds, which are added as they are seen."""
 
     is_observed = True
     chain_turns_max = 10  # in a busy node, nearly every message follows some input, so chains rarely end

@@ -1,10 +1,12 @@
-"""Looks up, for `why commit`, which entry each node held at a log index and which voters had synced that entry.
+"""Looks up the history of a Raft log entry in a trace, for the debugger's `why commit` command.
 
-An index can hold several entries over time, so an entry is identified by index and term. Term 0 means that the trace
-does not show the term, for example because the entry was appended before tracing began.
+For example, to explain why entry 21 is not committed, the debugger needs to know which nodes held it, who the voters
+were, and which of them had *synced* it (written it durably to disk).
 
-A turn is one node's handling of one input. An entry is *synced* once it is durable on the node's disk.
-A *configuration* is the Raft membership, which determines the voters. A *gap* is a period missing from a node's trace.
+An entry is identified by index and term, because an index can hold different entries over time. Term 0 means unknown,
+as for an entry that was appended before tracing began.
+
+The trace records each *turn*, in which a node handles one input. A *gap* is a period missing from a node's trace.
 """
 
 from __future__ import annotations
@@ -72,7 +74,7 @@ def first_step_with_entry(trace: RunTrace, node: NodeId, index: int) -> int | No
 
 
 class LeaderConfiguration(msgspec.Struct, frozen=True):
-    """The configuration in which `leader` counts acknowledgements."""
+    """A leader and its *configuration*: the cluster membership, which determines the voters that it counts."""
 
     leader: NodeId
     membership: Membership
@@ -83,14 +85,12 @@ def _membership_reports(turn: Turn) -> list[MembershipChanged]:
 
 
 def configuration_of_commit(trace: RunTrace, turn: Turn) -> LeaderConfiguration | None:
-    """Return the configuration in which a leader decided to commit in `turn`, or None if the trace does not show it.
-
-    This is the configuration in effect before the turn, because the commit itself can start the next phase of a
-    membership change. If the node became leader in this turn, it is the first configuration reported in the turn.
-    """
+    """Return the configuration that a leader used for its commit in `turn`, or None if the trace does not show it."""
     role = turn.change("role")
+    # A node that became leader in this turn used the first configuration that it reported in the turn.
     if role is not None and role.after == "leader":
         return next((LeaderConfiguration(turn.node, report.membership) for report in _membership_reports(turn)), None)
+    # Use the configuration from before the turn: the commit itself can start the next phase of a membership change.
     for earlier in trace.turns_before(turn):
         if reports := _membership_reports(earlier):
             known = trace.find_gap(turn.node, earlier.step, turn.step) is None
@@ -99,11 +99,7 @@ def configuration_of_commit(trace: RunTrace, turn: Turn) -> LeaderConfiguration 
 
 
 def current_configuration(trace: RunTrace, node: NodeId, until_step: int) -> LeaderConfiguration | None:
-    """Return the leader's configuration that applies to `node` at step `until_step`.
-
-    This is the newest configuration that a leader has reported, ignoring leaders with a higher term than `node`. Return
-    None if there is no such configuration, or if a gap may hide a newer one.
-    """
+    """Return the configuration that applies to `node` at step `until_step`, or None if the trace does not show it."""
     term = trace.int_value(node, "term", until_step)
     reports = [
         (turn, report)
@@ -111,6 +107,7 @@ def current_configuration(trace: RunTrace, node: NodeId, until_step: int) -> Lea
         if turn.step <= until_step
         for report in _membership_reports(turn)
     ]
+    # Use the newest configuration that a leader has reported, ignoring leaders with a higher term than `node`.
     candidates = [(turn, report) for turn, report in reversed(reports) if report.term <= term]
     if not candidates:
         return None
@@ -131,10 +128,9 @@ def count_quorum(
     *,
     at_any_time: bool,
 ) -> Quorum | None:
-    """Count the voters that have an entry on disk after `until_step`.
+    """Count the voters that have synced an entry. Return None if the configuration or the entry's term is unknown.
 
-    With `at_any_time`, also count those that had it earlier. Return None if the configuration or the entry's term is
-    unknown.
+    With `at_any_time`, a voter counts even if it has lost the entry again by `until_step`.
     """
     if configuration is None or not term:
         return None
@@ -191,7 +187,10 @@ def creation_step(trace: RunTrace, index: int, term: int, until_step: int) -> in
 
 
 def configuration_reports(trace: RunTrace, node: NodeId, step: int) -> tuple[MembershipChanged, ...]:
-    """Return the last configuration that `node` reported, if it leads after `step` and no gap hides a newer one."""
+    """Return the configuration that `node` last reported as of `step`, in a tuple.
+
+    The tuple is empty if the node is not the leader, or if a gap may hide a newer configuration.
+    """
     newest_first = reversed(trace.index(LogReplay).reconfigurations)
     turn = next((turn for turn in newest_first if turn.node == node and turn.step <= step), None)
     if turn is None or trace.value(node, "role", step) != "leader" or trace.find_gap(node, turn.step, step) is not None:

@@ -1,4 +1,8 @@
-"""Describes the state of Raft nodes, and explains a violation of a Raft or client invariant from that state."""
+"""Describes the state of Raft nodes for the debugger, in particular to answer `why violation`.
+
+For example, a stale read is explained by the writes and reads of that key, and by the state of the nodes involved. Each
+function returns *claims*, the lines of the debugger's answer.
+"""
 
 from __future__ import annotations
 
@@ -20,14 +24,11 @@ from cluster.telemetry.violations import ViolationDetail
 
 
 def explain_raft_violation(trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]) -> list[Claim] | None:
-    """List the client requests and node states that explain a violation.
-
-    Some checkers cite the records that prove the violation, in which case `violation.cited_nodes` is not None. For
-    those violations, return None if a node handled an input at the violation's step, so that the caller explains that
-    input instead. If no node did, list only the node states.
-    """
+    """List the client requests and node states that explain a violation, or return None for the default explanation."""
     step = violation.step
     if violation.cited_nodes is not None:
+        # The checker has already cited its proof. If a node handled an input at this step, let the caller explain that
+        # input. Otherwise, list only the node states.
         return None if trace.turns_at(step) else describe_nodes(trace, violation.cited_nodes or nodes, step)
     named = [node for node in nodes if node in violation.detail.nodes]
     leader = [node for node in resolve_targets(trace, ("leader",), nodes, step) if node not in named]
@@ -66,9 +67,9 @@ def _last_process_change(trace: RunTrace, node: NodeId, step: int) -> ExternalEv
 
 
 def _relevant_requests(trace: RunTrace, detail: ViolationDetail, step: int) -> Iterator[Claim]:
-    """List the client requests on the violation's key that explain the violation, newest first.
+    """List the client requests behind a violation on a key, newest first.
 
-    These are the newest write of each value in `detail.values`, and the newest read at each node in `detail.nodes`.
+    These are the last write of each value, and the last read at each node, that the violation names.
     """
     values = set(detail.values)
     readers = set(detail.nodes)

@@ -1,17 +1,14 @@
-"""Converts records with named fields (JSON objects and EDN maps) to history entries.
+"""Converts the records of a history file (JSON objects or EDN maps) to `HistoryEntry` objects.
 
-Field names, types and operation names are case-insensitive:
+A record is one invocation or completion, such as `{"process": 0, "type": "ok", "f": "read", "value": 3}`. Its fields:
+- `process`: a number or a name. The process `nemesis` injects faults, and all others are clients.
 - `type`: invoke, ok, fail or info.
-- `process`: a number or a name. Every process except `nemesis` is a client.
 - `f`: the operation name.
 - `value`: the value read, written or appended; `[expected, new]` for cas.
 - Optional: `time` (nanoseconds), `key`, `node` (the responding node), `index` and `error`.
 
-Invariants:
-- A record without a process is a *marker*, such as a test phase. A marker is skipped, but one that looks like an
-  operation is rejected.
-- Unknown fields are counted by name, so that a value stored under `val` is not lost silently. A field that looks like a
-  misnamed key is rejected, because all keys would be checked as one register.
+Field names, types and operation names are case-insensitive. A record without a process is a *marker*, such as the start
+of a test phase. Markers and unknown fields are skipped, but are counted so that no data is lost silently.
 """
 
 from __future__ import annotations
@@ -35,12 +32,11 @@ from cluster.text.input_limits import HISTORY_PREAMBLE_RECORDS_MAX
 
 FIELDS = frozenset(("type", "process", "f", "value", "key", "index", "time", "node", "error"))
 READ_NAMES = ("read", "get")
-# The fields that mark a final read (see `cluster.check.workloads.final_reads`). Register histories do not use them, so
-# they are also counted as unknown fields.
+# The fields that mark a read as final: made at the end of a test, to check the outcome. Only some workloads use them,
+# so they are also counted as unknown fields.
 FINAL_FIELDS = ("final", "final?")
-# An unknown field is counted in `SkipReasons` under `UNKNOWN_FIELD_PREFIX` plus its name. `LINE_ORDER_SUFFIX` is added
-# if the field looks like a misnamed `time`. Do not reword these two strings: the JSON report uses them in its
-# `passed_over` keys.
+# The label under which an unknown field is counted, such as "fields called val". The suffix is added for a field that
+# looks like a misnamed `time`. Do not reword these two strings: they appear in keys of the JSON report.
 UNKNOWN_FIELD_PREFIX = "fields called "
 LINE_ORDER_SUFFIX = ", so that the lines' order counts"
 _OMIT_TIME_HINT = "; if the lines are already in order, omit `time`"
@@ -51,10 +47,12 @@ _UNKNOWN_FIELDS_MAX = 20  # distinct unknown field names that are counted indivi
 
 
 class RecordParser:
-    """Parses the records of one history, and counts skipped input in `skipped`.
+    """Parses the records of one history.
 
-    The nemesis is the process that injects faults. Its `reset` record empties the store in faultline's histories
-    (`reset_empties_store`), but only resets clocks in Jepsen's.
+    Args:
+        skipped: Receives the counts of skipped input, by reason.
+        reset_empties_store: Whether a `reset` by the nemesis empties the store, as in faultline's histories. In
+            Jepsen's, it only resets clocks.
     """
 
     def __init__(self, skipped: SkipReasons, reset_empties_store: bool) -> None:
@@ -108,6 +106,7 @@ class RecordParser:
             return self._parse_nemesis_record(record, line)
         self._has_operation = True
         for field in unknown:
+            # Skipping a misnamed key would cause all keys to be checked as one register.
             if field.lower() in _KEY_LIKE_FIELDS and "key" not in record:
                 raise Malformed(
                     line,
@@ -143,15 +142,13 @@ class RecordParser:
             is_final=is_final,
         )
         if not self.has_read_value and entry.kind == "ok" and entry.f in READ_NAMES:
+            # An unknown field may be a misnamed result. That case gets its own error later, which names the field (see
+            # `MissingValue`).
             self._note_read(line, has_value="value" in record or bool(unknown))
         return entry
 
     def _note_read(self, line: int, *, has_value: bool) -> None:
-        """Record whether a successful read has a result, so that `finish` can reject a history in which none has.
-
-        The caller also sets `has_value` if the record has an unknown field, which may be a misnamed result. That case
-        gets its own error later, which names the field (see `MissingValue`).
-        """
+        """Record whether a successful read has a result, so that `finish` can reject a history in which none has."""
         self.has_read_value = has_value
         self._valueless_read_line = self._valueless_read_line or line
 

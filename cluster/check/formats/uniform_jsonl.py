@@ -1,9 +1,9 @@
-"""A fast path for JSONL operation histories in which every line has the same fields. It is about four times faster.
+"""A fast parser for JSONL histories in which all lines have the same fields, such as `process`, `type`, `f`, `value`.
 
-The text is split into large *chunks*, which are freed one by one, and each chunk is decoded in *batches* of lines. At
-the first batch that is not uniform, the general parser in `jsonl` takes over and reports any error. A batch is
-*uniform* if each known field name occurs in it either not at all or once per line. Counting the names also rules out
-duplicate fields, which the fast decoder would accept.
+It is about four times faster than the general parser in `jsonl`, because it decodes a *batch* of many lines at once. At
+the first batch that it cannot handle, the general parser takes over and reports any error.
+
+To save memory, the text is first split into *chunks* of many batches, and each chunk is freed once it is parsed.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ def split_chunks(text: str) -> list[str]:
 
 
 def parse_uniform_prefix(chunks: list[str], parser: RecordParser) -> Generator[HistoryEntry, None, tuple[int, int]]:
-    """Yield entries while the text is uniform, popping parsed chunks.
+    """Yield entries until the text ends or a batch cannot be handled. Remove each parsed chunk from `chunks`.
 
     Return the position at which the general parser must resume: the offset in `chunks[-1]`, and the line number.
     """
@@ -76,6 +76,7 @@ def _decode_batch(batch: str) -> list[Any] | None:
     """Decode one record per line. Return None to fall back to the general parser."""
     lines = batch.count("\n") + (not batch.endswith("\n"))
     fields = frozenset(field for field in FIELDS if f'"{field}":' in batch)
+    # Each field must occur once per line. Counting also rules out duplicate fields, which the decoder would accept.
     if "value" not in fields or "\\u" in batch or any(batch.count(f'"{field}":') != lines for field in fields):
         return None
     try:
@@ -96,9 +97,10 @@ def _build_decoder(fields: frozenset[str]) -> msgspec.json.Decoder[Any]:
 
 
 def _build_entry(record: Any, line: int, parser: RecordParser) -> HistoryEntry | None:
-    """Convert a decoded record to an entry. Use `parser` for a process or operation name that it has not cached."""
+    """Convert a decoded record to an entry, or return None to skip it."""
     process = parser.processes.get(record.process)
     f = parser.operation_names.get(record.f)
+    # Use the general parser for the nemesis, and for a process or an operation name that it has not cached yet.
     if process is None or process == NEMESIS or f is None or record.type is None:
         present = {field: field_value for field in FIELDS if (field_value := getattr(record, field)) is not None}
         return parser.parse_record({**present, "value": record.value}, line)

@@ -1,18 +1,10 @@
-"""Checks once, at lab startup, that the recovered logs still contain every committed entry.
+"""Checks once, at lab startup, that the Raft logs on disk still contain every committed entry.
 
-A node cannot detect that its own log was emptied, or truncated at a record boundary. This check therefore compares the
-logs of all nodes. A committed entry was durable on a majority, so it is a violation if a majority now lacks it.
+For example, suppose that entry 40 was committed in an earlier lab, and two of the three logs now end at entry 30. A
+committed entry was durable on a majority, so this is a violation. No node can detect it alone, because a log that was
+emptied or cut between two entries looks valid. This check therefore compares the logs of all nodes.
 
-The entry to look for is the newest one that any log records as committed. Because all logs may be damaged alike, the
-check also uses `LabOpened.committed`: the commit index of the previous lab that used these disks.
-`commit_durability` runs this check and reports its result.
-
-Invariants:
-- A log counts as lacking the entry only if its last term is older than the entry's term, or if the terms are equal and
-  the log ends before the entry (Raft §5.4.1).
-- Majorities are those of the cluster membership at the newest committed entry. The next membership may already be
-  active, but the majorities of consecutive memberships overlap (§6).
-- The check runs only after every node has started or exited, because the newest log may be the last to report.
+The `commit_durability` monitor runs the check and reports its result.
 """
 
 from __future__ import annotations
@@ -34,7 +26,10 @@ class MissingEntries(NamedTuple):
 
 
 class CommittedAtStart:
-    """Collects startup reports. Pass it `LabOpened`, then every `NodeReady` and `ProcessChanged`."""
+    """Collects the nodes' startup reports, and runs the check once every node has started or exited.
+
+    Pass it `LabOpened`, then every `NodeReady` and `ProcessChanged`.
+    """
 
     def __init__(self) -> None:
         self._awaited: set[NodeId] = set()
@@ -61,6 +56,7 @@ class CommittedAtStart:
         if node not in self._awaited:
             return None
         self._awaited.discard(node)
+        # Wait for every node, because the newest log may be the last to report.
         return None if self._awaited else _find_missing_entries(self._ready, self._committed_before_lab)
 
 
@@ -74,9 +70,14 @@ def _find_missing_entries(
     newest = max(started_nodes, key=lambda event: event.committed, default=None)
     if newest is None or newest.group is None:
         return None
+    # Look for the newest entry that any log records as committed. All logs may be damaged alike, so also use the
+    # previous lab's commit index.
     entry, source = max(((newest.committed_term, newest.committed), newest.node), (previous_commit, "the previous lab"))
+    # A log lacks the entry if its last term is older, or is equal and the log ends before the entry (Raft §5.4.1).
     behind = {event.node: event for event in started_nodes if (event.last_term, event.recovered) < entry}
     lacking = {node: behind[node] for node in sorted_by_number(behind)}
+    # Use the cluster membership at the newest committed entry. The next membership may already be active, but the
+    # majorities of consecutive memberships overlap (§6).
     if not _can_elect_leader(newest.group, lacking):
         return None
     first = min(max(event.recovered for event in lacking.values()) + 1, entry[1])
@@ -100,5 +101,5 @@ def _find_missing_entries(
 
 
 def _can_elect_leader(membership: Membership, nodes: Collection[NodeId]) -> bool:
-    """Return whether `nodes` include a majority of each voter set. A joint membership has two voter sets."""
+    """Return whether `nodes` are a majority of the voters: during a membership change, of both the old and the new."""
     return all(2 * sum(node in nodes for node in half) > len(half) for half in membership.voter_sets)
