@@ -170,8 +170,8 @@ class IncidentDriver:
         message = f"{self._spec.slug}: {outcome.error}"
         if self._blind:  # the error names the pack's files, and even a drill that ends here can be resumed
             message = (
-                "the batch failed to run; the error is hidden because it would reveal the incident (see the run's "
-                "verdict.json)"
+                "the service failed to run; the error would reveal the incident, so it is only in the run's "
+                "verdict.json"
             )
         if not self._journal.actions:
             raise EnvironmentFailed(message)
