@@ -1,10 +1,15 @@
-"""The control messages between the runner and an incident's processes, sent as frames over the run's Unix socket.
+"""The control messages that the runner of an incident exchanges with the incident's processes over a Unix socket.
 
-The runner is the process that orchestrates a run (`scenarios.run`). The other end is `scenarios.kit.process`. A
-failpoint is a named place in a process's code at which a fault can be injected, and a hit is one pass through it.
+The runner (`scenarios.run`) starts the processes and injects the faults. A typical exchange with one process is:
+1. The process starts with a `ProcessConfig`, connects, and sends `Hello` and then `Ready`.
+2. The runner sends `Arm` for each fault that the process must inject itself, and then `StartWorkload`.
+3. The process reports its progress with messages such as `Traced` and `Done`.
+4. The runner sends `Finish`.
 
-In a message from a process, `name` is the sender's name. In any message, `step` is the index of a fault in the run
-(`scenarios.faults.log.FaultStep`).
+A process injects a fault at a failpoint, which is a named place in its code. A hit is one pass through a failpoint.
+
+Two fields are common to several messages. `name` is the name of the process that sends the message. `step` identifies a
+fault by its index among the run's faults.
 
 Invariant: a process that loses its connection to the runner writes no more records and exits.
 """
@@ -50,17 +55,16 @@ class StartWorkload(msgspec.Struct, frozen=True, array_like=True, tag="go"):
 
 
 class Arm(msgspec.Struct, frozen=True, array_like=True, tag="arm"):
-    """Arm a failpoint to perform `action` at its `nth` hit.
+    """Make a process inject a fault at a failpoint, for example pause itself at the third hit.
 
     Attributes:
-        action: The fault to inject, such as "pause" or "delay".
-        hold: Which earlier hits wait at the failpoint for the nth hit, so that the action affects them too: none
-            (False), all (True), or the last N (a number N).
-        step: The index of the fault, which `FailpointFired` echoes.
-        ms: The duration of a `delay` action.
-        field: Selects hits by one of the fields that the process passes to the failpoint, such as "order". If it is
-            set, `hits_left` rather than `nth` determines which hits trigger the action.
-        hits_left: For each value of `field`, how many more hits with that value trigger the action.
+        action: The type of the fault, such as "pause" or "delay".
+        nth: The number of the hit that triggers the fault.
+        hold: Whether earlier hits wait at the failpoint until the fault is triggered, so that it affects them too. A
+            number N makes only the last N of them wait.
+        ms: The duration of a "delay" fault.
+        field, hits_left: An alternative to `nth`, which selects hits by a value that the process passes to the
+            failpoint. With "order" and `{"o7": 2}`, the next two hits for the order o7 trigger the fault.
     """
 
     failpoint: str
@@ -81,7 +85,7 @@ class SetLinkRules(msgspec.Struct, frozen=True, array_like=True, tag="route"):
 
 
 class ChangeSetting(msgspec.Struct, frozen=True, array_like=True, tag="set"):
-    """Change a live setting. Every process receives it, and ignores settings that it does not use."""
+    """Change a setting during the run. Every process receives it, and ignores settings that it does not use."""
 
     setting: str
     value: str
@@ -130,7 +134,7 @@ class Traced(msgspec.Struct, frozen=True, array_like=True, tag="traced"):
 
 
 class FailpointFired(msgspec.Struct, frozen=True, array_like=True, tag="acting"):
-    """Reports that an armed failpoint is performing its action. `value` is the hit's value of `Arm.field`."""
+    """Reports that a failpoint is injecting its fault. `value` is the hit's value of `Arm.field`, if that is set."""
 
     name: str
     step: int
@@ -152,7 +156,7 @@ class SkewApplied(msgspec.Struct, frozen=True, array_like=True, tag="skewed"):
 
 
 class ResponseIntercepted(msgspec.Struct, frozen=True, array_like=True, tag="caught"):
-    """Reports that a proxy dropped or held a response that matches the fault `step`."""
+    """Reports that a proxy dropped or delayed an RPC response. `value` is the request value that was matched."""
 
     name: str
     step: int

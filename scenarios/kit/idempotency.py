@@ -1,18 +1,16 @@
-"""Server-side idempotency keys: store the response for each key, and replay it when the request is retried.
+"""Server-side idempotency keys, which keep a retried request from being executed twice.
 
-An effect is the operation that a request performs, such as a charge. A fingerprint is a hash of the request's fields.
+For example, a client sends a charge with the key "k1", times out, and sends it again. `IdempotencyGuard` runs the
+charge once and saves the response in a `Store`. The retry gets the saved response, and the customer pays once.
 
-`IdempotencyGuard` runs the effects, and a `Store` holds their results. An incident can configure the guard with any of
-three weaknesses:
-- The result is stored after the effect, not in its transaction. A crash between the two lets a retry repeat the effect.
-- Keys are not locked. Two concurrent requests then both find no result, and both run the effect. If results are stored
-  in the effect's transaction and the store enforces unique keys, the second effect is rolled back with
-  `KeyAlreadyUsed`.
-- Fingerprints are not compared. A different request that reuses a key then gets the first request's result instead of
-  status 422.
+The operation that a request performs, here the charge, is its effect. The saved response is its result. A result also
+holds the request's fingerprint, a hash of its fields, so that the guard can tell a retry from a different request that
+reuses the key.
 
-Key locks are kept only in the server process's memory. That is safe, because a crash also ends the requests that held
-them.
+An incident can turn off each of the guard's three protections:
+- Storing the result in the effect's transaction. Without it, a retry after a crash can repeat the effect.
+- Locking the key. Without it, two concurrent requests can both find no result, and both run the effect.
+- Comparing fingerprints. Without it, a different request that reuses a key gets the first request's result.
 
 Sources: Stripe's idempotent requests (API v1), and the IETF draft on the Idempotency-Key header.
 """
@@ -74,7 +72,7 @@ class Store(Protocol):
     async def keep(self, key: str, kept: StoredResult) -> None:
         """Store the result `kept` for `key`, outside the effect's transaction.
 
-        A store with unique keys raises `KeyAlreadyUsed` if the key already has a result.
+        If the key already has a result, the store either overwrites it or raises `KeyAlreadyUsed`.
         """
 
     async def forget(self, key: str) -> None:
@@ -128,7 +126,7 @@ class SqlStore:
 
 
 class IdempotencyGuard:
-    """Runs each key's effect at most once, as far as the store can guarantee that.
+    """Runs the effect of the first request with each key, and replays its result for later requests.
 
     Args:
         store_in_transaction: Stores a result inside the effect's transaction, such as `SqlStore.keep_in_transaction`.
@@ -155,6 +153,7 @@ class IdempotencyGuard:
         self._compares_fingerprints = compares_fingerprints
         self._ttl_ns = ttl_ms * 1e6
         self._retry_after_ms = retry_after_ms
+        # The key locks. Keeping them only in memory is safe, because a crash also ends the requests that held them.
         self._keys_in_progress: set[str] = set()
 
     async def serve(
@@ -199,6 +198,8 @@ class IdempotencyGuard:
             if self._store_in_transaction is None and response[0] == OK:
                 await self._store.keep(key, StoredResult(request_fingerprint, *response, now_ns()))
         except KeyAlreadyUsed:
+            # Keys are not locked, and a concurrent request stored its result first in a store with unique keys. If
+            # results are stored in the effect's transaction, this request's effect has been rolled back.
             first = await self._store.find(key)
             assert first is not None, key
             return self._replay_or_mismatch(first, request_fingerprint)

@@ -1,24 +1,23 @@
 """A proxy process that injects faults into the network traffic to one process.
 
-A link is the network path between two processes. The runner, which orchestrates an incident run, starts a proxy on each
-link that needs faults, and sends it rules (`SetLinkRules`) that partition, delay or reset the link, or drop its
-messages. The caller is the process that connects to the proxy, and the target is the process behind it.
+For example, to partition a worker from Redis, the incident's runner has the worker connect to a proxy instead, and
+later sends the proxy a rule to stop forwarding. The worker is the caller, Redis is the target, and the path between
+them is a link. A rule (`LinkRule`) covers one direction of a link, and can also delay, drop or reset its traffic.
 
-The proxy relays either raw bytes to a backend server, or RPC frames (`scenarios.kit.rpc`) to another process. Usually
-it has one caller. If the target is a member of a cluster, such as etcd, all other members share the proxy, and each has
-its own rules.
+A proxy usually has one caller. If the target is a member of a cluster, all other members share its proxy, and each of
+those callers has its own rules.
 
 Process arguments:
     src, dst: The names of the caller and the target.
     listen: The proxy's own address: a port on 127.0.0.1, or a Unix socket path.
     target: The target's address: a port on 127.0.0.1, HOST:PORT, or a Unix socket path.
-    calls: Whether the traffic consists of RPC frames.
+    calls: True if the traffic consists of RPC frames (`scenarios.kit.rpc`), and false if it is a raw byte stream.
     delay_ms, jitter_ms: The latency of the healthy link.
-    callers: For a shared proxy, the PID file of each caller, by name. It is used to identify who has connected.
+    callers: For a shared proxy, the PID file of each caller, by name. The PIDs identify which caller has connected.
 
 Invariants:
 - A partition is a black hole: nothing is forwarded and neither end gets an error. Only a reset closes connections.
-- Buffers are bounded by pausing reads. A malformed frame resets the connection.
+- Buffers are bounded by pausing reads.
 - New rules are acknowledged only after they have taken effect.
 """
 
@@ -106,6 +105,7 @@ class Proxy:
         self._rules = {(rule.fault.source, rule.fault.target): rule for rule in update.rules}
         self.response_faults.set_faults(fault for rule in update.rules for fault in rule.response_faults)
         for connection, resets in resets_before.items():
+            # The runner requests a reset by increasing the count in a rule.
             if self._reset_count(connection.caller) > resets:
                 connection.reset()
             else:
@@ -121,7 +121,7 @@ class Proxy:
         return forward, backward
 
     def _reset_count(self, caller: str) -> int:
-        """Return how many resets the rules have ordered so far for the caller's link. An increase triggers a reset."""
+        """Return how many resets the runner has requested so far for the caller's link."""
         return sum(rule.resets for rule in self._rules_both_ways(caller))
 
     def should_reject(self, caller: str) -> bool:
@@ -181,7 +181,7 @@ class _UnidentifiedConnection(asyncio.Protocol):
 
 
 class _Connection(Relay):
-    """A relay that applies the proxy's rules and, if the traffic consists of RPC frames, its response faults."""
+    """One caller's connection through the proxy. It applies the rules, and can drop or delay single RPC responses."""
 
     def __init__(self, proxy: Proxy, caller: str) -> None:
         forward, backward = (DelayQueue(proxy.process.rng, lossy=proxy.relays_rpc_frames) for _ in range(2))
@@ -224,7 +224,7 @@ class _Connection(Relay):
         try:
             for body in self._frames[end].feed(data):
                 self._forward_frame(end, body)
-        except ProtocolError:
+        except ProtocolError:  # a malformed frame resets the connection
             self.proxy.process.trace("proxy.garbage")
             self.reset()
         else:
@@ -243,12 +243,12 @@ class _Connection(Relay):
         self.pump()
 
     def _inspect_frame(self, end: RelayEnd, body: bytes) -> tuple[float, bool]:
-        """Return how long to delay an RPC frame in milliseconds, and whether to forward it at all.
+        """Return `(delay in ms, whether to forward)` for an RPC frame that arrived on the socket `end`.
 
-        `end` is the socket that received the frame. Only responses are delayed or dropped here. Raise `ProtocolError`
-        if the frame is malformed.
+        Raise `ProtocolError` if the frame is malformed.
         """
         if end is self.caller_end:
+            # Requests always pass. Only their responses are delayed or dropped here.
             self._in_flight_calls.track(REQUEST_CODEC.decode_body(body))
             return 0.0, True
         claim = self._in_flight_calls.pop_claim(RESPONSE_CODEC.decode_body(body))

@@ -1,17 +1,21 @@
-"""Reads and validates the raw records of a run directory, which are an oracle's only input.
+"""Reads and validates the files that an incident run leaves in its directory.
 
-An oracle is the module of an incident (`oracle.py`) that checks a finished run for violations. The directory contains:
+These files are the only input of the incident's oracle (`oracle.py`), which checks the finished run for violations. For
+example, an oracle calls `Records.ledger("payd")` to look for an order that the payment service charged twice, and
+returns what it found as an `OracleResult`.
 
-    version.json       the format version
-    params.json        the run's parameters
-    truth.json         the generated workload
-    faults.jsonl       the injected faults
-    supervisor.jsonl   process starts, stops and exits, as observed by their parent
-    phases.jsonl       the phases of the run
-    ledger/            the side effects that services performed, hash-chained
-    history/           client requests and responses
-    trace/             events that processes report; used for coverage and display, never for violations
-    log/               the standard output and error of each process
+The directory contains these files. Each line of a `.jsonl` file is one record, which is read as a `Line`.
+
+    version.json        the format version
+    params.json         the run's parameters
+    truth.json          the generated workload
+    faults.jsonl        the injected faults
+    supervisor.jsonl    process starts, stops and exits, as observed by their parent
+    phases.jsonl        the phases of the run
+    ledger/NAME.jsonl   the side effects that a service performed; each record has the hash of the previous one
+    history/NAME.jsonl  a client's requests and responses
+    trace/NAME.jsonl    events that a process reports about itself; never used as proof of a violation
+    log/NAME.log        a process's standard output and error
 
 Invariants:
 - An undecodable record or a broken hash chain raises `RecordsDamaged` with the file and line.
@@ -34,8 +38,7 @@ from scenarios.record_writer import GENESIS_HASH, LINE_BYTES_MAX, digest
 from scenarios.records.outcome import Evidence, fault_name
 from scenarios.records.version import check_version
 
-# A fault has taken effect if the fault log has a line with the phase "hit" for a `delay` fault, or "landed" for any
-# other fault. Each entry is (phase, whether the fault type is `delay`).
+# The records of `faults.jsonl` that mean that a fault took effect, as (`phase` field, whether it is a `delay` fault).
 _IN_EFFECT_LOG_LINES = (("landed", False), ("hit", True))
 MANUAL_TRIGGER = "hand"  # the trigger (`on`) of a manually injected fault
 SIGKILL_STATUS = -9  # the exit status after SIGKILL
@@ -79,17 +82,19 @@ class Line(msgspec.Struct, frozen=True):
 
 
 class OracleResult(msgspec.Struct, frozen=True):
-    """An oracle's result, from which the verdict is computed. Each dict of conditions maps a label to True if met.
+    """An oracle's result, from which the verdict is computed.
+
+    Besides the violations, it has three sets of conditions. Each set maps a label to whether the condition was met. A
+    run passes only if it meets all conditions.
 
     Attributes:
         violations: The definite violations. Unfinished work is not a violation; report it in `finished`.
-        coverage: Conditions that show that the run exercised the failure. If one is unmet, the verdict is VACUOUS
-            (inconclusive).
+        coverage: Conditions that show that the run exercised the failure. If one is unmet, the run is inconclusive
+            (VACUOUS), even if it has violations.
         metrics: Numbers for the run's report.
-        fixed: Conditions that show that the fix took effect, such as a cached response or a rejected write.
-        finished: Conditions that show that all work completed.
-
-    An unmet `fixed` or `finished` condition makes the verdict VACUOUS only if there are no violations.
+        fixed: Conditions that show that the fix took effect, such as "a stale write was rejected". If one is unmet, a
+            run that would otherwise pass is inconclusive.
+        finished: Conditions that show that all work completed. They affect the verdict as `fixed` does.
     """
 
     violations: tuple[Evidence, ...]
@@ -107,13 +112,15 @@ class Pause(msgspec.Struct, frozen=True):
 
 
 class IntentOutcomes(msgspec.Struct, frozen=True):
-    """The outcome of each of a client's intents (logical operations), with the history line that shows it.
+    """The outcomes of a client's intents, by intent ID, each with the history record that shows it.
+
+    An intent is one logical operation, such as a payment. The client may send several requests for it.
 
     Attributes:
         succeeded: Intents that succeeded.
         rejected: Intents that were definitively rejected.
-        given_up: Intents that the client stopped retrying after too many timeouts; their outcome is unknown.
-        unfinished: Intents that had none of these outcomes when the run ended.
+        given_up: Intents that the client stopped retrying after too many timeouts. They may have taken effect.
+        unfinished: The IDs of the intents that had none of these outcomes when the run ended.
     """
 
     succeeded: dict[str, Line]
@@ -188,13 +195,10 @@ class Records:
         return [line for line in self._read_lines(f"trace/{process}.jsonl") if event in ("", line["event"])]
 
     def ledger(self, name: str) -> list[Line]:
-        """Return a ledger's lines after verifying its hash chain.
-
-        If the process `name` never started, the result is empty. Otherwise, a missing ledger raises `RecordsDamaged`.
-        """
+        """Return the ledger of the process `name`, after verifying its hash chain."""
         if not (self._root / "ledger" / f"{name}.jsonl").is_file():
             started = {line["process"] for line in self.supervisor_log() if line["event"] == "started"}
-            if started and name not in started:
+            if started and name not in started:  # a process that never started has an empty ledger
                 return []
             raise RecordsDamaged(f"ledger/{name}.jsonl", "file is missing")
         lines = []
@@ -231,11 +235,9 @@ class Records:
         return found
 
     def sent_after_pause(self, process: str) -> list[Line]:
-        """Return the requests that a process sent after it resumed from its first pause.
-
-        These are all requests since the start of the pause, because a paused process sends nothing. The recorded end of
-        the pause is not used: the process may send a request before its parent records that it has resumed.
-        """
+        """Return the requests that a process sent after it resumed from its first pause."""
+        # Compare with the start of the pause, because a paused process sends nothing. The recorded end is too late: the
+        # process may send a request before its parent records that it has resumed.
         stops = [pause.from_ns for pause in self.pauses(process) if pause.until_ns is not None]
         return [
             line for line in self.history(process) if line["type"] == "invoke" and stops and line["time"] > stops[0]
@@ -261,16 +263,15 @@ class Records:
         )
 
     def last_event_before_kill(self, process: str, which: int = 0) -> Line | None:
-        """Return a process's last trace event before a SIGKILL, or None. `which` selects the kill, from 0."""
+        """Return a process's last trace event before a SIGKILL, or None. `which` is the index of the kill, from 0."""
         deaths = self.exit_times_ns(process, killed=True)
         events = [line for line in self.trace(process) if len(deaths) > which and line["mono_ns"] < deaths[which]]
         return events[-1] if events else None
 
     def unacknowledged_before_exit(self, server: str, client: str, kind: str) -> list[Line]:
-        """Find the requests that `server` executed just before exiting, without `client` receiving a response.
+        """Return the ledger records of requests whose response `client` never got because `server` exited.
 
-        For each exit of the server, take its last ledger line before that exit. Return those lines that are of this
-        `kind` and whose request has an unknown outcome in the client's history.
+        Only the last record before each exit is considered, and only if it is of this `kind`, such as "charged".
         """
         ledger = self.ledger(server)
         unanswered = {line["index"] for line in self.history(client) if line["type"] == "info"}
@@ -311,10 +312,9 @@ class Records:
 
 
 def classify_intents(intent_ids: Iterable[str], history: Iterable[Line], timeouts_max: int) -> IntentOutcomes:
-    """Classify each intent by its outcome in the client's history.
+    """Classify intents by their outcome in a client's history.
 
-    An intent is one logical operation. The client retries it until it gets a response or has had more than
-    `timeouts_max` timeouts.
+    The client gives up on an intent once it has had more than `timeouts_max` timeouts.
     """
     succeeded: dict[str, Line] = {}
     refused: dict[str, Line] = {}
@@ -344,19 +344,17 @@ def classify_intents(intent_ids: Iterable[str], history: Iterable[Line], timeout
 
 
 def first_dump_ns(dumps: Iterable[Line]) -> int:
-    """Return when the earliest dump of a store node's disk began. Later writes may be missing from the dumps.
+    """Return when the first of several disk dumps began. Later writes may be missing from the dumps.
 
-    `dumps` are the records that `scenarios.kit.storedump` writes.
+    A dump is a record of one database node's rows, which `scenarios.kit.storedump` writes.
     """
     return min((line.get("from_ns") or line["mono_ns"] for line in dumps), default=0)
 
 
 def arrived_exactly_once(sends: Iterable[Line], arrivals: Iterable[Line]) -> bool:
-    """Return whether each request that the gateways forwarded appears exactly once in a service's ledger.
+    """Return whether each request that passed a rate limiter reached the service behind it exactly once.
 
-    A gateway is a rate limiter between the clients and the service. `sends` are the clients' history lines
-    (`kit/traffic.py`), and `arrivals` are the service's ledger lines. Requests that got no response may be in the
-    ledger or missing from it.
+    `sends` are the clients' history records (`scenarios.kit.traffic`), and `arrivals` are the service's ledger records.
     """
     sent = set[str]()
     confirmed = 0
@@ -372,6 +370,7 @@ def arrived_exactly_once(sends: Iterable[Line], arrivals: Iterable[Line]) -> boo
             unanswered -= forwarded + value["refused"]
     requests = [line["request"] for line in arrivals]
     unique = len({*requests}) == len(requests)
+    # A request that got no response may be in the ledger or missing from it.
     return unique and sent.issuperset(requests) and confirmed <= len(requests) <= confirmed + unanswered
 
 

@@ -1,13 +1,15 @@
 """Checks, before an incident run starts, that the servers given with `--backend` can support the run.
 
-`--backend` replaces the servers that faultline would start, in one of two ways:
-- External servers (`--backend NAME=URL`) are already running. A run can disrupt the connections to them, but not the
-  servers themselves.
-- A substitute program (`--backend kv=etcd`) is an installed server binary that the run starts itself. It supports
-  nearly all faults, except the loss of single messages between its members.
+Normally faultline starts its own servers for each service that an incident needs, such as the key-value store `kv`.
+`--backend` replaces them in one of two ways, each of which rules out some faults:
+- `--backend kv=URL` uses external servers, which are already running. A run can disrupt the connections to them, but
+  not the servers themselves.
+- `--backend kv=etcd` uses a substitute program, an installed server binary that the run starts. A run can inject any
+  fault except the loss of single messages between those servers.
 
-The time scale is a factor by which a run multiplies all of the incident's durations.
-A run is rejected, with the reason, if a server is unusable or does not support one of the run's faults.
+For example, an incident that kills a server of `kv` is rejected with external servers, but runs with a substitute.
+
+The parameter `urls` holds the `--backend` options: for each backend, either its URLs or the name of a program.
 """
 
 from __future__ import annotations
@@ -32,13 +34,13 @@ UrlsByBackend = Mapping[str, tuple[str, ...]]
 def probe_external_servers(
     spec: IncidentSpec, urls: UrlsByBackend, settings_per_run: Iterable[Mapping[str, str]], scale: float
 ) -> float:
-    """Check the servers for runs with these settings, and return the time scale that the runs must use.
+    """Check that the given servers are reachable and support the runs, and return the time scale to use.
 
-    etcd grants leases in whole seconds and has a minimum TTL. If it rounded up the incident's lease TTL, a lock would
-    expire later than the incident intends. The scale is therefore increased until the TTL needs no rounding.
+    The time scale multiplies all of the incident's durations. The result is `scale`, or more if etcd's leases need it.
 
-    Raise `UsageError` as `check_external_servers` does, and `EnvironmentFailed` if a server is unreachable or rejects
-    the connection.
+    Raises:
+        UsageError: A run needs something that the servers do not support.
+        EnvironmentFailed: A server is unreachable or rejects the connection.
     """
     settings_per_run = list(settings_per_run)
     for settings in settings_per_run:
@@ -80,15 +82,17 @@ def _min_usable_servers(backend: Backend) -> int:
 
 
 def _scale_for_leases(backend: Backend, settings: Mapping[str, str], scale: float, min_ttl_ms: int) -> float:
-    """Return the smallest time scale, at least `scale`, at which etcd grants the incident's lease TTL exactly."""
+    """Return the smallest time scale, at least `scale`, at which etcd does not round up the incident's lease TTL."""
+    # etcd grants leases in whole seconds and has a minimum TTL. If it rounded up the TTL, a lock would expire later
+    # than the incident intends.
     requested_ms = lease_ms(server_options(backend, settings)) * scale
     return scale * max(1_000 * math.ceil(requested_ms / 1_000), min_ttl_ms) / requested_ms if requested_ms else scale
 
 
 def check_servers_can_freeze(spec: IncidentSpec, settings: Mapping[str, str], urls: UrlsByBackend) -> None:
-    """Raise `UsageError` for servers that a manual run cannot freeze: their leases and TTLs would keep expiring.
+    """Raise `UsageError` if the given servers cannot be frozen, because their leases and TTLs would keep expiring.
 
-    A manual run stops its processes and its clock while the user decides on each fault (`scenarios.run.freeze`).
+    A manual run freezes its processes and its clock while the user decides on each fault (`scenarios.run.freeze`).
     """
     for name, backend in needed_backends(spec.backends, settings).items():
         if name in urls and substitute_program(backend, urls[name]) in ("", "etcd"):

@@ -1,22 +1,19 @@
-"""Freezes and resumes a whole incident run, so that the operator (the user) can inspect it or choose its faults.
+"""Freezes and resumes a whole incident run, so that the user can inspect it or choose its faults.
 
-A freeze stops the run's processes together with its clock. A run freezes in two cases:
-- The operator requests it with the command `FREEZE`, and later sends `RESUME`.
-- A planned fault (one from the incident spec) is due, and the run is manual, which means that the operator decides on
-  each planned fault. The run asks the operator what to inject, and resumes after the answer. This prompt is called a
-  question.
+A freeze stops the run's processes together with its clock. No lease, timeout or delay elapses, and the records exclude
+the frozen time. A freeze is not a pause: a pause is a fault that stops one process while the rest of the run continues.
 
-A step (`FaultStep`) is one fault of the run. The command and answer constants are in `scenarios.watch.messages`.
+The user, called the operator here, can freeze the run with the command `FREEZE` and continue it with `RESUME`.
+
+A manual run also freezes whenever a fault from the incident spec is due. For example, just before it would pause the
+worker w1, the run freezes and opens a question: should this fault be injected? Any of these answers resumes the run:
+- `AS_PLANNED` injects the fault, as an unattended run would.
+- `NO_FAULT` skips the fault.
+- A fault command, such as `kill w1`, injects that fault instead.
 
 Invariants:
-- The run's clock (`cluster.clock.lab_clock`) stops during a freeze. No lease, timeout or delay elapses, and the
-  records exclude the frozen time.
-- A freeze is not recorded as a pause, which is a fault that stops one process. A paused process stays stopped when a
-  freeze ends.
-- The answer `AS_PLANNED` injects the planned fault as an unattended run would.
-- The answer `NO_FAULT` skips the planned fault. A fault command, such as `pause w1`, replaces it.
-- After `ANSWER_TIMEOUT_S`, an open question is answered with `NO_FAULT`, and a requested freeze ends.
-- A run with predefined answers does not freeze for a question. Once those answers are used up, it answers `NO_FAULT`.
+- A freeze is not recorded as a pause, and a paused process stays stopped when a freeze ends.
+- A freeze ends by itself after `ANSWER_TIMEOUT_S`. An open question then gets the answer `NO_FAULT`.
 """
 
 from __future__ import annotations
@@ -37,16 +34,17 @@ from scenarios.run.servers import Servers
 from scenarios.watch.messages import AS_PLANNED, FREEZE, NO_FAULT, RESUME
 
 ANSWER_TIMEOUT_S = 600.0
-_COMMANDS_KEEPING_QUESTION_OPEN = ("set", "type", "heal", "resume")  # allowed during a question, but not an answer
+# Commands that run without answering the open question. This `resume` ends the pause of one process, not the freeze.
+_COMMANDS_KEEPING_QUESTION_OPEN = ("set", "type", "heal", "resume")
 
 
 class FreezeOptions(msgspec.Struct, frozen=True):
     """Options for a run that can be frozen.
 
     Attributes:
-        clock: The file that shares the run's clock between processes.
-        answers: Predefined answers, in order. None to ask the operator.
-        is_manual: Whether to ask at each planned fault. Otherwise the run freezes only on request.
+        clock: The path of the file through which the processes share the run's clock (`cluster.clock.lab_clock`).
+        answers: Answers to use, in order, instead of freezing the run to ask the operator. None to ask the operator.
+        is_manual: Whether each fault from the spec opens a question. If false, only `FREEZE` freezes the run.
     """
 
     clock: str
@@ -94,7 +92,7 @@ class RunFreezer:
         self._answer_timeout: asyncio.TimerHandle | None = None
 
     def begin(self, tasks: asyncio.TaskGroup) -> None:
-        """Install the run's clock and intercept a manual run's faults. Call this before any process starts."""
+        """Install the run's clock and, in a manual run, enable the questions. Call this before any process starts."""
         if not self.clock:
             return
         self._tasks = tasks
@@ -113,22 +111,20 @@ class RunFreezer:
         return bool(self._steps)
 
     def prompt_operator(self, steps: tuple[FaultStep, ...], process: str = "") -> None:
-        """Ask the operator whether to inject these steps. Steps that are due together form one question.
+        """Open a question about the faults in `steps`, which are due. If a question is already open, add them to it.
 
-        If the steps are due because a process reached a failpoint (a fault injection point in its code), `process`
-        names that process, which stops itself there.
-
-        A fault with `in_turn` in the spec affects several processes in sequence, with one step for each. The operator
-        is asked only about the first step, and the answer also applies to the others.
+        `process` names the process that triggered these faults and stops itself to wait for the answer, if any.
         """
         first = not self._steps
+        # A fault with `in_turn` in the spec affects several processes in sequence, with one step for each. The operator
+        # is asked only about the first step, and the answer also applies to the others.
         decided = self._series_decisions.get(_in_turn_series_key(steps[0]))
         if decided is not None and not process and decided[0] != steps[0].fault.target:
             self._approve_or_skip(steps, decided[1])
             return
         self._steps += [(step, process) for step in steps]
         if process:
-            self._processes.expect_self_stop(process)
+            self._processes.expect_self_stop(process)  # it has reached the failpoint that triggers these steps
         if self._answers is not None:
             if first:
                 asyncio.get_running_loop().call_soon(self._use_predefined_answer)
@@ -142,10 +138,7 @@ class RunFreezer:
         self._record_phase("stands", asks=pending_faults)
 
     def handles_command(self, text: str) -> bool:
-        """Return whether the caller must pass this command line to the method `answer`.
-
-        That applies to `FREEZE` and `RESUME`, and to every command while a question is open.
-        """
+        """Return whether a command belongs to `answer`: `FREEZE`, `RESUME`, or any command while a question is open."""
         return self.has_open_question or text in (FREEZE, RESUME)
 
     def _set_frozen(self, *, frozen: bool) -> str:
@@ -187,18 +180,15 @@ class RunFreezer:
 
     def _use_predefined_answer(self) -> None:
         assert self._answers is not None
+        # Once the predefined answers are used up, all remaining faults are skipped.
         self.answer(self._answers.pop(0) if self._answers else NO_FAULT)
 
     def answer(self, text: str) -> str:
-        """Apply an operator's command line to the open question, and return the response text.
+        """Execute a command that `handles_command` accepted, and return the text to show to the operator.
 
-        - `AS_PLANNED`, `NO_FAULT` or a fault command closes the question and resumes the run.
-        - `set`, `type`, `heal` and `resume` (which ends a process's pause) are executed and leave the question open.
-        - `FREEZE` and `RESUME` freeze and resume the run. They need no open question.
-
-        If the command raises `UsageError`, the question stays open.
+        If the command answers the open question, the run resumes. If it raises `UsageError`, the question stays open.
         """
-        if text in (FREEZE, RESUME):
+        if text in (FREEZE, RESUME):  # these need no open question
             return self._set_frozen(frozen=text == FREEZE)
         response = text
         for step, _ in self._steps:
@@ -218,7 +208,7 @@ class RunFreezer:
         return response
 
     def _approve_or_skip(self, steps: tuple[FaultStep, ...], inject: bool, process: str = "") -> None:
-        """Approve the steps if `inject` is true, and skip them otherwise."""
+        """Let the timeline inject the faults in `steps` if `inject` is true, and skip them otherwise."""
         if not inject:
             self._timeline.skip_steps(steps)
             return
@@ -242,5 +232,5 @@ class RunFreezer:
 
 
 def _in_turn_series_key(step: FaultStep) -> tuple[str, str, str]:
-    """Return a key that is equal for all steps of a fault that affects several processes one after another."""
+    """Return a key that identifies a fault regardless of its target, to recognize its repeats on other processes."""
     return (step.fault.do, step.fault.on, step.fault.reason)

@@ -1,16 +1,16 @@
-"""Drives one incident run through its phases: start servers and processes, arm failpoints, run the workload, shut down.
+"""Drives one incident run, from starting its processes until they have all exited.
 
-The module `runner` prepares the run's directories and ports, and hands them to an `Orchestrator`, which owns the run
-until its processes have exited. The workload is the work that the incident's client processes perform.
+The module `runner` prepares the run's directories and ports. An `Orchestrator` then goes through these phases:
+1. Start the proxies, the backend servers (such as Redis) and the incident's application processes.
+2. Arm the failpoints: send each process the faults that it must inject at named places in its own code.
+3. Run the workload, which is the work of the client processes. Meanwhile, a `Timeline` injects the faults from the
+   incident spec, and the operator (the user) can enter commands such as `pause w1`.
+4. Shut down, once the clients are done or the time limit is reached.
 
-A failpoint is a named place in a process's code; arming it makes the process inject a fault there. The operator is the
-user who enters commands during the run. All processes are forked by one parent, the zygote, which sends a `Report`
-whenever one of them starts, stops, continues or exits.
+A helper process, the zygote, forks all processes and sends a `Report` whenever one starts, stops, continues or exits.
 
-Invariants:
-- The workload begins once all processes are ready and all failpoints are armed. The exception is a process with
-  `start_on` in the incident spec: it starts later, when another process reports the event that `start_on` names.
-- A process that exits early fails the run, unless a fault or the server's restart policy accounts for the exit.
+In this module, a run fails if it cannot be completed, for example because a process crashes unexpectedly. That is
+unrelated to violations, which the incident's checker finds afterwards in the run's records.
 """
 
 from __future__ import annotations
@@ -159,10 +159,7 @@ class Orchestrator:
         self._failpoints = failpoints
 
     async def run(self, zygote_pid: int, channel: socket.socket) -> str:
-        """Run the incident. Return why the run itself failed, or "" if its records can be checked.
-
-        `channel` is the socket to the zygote. Violations are not a failure here: the oracle finds them afterwards.
-        """
+        """Run the incident. Return why the run failed, or "" if it did not. `channel` is the socket to the zygote."""
         self._task = asyncio.current_task()
         for signum in (signal.SIGTERM, signal.SIGHUP):
             if signal.getsignal(signum) is not signal.SIG_IGN:  # respect nohup
@@ -230,6 +227,7 @@ class Orchestrator:
         await self._wait_until_empty(lambda: self._started - self._ready, "did not become ready")
         await self._start_all_servers(tasks)
         self._record_phase("processes")
+        # A process with `start_on` starts later, when another process reports the event that `start_on` names.
         first = [proc for proc in self._spec.processes if not proc.start_on]
         # Start clients last, because they connect immediately.
         for group in ([proc for proc in first if not proc.client], [proc for proc in first if proc.client]):
@@ -372,10 +370,7 @@ class Orchestrator:
     # ---- waiting ------------------------------------------------------------------------------------------------
 
     async def _wait_until_empty(self, pending: Callable[[], set[str]], problem: str) -> None:
-        """Wait until `pending()` returns no names.
-
-        On timeout, fail the run. The error message lists the remaining names, followed by the text `problem`.
-        """
+        """Wait until `pending()` returns no names. On timeout, fail the run, citing the names and `problem`."""
         timeout_s = READY_TIMEOUT_S * max(1.0, self._params.scale)  # election timeouts grow with the scale
         try:
             async with asyncio.timeout(timeout_s):
@@ -402,10 +397,8 @@ class Orchestrator:
             raise _RunEnded
 
     async def _wait_for_workload(self) -> None:
-        """Wait until every started client is done and every timed or triggered fault has taken effect.
-
-        Also return when the run reaches its time limit. That is not a failure: the records show what was left undone.
-        """
+        """Wait until all started clients are done and no fault is pending, or until the run's time limit."""
+        # Reaching the time limit does not fail the run: the records show what was left undone.
         ends_ns = now_ns() + round(self._spec.scenario.duration_s * self._params.scale * 1e9)
         while (
             (self._unfinished_clients() & self._started or self._timeline.pending_steps)
@@ -480,6 +473,7 @@ class Orchestrator:
                 faults.on_started(name, at_us)
             case Exited(name=name, status=status, at_us=at_us) if not self._ending:
                 self._ready.discard(name)
+                # An early exit fails the run, unless a fault or the server's restart policy accounts for it.
                 if faults.on_exited(name, status, at_us):
                     self._restarts.reset_backoff(name)
                 elif not (

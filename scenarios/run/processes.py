@@ -1,15 +1,16 @@
-"""The processes of one incident run: their control socket, their lifecycle records, and freezing them together.
+"""Starts, signals and monitors the processes of one incident run.
 
-SIGSTOP has two uses here. A pause is a fault that stops one process, and is recorded. A freeze stops the whole run
-together with its clock, and is not recorded. The zygote is the parent of all processes and reports their state changes.
+The runner, in which this module executes, does not fork the processes itself. A helper process, the zygote, forks them
+and sends a `Report` whenever one starts, stops, continues or exits. For example, when a fault kills the worker w1, the
+zygote reports the exit, and this module writes it to `supervisor.jsonl`. Each process also exchanges control messages
+with the runner over a Unix socket.
 
-Invariants:
-- A process's state comes from the zygote's `waitpid`. Each change is written to `supervisor.jsonl` and then passed to
-  `on_report`. The stops and continues of a freeze are neither written nor passed on.
-- `close` leaves no process behind, paused ones included. If the runner is killed, the zygote kills them instead.
-- A process can stop itself at a failpoint (a fault injection point in its code). A freeze sends no SIGSTOP to a process
-  that is about to do so. Otherwise the process could stop twice: once for the freeze, and again at the failpoint after
-  the freeze has ended.
+A process can be stopped (SIGSTOP) for two reasons:
+- A pause is a fault that stops one process. It is written to `supervisor.jsonl`.
+- A freeze stops the whole run together with its clock, for the user to inspect. It is not written to that file.
+
+Invariant: no process outlives the run. `close` ends them all, even stopped ones. If the runner is killed, the zygote
+kills them instead.
 """
 
 from __future__ import annotations
@@ -46,7 +47,7 @@ class Processes:
         log_dir: The directory for each process's output.
         supervisor_log: The file `supervisor.jsonl`.
         on_message: Called with each message from a process.
-        on_report: Called with each state change that the kernel reports.
+        on_report: Called with each report from the zygote once it is recorded, but not with those that a freeze caused.
         on_lost: Called with an error message if the connection to the zygote is lost.
     """
 
@@ -114,7 +115,7 @@ class Processes:
         )
 
     def describe_exit(self, name: str, status: int) -> str:
-        """Describe an unexpected exit, given its exit status. The caller puts the process name before the text."""
+        """Describe an unexpected exit in words that follow the process's name, such as "exited with status 1: ..."."""
         if status < 0:
             return f"was killed by {signal_name(-status)}, which was not an injected fault"
         log_path = self.log_path(name)
@@ -133,12 +134,9 @@ class Processes:
             self._connections[name].send(RUNNER_CODEC, message)
 
     def signal(self, name: str, signum: signal.Signals) -> None:
-        """Send a signal to a process.
-
-        SIGSTOP is not sent to a frozen process, which is already stopped. To pause such a process, pass its name to
-        `resume` in `keep_paused`.
-        """
+        """Send a signal to a process. SIGSTOP is skipped if the process is frozen."""
         assert self._children is not None
+        # A frozen process is already stopped. To pause it, the caller passes its name to `resume` in `keep_paused`.
         if signum != signal.SIGSTOP or name not in self._frozen:
             self._children.signal(name, signum)
 
@@ -153,7 +151,9 @@ class Processes:
             self._mark_frozen(name)
 
     def expect_self_stop(self, name: str) -> None:
-        """Note that a process is about to stop itself at a failpoint, so that it is not sent SIGSTOP as well."""
+        """Count a process as frozen without signalling it, because it has announced that it will stop itself."""
+        # A process stops itself at a failpoint. If the freeze also sends it SIGSTOP, it could stop twice: once for the
+        # freeze, and again at the failpoint after the freeze has ended.
         if name in self._frozen:
             self._may_stop_itself.add(name)
         else:

@@ -1,14 +1,13 @@
-"""Measures the machine's scheduling latency and picks the time scale that an incident needs.
+"""Measures how busy the machine is, and picks the time scale at which an incident runs reliably.
 
-The time scale (`--scale`) multiplies all of an incident's timers, waits and limits. On a busy machine, the scheduling
-delay of a process can be almost as long as the incident's shortest timer, which could change the verdict. A larger
-scale prevents that.
+The time scale (`--scale`) multiplies all of an incident's durations: at scale 4, a 100 ms timeout lasts 400 ms. A busy
+machine needs a larger scale, because its scheduling delays could otherwise trigger such a timeout and change the
+verdict.
 
-Two measurements determine the scale:
-- Wake-up latency: how late a process wakes up from a short sleep.
-- Core share: the fraction of one CPU core that a CPU-bound process gets.
-
-`share_needed` is the core share that a process of the incident needs at scale 1. At scale 2, half of that is enough.
+The scale is computed from three numbers:
+- `wakeup_latency_ms`: how late a process on this machine wakes up from a short sleep.
+- `core_share`: the fraction of one CPU core that a CPU-bound process gets on this machine.
+- `share_needed`: the fraction of a core that a process of the incident needs at scale 1. Scale 2 halves that need.
 """
 
 from __future__ import annotations
@@ -17,11 +16,9 @@ import time
 
 SLEEP_SAMPLES = 50
 _CPU_PROBE_S = 0.03  # CPU time that is spent on measuring the core share
-# If the core share is below this value, the scale is at least `_SCALE_FOR_LOW_SHARE`. On such a busy machine, the real
-# delays are longer than the measured wake-up latency.
-_LOW_CORE_SHARE = 1 / 6
-_SCALE_FOR_LOW_SHARE = 4
-# Larger scales make runs too long to wait for.
+_LOW_CORE_SHARE = 1 / 6  # below this core share, the real delays are longer than the measured wake-up latency
+_SCALE_FOR_LOW_SHARE = 4  # the minimum scale when the core share is below `_LOW_CORE_SHARE`
+# The largest scale that is chosen for a run. Larger scales make runs too long to wait for.
 _SCALE_MAX = 8
 
 
@@ -46,7 +43,8 @@ def measure_core_share() -> float:
 
 
 def scale_for_latency(wakeup_latency_ms: float) -> int:
-    """Return the smallest scale, up to 16, that makes a 100 ms timer at least five times the wake-up latency."""
+    """Return the scale that a wake-up latency requires: 1, 2, 4, 8 or 16."""
+    # Choose the smallest scale that makes a 100 ms timer at least five times as long as the wake-up latency.
     return next((scale for scale in (1, 2, 4, 8) if wakeup_latency_ms <= 20.0 * scale), 16)
 
 
@@ -56,11 +54,7 @@ def measure_scale(share_needed: float = 0.0) -> int:
 
 
 def measure_uncapped_scale(share_needed: float = 0.0) -> int:
-    """Measure the machine's load and return the scale that it requires: 1, 2, 4, 8 or 16.
-
-    Unlike `measure_scale`, this does not limit the result to `_SCALE_MAX`. A result of 16 means that the machine is too
-    busy even for that scale.
-    """
+    """Measure the machine's load as `measure_scale` does, but return 16 if it is too high for scale 8."""
     return scale_needed(measure_wakeup_latency_ms(), measure_core_share(), share_needed)
 
 
@@ -70,12 +64,12 @@ def retry_scale(scale: float) -> float:
 
 
 def scale_notice(scale: float) -> str:
-    """Return the notice for an automatically increased scale."""
+    """Return the message that informs the user that the scale was increased automatically."""
     return f"this machine is busy: running with --scale {scale:g} (longer timeouts)"
 
 
 def overload_warning(scale: float, share_needed: float = 0.0) -> str:
-    """Return a warning if the current load needs more than `scale`, else ""."""
+    """Measure the machine's load, and return a warning if `scale` is too small for it, else ""."""
     needed = measure_scale(share_needed)
     return f"high CPU load may have affected this run: retry, or use --scale {needed}" if needed > scale else ""
 
@@ -86,7 +80,7 @@ def capped_scale(wakeup_latency_ms: float, core_share: float, share_needed: floa
 
 
 def scale_needed(wakeup_latency_ms: float, core_share: float, share_needed: float = 0.0) -> int:
-    """Return the scale, up to 16, that this wake-up latency and core share require."""
+    """Return the scale that the given measurements require: 1, 2, 4, 8 or 16."""
     minimum = 1 if core_share >= _LOW_CORE_SHARE else _SCALE_FOR_LOW_SHARE
     scale_for_share = next((scale for scale in (1, 2, 4, 8) if core_share * scale >= share_needed), 16)
     return max(minimum, scale_for_share, scale_for_latency(wakeup_latency_ms))

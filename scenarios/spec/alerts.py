@@ -1,36 +1,37 @@
-"""The `[[drill.alert]]` tables of an incident spec: alert rules, written as metric expressions over a run's records.
+"""The `[[drill.alert]]` tables of an incident spec, and the metric expressions in which their rules are written.
+
+An alert computes a number from a run's records, the JSON lines that its processes write, and fires when that number
+passes a test. This alert fires when an order is charged twice:
 
     [[drill.alert]]
     name = "DuplicateCharges"
     is = "surplus ledger/payd:charged by order"
-    when = "> 0"                        # durations are in seconds, and follow the run's time scale
-    lasting_s = 1                       # optional: fire only after the condition has held this long
-    against = "baseline"                # optional: when the workload ends, test the percent change from a healthy run
-    say = "duplicate charges: {value}"  # optional
-    formerly = ["PaidTwice"]            # optional: the alert's names in earlier releases
+    when = "> 0"
+    say = "duplicate charges: {value}"
 
-In the expressions below, S, T and U are record sources, and F and G are record fields. A record is one JSON line that a
-process writes. A source is written `FOLDER[/PROCESS]:KIND`. For example, `ledger/payd:charged` selects the records of
-kind `charged` in the ledger of the process `payd`. S may have conditions: `ledger:refused where left > 0`.
+The value of `is` is a metric expression: a function applied to a source of records. A source is written
+`FOLDER[/PROCESS]:KIND`, so `ledger/payd:charged` selects the `charged` records in the ledger of the process `payd`.
 
-    count S                             the number of records
-    sum F S                             the sum of a field
-    newest F S                          the latest value of a field
-    most S by F                         the size of the largest group of records with the same F
-    surplus S by F                      the number of duplicates: records that repeat an F (`by F,G`: a pair)
-    distinct F S by G                   the number of G values for which processes disagree on the latest F
-    lacking S by F in T after 2s        the number of F values that have been in S this long but are not in T
-                                        (`in T,U`: in neither)
-    oldest S by F until T,U             the longest time, in seconds, that an F in S has waited for a T or U record
-    stale F S by G than T               the number of stale reads: S records whose F is lower than that of a T record
-                                        that has the same G and existed when the request was sent
-    silence S                           the seconds since the last record
-    share S of T                        the count of S as a percentage of the count of T
-    A - B                               the difference of two expressions
+In the functions below, S and T are sources, and F and G are record fields. S may have a filter, as in
+`ledger:refused where left > 0`.
 
-Invariants:
-- An alert uses only what an operator could measure. It has no access to faults, settings or the verdict.
-- An alert's message is filled in from its measured value.
+    count S                         the number of records
+    sum F S                         the sum of F
+    newest F S                      the latest value of F
+    most S by F                     the size of the largest group of records with the same F
+    surplus S by F                  the number of duplicates: records with the same F as an earlier record
+    distinct F S by G               the number of G values for which processes disagree on the latest F
+    lacking S by F in T after 2s    the number of F values that appeared in S at least 2 s ago but are not in T
+    oldest S by F until T           the longest time, in seconds, that an F value in S has waited to appear in T
+    stale F S by G than T           the number of reads in S that returned a lower F than an earlier write in T
+                                    with the same G
+    silence S                       the seconds since the last record
+    share S of T                    the count of S as a percentage of the count of T
+
+Commas list several fields (`by order,user`), or several sources that together form T. `A - B` subtracts one expression
+from another. If a run is slowed down by some factor, the results of `oldest` and `silence` are divided by that factor.
+
+Invariant: an alert uses only what an operator could measure. It has no access to faults, settings or the verdict.
 """
 
 from __future__ import annotations
@@ -64,6 +65,7 @@ _FUNCTION_PATTERNS = {
             f"{_SOURCE_ARGUMENT} by {_GROUP_BY_ARGUMENT} in {_OTHER_SOURCES_ARGUMENT}(?: after (?P<after>[0-9.]+)s)?"
         ),
         "oldest": f"{_SOURCE_ARGUMENT} by {_GROUP_BY_ARGUMENT} until {_OTHER_SOURCES_ARGUMENT}",
+        # A record of T counts as earlier if it existed when the request of the record in S was sent.
         "stale": f"{_FIELD_ARGUMENT} {_SOURCE_ARGUMENT}(?: by {_GROUP_BY_ARGUMENT})? than {_OTHER_SOURCES_ARGUMENT}",
         "silence": _SOURCE_ARGUMENT,
         "share": f"{_SOURCE_ARGUMENT} of {_OTHER_SOURCES_ARGUMENT}",
@@ -77,10 +79,10 @@ class Alert(SpecTable, frozen=True, kw_only=True):
 
     Attributes:
         expression: The metric expression (TOML key "is").
-        when: The comparison that fires the alert, such as "> 0".
-        lasting_s: How long the comparison must hold before the alert fires.
-        against: "baseline" to compare the percent change from a healthy run, or "" to compare the value itself.
-        message: The text to show when the alert fires (TOML key "say").
+        when: The test that fires the alert, such as "> 0".
+        lasting_s: How long the test must keep passing before the alert fires.
+        against: If "baseline", the test applies to the percent change from a healthy run, when the workload ends.
+        message: The text to show when the alert fires (TOML key "say"). `{value}` stands for the measured value.
         formerly: The alert's names in earlier releases.
     """
 
@@ -93,10 +95,8 @@ class Alert(SpecTable, frozen=True, kw_only=True):
     formerly: tuple[str, ...] = ()
 
     def baseline(self, stored: Mapping[str, float]) -> float | None:
-        """Look up the metric's value in a healthy run. Return None if it was not stored.
-
-        The keys of `stored` are metric expressions. Files from earlier releases use alert names instead.
-        """
+        """Return the value of this alert's expression in a healthy run, or None if `stored` does not have it."""
+        # The keys of `stored` are metric expressions. Files from earlier releases use alert names instead.
         return next((stored[key] for key in (self.expression, *self.formerly, self.name) if key in stored), None)
 
 
@@ -122,7 +122,7 @@ class Term(msgspec.Struct, frozen=True):
         of: The main record source, S.
         field: The record field whose values the function reads, as in `sum F S`; "" if it reads none.
         by: The fields by which records are grouped.
-        others: The sources against which S is compared, T and U.
+        others: The sources that form T.
         after_s: The waiting time of `lacking`.
     """
 

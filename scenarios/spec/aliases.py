@@ -1,9 +1,14 @@
-"""Lets an incident spec use standard terms (`setting`, `partition`) in place of the released ones (`toggle`, `cut`).
+"""Translates between the two names that some keys and values of an incident spec have.
 
-A *released* name is the spelling of a key or value that earlier releases introduced. Records and JSON still store it,
-so the parser converts each standard name to its released name before validation. The standard names are also called
-aliases. For error messages, `restore_key` converts a released name back to the one in the file. A *path* locates a key
-in the spec, as in `toggle[0].name`.
+For example, a spec may write a fault as `type = "partition"` or as `do = "cut"`:
+- The standard name (`type`, `partition`), also called the alias, is the one that the documentation uses.
+- The released name (`do`, `cut`) comes from earlier releases. Validation, records and JSON still use it.
+
+The parser calls `apply_aliases` to convert a spec to released names before validating it. For an error message,
+`restore_key` converts a key back to the name that the author wrote.
+
+A path locates a table or a key in the spec, and consists of released names: `fault[0]` or `fault[0].do`. A parameter
+named `table` is the path of a table.
 """
 
 from __future__ import annotations
@@ -12,7 +17,7 @@ import re
 from typing import Any, Final
 
 _SOURCE_KEY_ALIAS: Final = {"source": "of"}
-# The released path of a table, without indexes -> standard key -> released key.
+# The path of a table, without array indexes -> standard key -> released key.
 _KEY_ALIASES: Final[dict[str, dict[str, str]]] = {
     "": {"process": "proc", "setting": "toggle", "report": "seed", "errata": "erratum"},
     "scenario": {"run_alone": "alone", "typical_durations_s": "usual_s"},
@@ -60,7 +65,7 @@ _KEY_ALIASES: Final[dict[str, dict[str, str]]] = {
 _FAULT_TYPE_ALIASES: Final = {"partition": "cut", "latency": "slow"}
 # Released value -> standard value.
 _STANDARD_VALUES: Final = {stored: alias for alias, stored in (_FAULT_TYPE_ALIASES | {"fixed": "cured"}).items()}
-# The released path of a key -> standard value -> released value.
+# The path of a key, without array indexes -> standard value -> released value.
 _VALUE_ALIASES: Final[dict[str, dict[str, str]]] = {
     "fault.do": _FAULT_TYPE_ALIASES,
     "drill.before": {"fixed": "cured"},
@@ -74,7 +79,7 @@ _ARRAY_INDEX: Final = re.compile(r"\[\d+\]")
 
 
 def join_key(table: str, key: str) -> str:
-    """Return the path of a key in a table, such as `toggle[0].name`. The top-level table has the path ""."""
+    """Return the path of `key` in `table`. The top-level table has the path ""."""
     key = key if key.isprintable() else repr(key)
     return f"{table}.{key}" if table else key
 
@@ -84,17 +89,17 @@ def _key_aliases_for_table(table: str) -> dict[str, str]:
 
 
 def standard_key(table: str, key: str) -> str:
-    """Return the standard name of a released key in the table at the path `table`."""
+    """Return the standard name of a key in `table`, or `key` itself if it has only one name."""
     return next((alias for alias, stored in _key_aliases_for_table(table).items() if stored == key), key)
 
 
 def released_key(table: str, key: str) -> str:
-    """Return the released name of a key in the table at the path `table`."""
+    """Return the released name of a key in `table`, or `key` itself if it has only one name."""
     return _key_aliases_for_table(table).get(key, key)
 
 
 def released_value(path: str, value: str) -> str:
-    """Return the released spelling of the value of the key at `path`."""
+    """Return the released name of a value. `path` is the key that has this value."""
     return _VALUE_ALIASES.get(_ARRAY_INDEX.sub("", path), {}).get(value, value)
 
 
@@ -105,10 +110,9 @@ def standard_value(value: str) -> str:
 
 
 def apply_aliases(document: dict[str, Any]) -> dict[str, str]:
-    """Replace the aliases in a parsed spec with released names, in place.
+    """Replace the standard names in a parsed spec with released names, in place.
 
-    Return the *spellings*, which map the released path of each key to the name that the file uses for that key. A table
-    that has both names of a key is left alone, so that validation reports it.
+    Return the name that the author wrote for each key, by path, such as `{"fault[0].do": "type"}`.
     """
     spellings: dict[str, str] = {}
     _replace_aliases(document, "", spellings)
@@ -121,6 +125,7 @@ def _replace_aliases(value: object, path: str, spellings: dict[str, str]) -> Non
             _replace_aliases(item, f"{path}[{index}]", spellings)
     elif isinstance(value, dict):
         for written in list(value):
+            # If a table has both names of a key, leave the standard name in place, so that validation reports it.
             key = written if released_key(path, written) in value else released_key(path, written)
             item = value.pop(written)
             key_path = join_key(path, key)
@@ -130,14 +135,12 @@ def _replace_aliases(value: object, path: str, spellings: dict[str, str]) -> Non
 
 
 def restore_key(path: str, spellings: dict[str, str]) -> str:
-    """Convert a released key path to the names that the spec file uses, for an error message.
-
-    `spellings` is the result of `apply_aliases`. A key that is not in the file gets its standard name.
-    """
+    """Rewrite a path with the names that the author wrote. `spellings` is the result of `apply_aliases`."""
     table = ""
     written = []
     for part in path.split("."):
         key, bracket, index = part.partition("[")
+        # A key that is not in the file gets its standard name.
         written.append(spellings.get(join_key(table, key), standard_key(table, key)) + bracket + index)
         table = join_key(table, part)
     return ".".join(written)

@@ -1,36 +1,24 @@
-"""The `[demo]` table of an incident spec: the captions that `faultline demo` shows as the run's records trigger them.
+"""The `[demo]` table of an incident spec, which scripts the presentation that `faultline demo` gives.
+
+The demo asks the audience a question, and then runs the incident's broken and fixed variants. For each run, it shows
+one number in large digits (the headline number) and a caption that explains what is happening.
 
     [demo]
     headline = "A worker pauses while it holds ten locks."
-    question = "How many customers pay twice?"   # asked before the run; the answers are shuffled
+    question = "How many customers pay twice?"
     right = "all ten"
     wrong = ["none", "one"]
-    scale = 4.0                         # slows the run down, so that the audience can read each caption
 
-    [demo.counter]                      # the headline number, which the demo shows in large digits
+    [demo.counter]                      # the headline number
     title = "customers charged twice"
-    column = "charges"                  # the `[view]` column from which the number is computed
-    show = "sum"                        # optional: how the number is computed (see `HeadlineNumber`)
-    seconds = true                      # optional: the number is a duration, which is shown divided by `scale`
+    column = "charges"
 
-    [[demo.say]]
+    [[demo.say]]                        # one caption
     on = "fault:pause"
     says = "w1 is paused, but its locks keep expiring."
 
-`[view]` is the spec's table that defines the columns and counters of the dashboard. `on` is the caption's trigger:
-- `begin`: the workload started.
-- `window`: the period in which a fault causes violations (`[window]`) began.
-- `fault:TYPE`, `after:TYPE`: a fault of this type started or ended.
-- A record source as in `[view]`, such as `ledger/payd:charged`: its first record arrived.
-- `counter > 1`: the headline number meets this test.
-- `verdict:FAIL`, `verdict:PASS`: the run ended with this verdict.
-
-The text of a caption may contain {number} for the headline number, and {bad} for the number of violations.
-
-Invariants:
-- Of the captions that have been triggered, the last in the file is shown. List them in chronological order.
-- The demo runs the incident's broken and fixed variants with the same list of captions. Each run triggers captions
-  independently.
+Both runs use the same list of captions. Each run shows the last caption in the list that it has triggered so far, so
+list the captions in chronological order.
 """
 
 from __future__ import annotations
@@ -66,12 +54,14 @@ _COUNTER_PREFIX = "counter "
 class HeadlineNumber(SpecTable, frozen=True, kw_only=True):
     """The `[demo.counter]` table: the number that the demo shows in large digits.
 
+    The number comes from either a column or a counter of the dashboard, which the spec's `[view]` table defines.
+
     Attributes:
-        column: The title of the `[view]` column from which the number is computed.
-        counter: Instead of `column`: the title of the `[view]` counter whose value is shown.
-        show: How the number is computed from the column. "bad" counts the values that meet the column's `bad` test,
-            "sum" adds up all values, and "distinct" counts the different values.
-        seconds: Whether the number is a duration in seconds.
+        column: The title of the dashboard column from which the number is computed.
+        counter: The title of the dashboard counter whose value is shown.
+        show: How the number is computed from the column. "bad" counts the values that the column marks as wrong, "sum"
+            adds up all values, and "distinct" counts the different values.
+        seconds: Whether the number is a duration in seconds. It is then shown divided by the demo's `scale`.
     """
 
     title: str
@@ -82,7 +72,19 @@ class HeadlineNumber(SpecTable, frozen=True, kw_only=True):
 
 
 class Caption(SpecTable, frozen=True, kw_only=True):
-    """A `[[demo.say]]` table: a caption and its trigger."""
+    """A `[[demo.say]]` table: a caption and its trigger.
+
+    Attributes:
+        trigger: One of these (TOML key "on"):
+            - `begin`: The workload started.
+            - `window`: The period in which a fault causes violations began. The spec's `[window]` table defines it.
+            - `fault:TYPE`, `after:TYPE`: A fault of this type started or ended.
+            - A record source, such as `ledger/payd:charged`: The process `payd` wrote its first `charged` record.
+            - A comparison, such as `counter > 1`: The headline number passed this test.
+            - `verdict:FAIL`, `verdict:PASS`: The run ended with this verdict.
+        text: The caption (TOML key "says"). `{number}` stands for the headline number, and `{bad}` for the number of
+            violations.
+    """
 
     trigger: str = msgspec.field(name="on")
     text: str = msgspec.field(name="says")
@@ -92,10 +94,10 @@ class DemoSpec(SpecTable, frozen=True, kw_only=True):
     """The `[demo]` table.
 
     Attributes:
+        headline: A one-sentence summary of the incident.
         question: The multiple-choice question that the audience is asked before the run.
-        right: The correct answer.
-        wrong: The incorrect answers.
-        scale: The time scale, a factor by which the run is slowed down.
+        right, wrong: The correct answer and the incorrect ones. They are shown shuffled.
+        scale: The factor by which the run is slowed down, so that the audience can read each caption.
     """
 
     headline: str

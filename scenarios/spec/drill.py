@@ -1,13 +1,17 @@
 """The `[drill]` table of an incident spec: what an on-call drill shows, asks and expects.
 
-In a drill, a trainee is paged for the incident and must diagnose and fix it. The service runs in *batches*: one batch
-is one run of the incident's workload. After each batch, the oracle (the incident's checker) reports violations. A
-violation *cites* the records that prove it, and names its *subjects*, such as the order that was charged twice.
+In a drill, a trainee is paged, for example because customers are charged twice, and must diagnose and fix the incident.
+The incident has two variants, which differ only in their settings: the broken one fails, and the fixed one does not.
 
-A *metric expression*, such as `count ledger/payd:charged`, computes a number from the records, which are the JSON lines
-that the processes write. `scenarios.spec.alerts` defines the syntax.
+The service runs its workload repeatedly, and each repetition is a batch. Its processes write records, which are JSON
+lines that the trainee reads as logs. After each batch, the incident's checker (the oracle) searches the records for
+violations. Each violation has:
+- a rule, which names the kind of violation, such as "duplicate_charge";
+- subjects, which are the things that it concerns, such as an order ID;
+- cited records, which prove it.
 
-An incident has two *variants*, which differ only in their settings: the broken one fails, and the fixed one does not.
+Several keys hold a metric expression, which computes a number from the records: `count ledger/payd:charged` counts the
+charges in the ledger of the process `payd`. `scenarios.spec.alerts` defines the syntax.
 """
 
 from __future__ import annotations
@@ -21,7 +25,7 @@ from scenarios.spec.alerts import Alert, alert_errors, conditioned_source_errors
 from scenarios.spec.diagnoses import Diagnosis, build_diagnoses, diagnosis_errors
 from scenarios.spec.parts import SpecTable, duplicate_errors
 
-FAULTED: Final = "faulted"  # the value of `gap` that stands for every process that a fault interrupted
+FAULTED: Final = "faulted"  # in place of a process name: every process that a fault paused or terminated
 
 
 class ServedMetric(SpecTable, frozen=True):
@@ -69,17 +73,16 @@ class ServiceOverview(SpecTable, frozen=True, kw_only=True):
 
 
 class ImpactUnit(SpecTable, frozen=True, kw_only=True):
-    """The `[drill.impact]` table: how to count the customer impact of a batch, and in which business unit.
+    """The `[drill.impact]` table: how to count the customer impact of a batch, such as "3 orders charged twice".
 
-    By default, the impact is the number of violations.
+    The impact is the number of violations, unless `oracle_metric` or `expression` is set.
 
     Attributes:
-        one: The unit in the singular, such as "order charged twice".
-        many: The unit in the plural.
-        rule: Count only the violations of this oracle rule.
-        distinct: Count violations that have the same first subject, such as an order, only once.
-        oracle_metric: Take the count from this metric of the oracle instead.
-        expression: Take the count from this metric expression instead.
+        one, many: The unit in the singular and in the plural.
+        rule: Count only the violations of this rule.
+        distinct: Count violations that have the same first subject only once.
+        oracle_metric: The name of a number that the oracle reports, to use as the impact.
+        expression: A metric expression to use as the impact.
     """
 
     one: str
@@ -91,18 +94,18 @@ class ImpactUnit(SpecTable, frozen=True, kw_only=True):
 
 
 class RecordSelection(SpecTable, frozen=True, kw_only=True):
-    """The spec keys that select records. The filters apply in the order in which they are listed here.
+    """The keys with which a table selects records: a source, and filters that apply in the order listed here.
 
     Attributes:
-        source: The records to start from, written `FOLDER[/PROCESS]:KIND`, optionally with `where` conditions.
-        violating: Keep only records in which this field names a subject of a violation, such as an order.
-        faulted: Keep only records in which this field names a process that was paused, killed, stopped or skewed.
-        cited: Keep only records that the oracle cites.
-        when: Keep only records written during the workload, before the first injected fault, during a fault, or
-            after the first fault began.
-        first: Keep only this many records, the earliest ones.
-        last: Keep only this many records, the latest ones.
-        per: Apply `first` and `last` separately for each value of this field.
+        source: The records to start from, such as `ledger/payd:charged`, optionally with `where` conditions.
+        violating: A field name. Keep the records in which that field holds a subject of a violation.
+        faulted: A field name. Keep the records in which that field names a process that a fault paused or
+            terminated, or whose clock it skewed.
+        cited: Whether to keep only the records that a violation cites.
+        when: Keep the records that were written in this period. "before_fault" and "after_fault" are relative to the
+            start of the first fault.
+        first, last: Keep only this many of the earliest or latest records.
+        per: A field name. Apply `first` and `last` separately for each value of that field.
     """
 
     source: str = msgspec.field(default="", name="of")
@@ -116,13 +119,12 @@ class RecordSelection(SpecTable, frozen=True, kw_only=True):
 
 
 class EvidenceRule(RecordSelection, frozen=True, kw_only=True):
-    """A `[[drill.evidence]]` table: log lines that show the root cause, besides those that the oracle cites.
+    """A `[[drill.evidence]]` table, which selects records that show the root cause. It sets either `source` or `gap`.
 
     Attributes:
-        gap: A process name, given instead of `source`. It selects the lines on either side of the longest period in
-            which that process logged nothing. The value "faulted" selects the lines on either side of every injected
-            pause, kill and stop.
-        shows: What such a line shows, for the debrief.
+        gap: A process name. Select the records just before and after that process's longest silence. With `FAULTED`,
+            select the records just before and after each injected pause or termination.
+        shows: What the selected records show, for the review after the drill.
     """
 
     gap: str = ""
@@ -130,17 +132,19 @@ class EvidenceRule(RecordSelection, frozen=True, kw_only=True):
 
 
 class DetailQuestion(RecordSelection, frozen=True, kw_only=True):
-    """The `[drill.detail]` table: the part of a diagnosis that only the records show, such as a node or a key.
+    """The `[drill.detail]` table: a question that only the records can answer, such as which order was charged twice.
+
+    If `source` is set, the correct answers are the values of `field` in the selected records. Otherwise, `answer` says
+    what they are.
 
     Attributes:
         question: What the trainee is asked. It must not reveal the root cause.
-        field: The record field that holds the correct answers. It is used only if `source` is set.
-        answer: What the correct answers are if `source` is not set.
+        answer: One of these:
             - "subject": The first subject of each violation.
-            - "faulted": The processes that were paused, killed, stopped or skewed.
-            - "link": The links that had a fault.
-            - "release": The release (a setting change that the trainee did not make) that caused the incident.
-        rule: Take subjects only from the violations of this oracle rule.
+            - "faulted": The processes that a fault paused or terminated, or whose clock it skewed.
+            - "link": The network links that had a fault.
+            - "release": The setting change that started the incident, which the trainee sees as a software release.
+        rule: With "subject", use only the violations of this rule.
     """
 
     question: str
@@ -162,36 +166,36 @@ class ActionItem(SpecTable, frozen=True, kw_only=True):
 
 
 class DrillSpec(SpecTable, frozen=True, kw_only=True):
-    """The `[drill]` table: the alerts, answers, hints and targets for an on-call drill of the incident.
+    """The `[drill]` table: the alerts, diagnoses, hints and target times of an on-call drill.
 
-    A spec has either `[[drill.diagnosis]]` tables or the keys `right` and `wrong`. The method `completed` derives
-    either form from the other. All other keys are optional.
+    Only the diagnoses are required. A spec gives them either as `diagnoses` or as `right` and `wrong`.
 
     Attributes:
         alert_descriptions: Descriptions of the alerts, for display before anything runs.
-        alert_rules: The alert rules that are evaluated against a run's records.
-        baseline_variant: The variant that runs before the incident. Use "fixed" (stored as "cured") if the broken
-            settings cause violations even without a fault. The incident then starts with a switch to the broken
-            settings.
-        served: The measure of useful work. Without it, any batch with no violations counts as healthy, even one that
-            did no work.
-        evidence_logs: Prefixes of log files that show the root cause ("trace/kv" covers kv1, kv2 and so on), in
-            addition to the files that the oracle cites.
+        alert_rules: The alert rules that are evaluated against the records.
+        baseline_variant: The variant that runs while the service is still healthy. "cured" means the fixed variant, and
+            the incident then starts with a switch to the broken settings.
+        served: The measure of useful work. Without it, a batch with no violations is healthy even if it did no work.
+        evidence_logs: Prefixes of the log files that show the root cause, such as "trace/kv" for kv1, kv2 and so on.
+            Files with cited records need not be listed.
+        diagnoses: The candidate root causes from which the trainee chooses.
+        right, wrong: The texts of the true root cause and of the wrong candidates.
         fixing_actions: Actions that fix the incident.
         mitigating_actions: Actions that only reduce its impact.
         harmful_actions: Actions that make it worse.
         key_evidence: The observation that identifies the root cause.
         reference: Sources and further reading.
-        right, wrong: The texts of the true root cause and of the wrong answers; the short form of `diagnoses`.
         target_detect_s: The target time to acknowledge the page.
         target_recover_s: The target time to recover.
         trigger: The event that started the incident, as one sentence for the post-mortem.
         severity: The severity that the incident deserves, from 1 (most severe) to 3.
-        cited_evidence: Whether the lines that the oracle cites count as evidence.
+        evidence: Selects the records that count as evidence for the root cause.
+        cited_evidence: Whether the records that violations cite also count as evidence.
     """
 
     alert_descriptions: tuple[str, ...] = msgspec.field(default=(), name="alerts")
     alert_rules: tuple[Alert, ...] = msgspec.field(default=(), name="alert")
+    # Use the fixed variant if the broken settings cause violations even without a fault.
     baseline_variant: Literal["broken", "cured"] = msgspec.field(default="broken", name="before")
     served: ServedMetric | None = None
     evidence_logs: tuple[str, ...] = msgspec.field(default=(), name="shown_by")

@@ -1,15 +1,25 @@
 """The `[[fault]]` tables of an incident spec: when each fault starts, what it does to which target, and when it ends.
 
-A failpoint is a named place in a process's code at which a fault can be injected, and a hit is one pass through it. A
-trace event is an event that a process reports about itself. A backend (`kv`) is a service that the incident depends
-on, and its servers (`kv1`, `kv2`, …) are its processes.
+This fault pauses the process w1 for three seconds just before it charges a customer:
+
+    [[fault]]
+    do = "pause"
+    target = "w1"
+    on = "failpoint:pay.before_charge@w1"
+    ms = 3000
+
+Each fault has exactly one trigger, which is one of these:
+- A time (`at_ms`).
+- A trace event (`on = "trace:EVENT@PROCESS"`), which is an event that a process reports about itself.
+- A failpoint (`on = "failpoint:NAME@PROCESS"`), which is a named place in a process's code. The process injects the
+  fault itself when it gets there. Each pass through a failpoint is a hit.
+
+A target can also be part of a backend, which is a service that the incident depends on. The backend `kv` consists of
+the servers `kv1`, `kv2` and so on, and the role `kv.leader` means the server that is the leader when the fault starts.
 
 Invariants:
-- A fault has exactly one trigger: a failpoint, a trace event or a time. At a failpoint, the process injects the fault
-  itself.
-- A field that the fault's type (`do`) does not use is rejected rather than ignored.
-- The incident's broken and fixed variants run the same faults. A fault may therefore depend on a setting only if both
-  variants give that setting the same value.
+- A field that the fault's type does not use is rejected rather than ignored.
+- The incident's broken and fixed variants run the same faults, so `when` may test only a setting on which they agree.
 """
 
 from __future__ import annotations
@@ -93,24 +103,24 @@ class Fault(SpecTable, frozen=True, kw_only=True):
 
     Attributes:
         do: The fault type.
-        target: A process, a server, or a cluster role (`kv.leader`) that is resolved when the fault starts. For link
-            faults, "A B | C D" (between the groups, both directions) or "A > B" (one direction).
-        on: The trigger, "failpoint:NAME@PROCESS" or "trace:EVENT@PROCESS".
-        at_ms: The trigger time, from the start of the workload. 0 means active before the workload starts.
+        target: A process, a server or a role. A network fault targets links instead: "A > B" is the traffic from A to
+            B, and "A B | C D" is all traffic between the two sides.
+        on: The trace event or failpoint that triggers the fault.
+        at_ms: The time that triggers the fault, from the start of the workload. At 0, the workload waits for the fault.
         after_ms: The delay between a trace event and the fault.
-        ms: The time until the fault is undone (resumed, restarted or healed). If it is omitted, a killed process stays
-            down and a partition stays in place. For `delay` and `hold_response` faults, it is the length of the delay.
-        delay_ms, jitter_ms: The latency that a latency fault adds, and its random variation.
-        percent: The percentage of messages that a `loss` fault drops.
+        ms: How long the fault lasts. Without it, a killed process stays down and a partition stays in place. For
+            `delay` and `hold_response` faults, it is the length of the delay.
         nth: Which occurrence of the trigger starts the fault, counted across restarts.
-        hold: Blocks tasks that reach the failpoint before hit number `nth` until the fault starts, so that the fault
-            affects them too. True blocks all such tasks. A number N blocks only the last N of them.
-        where: Restricts the fault to requests or failpoint hits in which one field has one of the given values.
-        method: Restricts a response fault to one RPC method.
-        hits: How many requests or failpoint hits the fault affects for each value that `where` lists.
-        in_turn: Applies the fault to the next process of a group each time the trigger occurs. `target` must then name
-            such a group, which is a `[[proc]]` table with a `count`.
-        skew_ms: How far the process's wall clock runs ahead. Timers are unaffected.
+        hold: Whether hits before the `nth` wait at the failpoint until the fault starts, so that it affects them too.
+            A number N makes only the last N of them wait.
+        where: Restricts the fault to requests or hits with certain values in one field, as in `{ order = ["o7"] }`.
+        method: Restricts a fault that drops or holds responses to one RPC method.
+        hits: How many requests or hits the fault affects for each value that `where` lists.
+        in_turn: Whether each occurrence of the trigger affects the next of several numbered processes. With the target
+            `w`, the first occurrence affects `w1`, the second `w2`, and so on.
+        delay_ms, jitter_ms: The latency that a `slow` fault adds, and its random variation.
+        percent: The percentage of messages that a `loss` fault drops.
+        skew_ms: How far a `skew` fault sets the process's wall clock ahead. Timers are unaffected.
         when: A condition, "SETTING=VALUE". The fault is injected only if it holds.
         reason: The real-world event that the fault represents, for display.
     """
@@ -147,7 +157,7 @@ class SpecNames(msgspec.Struct, frozen=True):
         setting_names: The names of all settings.
         valid_assignments: Every valid `SETTING=VALUE`.
         shared_settings: The names of the settings that have the same value in both variants.
-        numbered_processes: Maps the name of each `[[proc]]` with a `count` (`w`) to its processes (`w1`, `w2`, …).
+        numbered_processes: The processes that share one definition in the spec, such as `{"w": ("w1", "w2")}`.
     """
 
     processes: frozenset[str]
@@ -165,7 +175,7 @@ class SpecNames(msgspec.Struct, frozen=True):
 
 
 def failpoints_of(faults: Iterable[Fault]) -> tuple[str, ...]:
-    """Return the failpoints, such as "pay.before_charge@w1", that trigger the faults. `when` is ignored."""
+    """Return the failpoints that the faults name as triggers, such as "pay.before_charge@w1", whatever the settings."""
     failpoints = [fault.on.removeprefix("failpoint:") for fault in faults if fault.on.startswith("failpoint:")]
     return tuple(dict.fromkeys(failpoints))
 
@@ -173,10 +183,7 @@ def failpoints_of(faults: Iterable[Fault]) -> tuple[str, ...]:
 def expand_in_turn_faults(
     faults: Iterable[Fault], numbered_processes: Mapping[str, tuple[str, ...]]
 ) -> tuple[Fault, ...]:
-    """Replace each `in_turn` fault of a validated spec with one fault per process.
-
-    `numbered_processes` maps the name of each `[[proc]]` with a `count` to the names of its processes.
-    """
+    """Replace each `in_turn` fault of a validated spec with one fault per process of `numbered_processes[target]`."""
     return tuple(
         expanded
         for fault in faults

@@ -1,20 +1,17 @@
 """Oracle: check that the cluster removed no running node and lost no acknowledged write.
 
-Part of the gc-false-positive incident, in which a Cassandra-style store mistakes a GC pause for a crash and removes the
-node.
+In the gc-false-positive incident, a Cassandra-style store mistakes a long garbage collection (GC) pause for a crash. It
+removes the paused node from the cluster, and gives that node's keys to other nodes. To provoke this, the incident
+pauses two nodes. It also kills a third, which the cluster must still detect.
 
-The incident pauses two nodes, as a long garbage collection (GC) would, and kills a third. Removing a node from the ring
-(the map of keys to nodes) gives its keys to other nodes.
+At the end of the run, the auditor process dumps each node's disk. There are two kinds of violation:
+- A node was removed while its process was still running.
+- An acknowledged write is not on any disk.
 
-The auditor process dumps each node's disk at the end: a "held" record lists the node's rows, and a "removal" record
-says that node `by` removed node `of` from the ring. The oracle compares these with the writers' histories and the
-supervisor's log.
-
-Violations: a node is removed while its process is running, or an acknowledged write is not on any disk.
-
-Coverage (required for a conclusive run): both pauses were long enough, clients wrote to the paused nodes, and all nodes
-detected the real crash. If the cluster is configured to remove a node after a timeout that is shorter than the pauses,
-at least one node must also have been removed during its pause.
+The run is conclusive only if all of these hold:
+- Both pauses were long enough, and clients wrote to the paused nodes.
+- All surviving nodes detected the real crash.
+- A node was removed during its pause, if the settings call for that (`_expects_removal`).
 """
 
 from __future__ import annotations
@@ -32,6 +29,7 @@ MIN_WRITES_DURING_PAUSE = 20  # writes that must be sent to each node during its
 
 def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that no running node was removed and that no acknowledged write was lost."""
+    # A "held" record lists one node's rows. A "removal" record says that node `by` removed node `of` from the cluster.
     audit = records.ledger("auditor")
     dumps = [line for line in audit if line["kind"] == "held"]
     removals = [line for line in audit if line["kind"] == "removal"]
@@ -53,6 +51,8 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         >= MIN_WRITES_DURING_PAUSE,
         "all other nodes detected the real crash within 4 s": _crash_was_detected(records, params.scale),
     }
+    # On an overloaded machine, the expected removal may not happen, because a node that is itself delayed temporarily
+    # stops suspecting its peers.
     if _expects_removal(params.settings):
         removed_while_paused = any(
             pause.from_ns <= line["decided_ns"] < (pause.until_ns or 0)
@@ -72,11 +72,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
 
 
 def _expects_removal(settings: dict[str, str]) -> bool:
-    """Return whether the settings make the cluster remove a paused node.
-
-    On an overloaded machine, the removal may not happen even then, because a node that is itself delayed temporarily
-    stops suspecting its peers.
-    """
+    """Return whether the settings make the cluster remove a silent node after a timeout shorter than the pauses."""
     times_out = settings["detector"] == "timeout" and int(settings["timeout_ms"]) < int(settings["pause_ms"])
     return times_out and settings["on_suspect"] == "decommission"
 

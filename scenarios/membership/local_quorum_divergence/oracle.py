@@ -1,19 +1,16 @@
-"""Oracle: compare the data on the two datacenters' disks at the end of the run.
+"""Oracle: check that two datacenters hold the same data at the end of the run.
 
-Part of the local-quorum-divergence incident, in which two datacenters stay diverged after a partition heals.
+In the local-quorum-divergence incident, the datacenters "eu" and "us" both accept writes during a partition, and stay
+diverged after it heals. The fix adds scheduled repair, and an alarm that nodes raise when they find differing data.
 
-The auditor process dumps each node's rows as one "held" ledger record. Keys that were written in the last four seconds
-before the dump are not compared, because repair may not have reached them yet. A run that has such keys cannot pass: it
-is inconclusive unless it has a violation.
+At the end of the run, the auditor process dumps each node's rows. A key is a violation if its newest value in "eu"
+differs from its newest value in "us".
 
-Violation: the newest value of a key differs between the datacenters. The verdict reports this under the rule name
-"apart".
-
-Coverage (required for a conclusive run): the partition was injected and healed, and each datacenter's application
-attempted to write most of its keys during the partition. Failed writes count as attempts.
-
-The fix adds an inconsistency metric, with which the nodes report data that differs between the datacenters. The first
-such report is the alarm. If the metric is enabled, a run passes only if the alarm comes soon after the partition heals.
+A run without violations passes only if all of these hold, and is inconclusive otherwise:
+- The partition was injected and healed.
+- Each datacenter's application tried to write most of its keys during the partition.
+- Every node was dumped, and no key was written shortly before the dumps (`REPAIR_GRACE_MS`).
+- If the alarm is enabled, it was raised soon after the partition healed.
 """
 
 from __future__ import annotations
@@ -33,6 +30,7 @@ CellsByKey = Mapping[str, tuple[int, str | None]]  # key -> (timestamp, value)
 
 def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that both datacenters ended with the same value for every key that was not written recently."""
+    # The auditor dumps each node's rows as one "held" record.
     dumps = [line for line in records.ledger("auditor") if line["kind"] == "held"]
     dump_by_node = {line["node"]: line for line in dumps}
     # The start ("landed") and end of the spec's partition. Manually injected faults are ignored.
@@ -56,6 +54,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     all_dumped = sorted(line["node"] for line in dumps) == [
         node for nodes in NODES_BY_DATACENTER.values() for node in nodes
     ]
+    # Recently written keys are not compared, because repair may not have reached them yet.
     settled_ns = first_dump_ns(dumps) - REPAIR_GRACE_MS * params.scale * 1e6
     recently_written = {
         line["value"]["key"]
@@ -80,6 +79,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         "alarm_ms": alarm_ms,
     }
     fix_checks = {}
+    # The alarm is the first report of the inconsistency metric.
     if params.settings["inconsistency_metric"] == "on":
         fix_checks["the inconsistency metric reported the divergence within 4 s"] = (
             0 <= alarm_ms <= ALARM_DEADLINE_MS * params.scale
@@ -88,7 +88,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
 
 
 def _keys_attempted(history: list[Line], partitioned_ns: int, healed_ns: int) -> set[str]:
-    """Return the keys that a datacenter tried to write during the partition."""
+    """Return the keys that a datacenter tried to write during the partition, whether or not the writes succeeded."""
     return {
         line["value"]["key"]
         for line in history
