@@ -1,21 +1,21 @@
-"""The `[[link]]` tables of an incident spec, which declare the network paths on which faults can be injected.
+"""The `[[link]]` tables of an incident spec, and the logic that turns network faults into rules and proxies.
 
-A link is the network path from one named process to another. A backend (`kv`) is a service that the incident depends
-on, and its servers (`kv1`, `kv2`, …) are its processes.
+A link is the network path from one process to another. This table lets faults disrupt the worker w1's connection to
+Redis, by routing it through a proxy process:
 
-Faults on a link are injected in one of two ways:
-- A proxy process relays the link's traffic. Proxies are used for links from an application process to a server or to
-  another application process, and for links between the members of a real etcd cluster that the run starts.
-- In a built-in cluster (a backend that faultline implements), the servers apply faults to their own links.
+    [[link]]
+    src = "w1"
+    dst = "redis"
 
-This module provides pure functions that:
-- parse a link target, the `target` of a link fault: `A B | C D` (between two groups) or `A > B` (one direction);
-- combine the active faults into one `LinkRule` per link;
-- plan the proxies that a run needs.
+`dst` may name a backend, which is a group of servers: `kv` stands for `kv1`, `kv2` and so on. Links within a cluster
+need no table. In a built-in cluster, which faultline implements, the servers apply faults to their own links. In a real
+etcd cluster that the run starts, each server gets a proxy.
 
-Invariants:
-- `rules_by_link` depends only on the set of active faults, not on their order.
-- When faults overlap, any partition blocks the link, losses are independent, and delays add up.
+A network fault selects links with a target: `A > B` is the link from A to B, and `A B | C D` is every link between the
+two groups, in both directions. The faults that are active on one link are combined into a `LinkRule`.
+
+Invariant: the order of overlapping faults does not matter. Any partition blocks the link, losses are independent, and
+delays add up.
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ def parse_one_way_link(target: str) -> Pair | None:
 
 
 def crossing_pairs(link_target: LinkTarget, resolve_target: Callable[[str], Iterable[str]]) -> frozenset[Pair]:
-    """Return the directed links between the target's groups. `resolve_target` maps a name or role to processes."""
+    """Return the directed links that a target selects. `resolve_target` expands a name such as `kv` to processes."""
     groups = [{name for word in group for name in resolve_target(word)} for group in link_target.groups]
     forward = {
         (a, b) for i, left in enumerate(groups) for right in groups[i + 1 :] for a in left for b in right if a != b
@@ -97,16 +97,14 @@ class ResponseFault(msgspec.Struct, frozen=True, array_like=True):
 
     Attributes:
         step: The index of the fault in the run.
-        field: The request field to compare with `values`. If `field` is "" and `values` is ("",), every request
-            matches.
-        values: A request is selected if its `field` has one of these values.
+        field, values: A request is selected if its field with this name has one of these values.
         hits: How many responses are affected for each value.
         method: The RPC method to select, or "" for any.
         hold_ms: How long to delay each response, or None to drop it.
     """
 
     step: int
-    field: str
+    field: str  # "" together with the values ("",) selects every request
     values: tuple[str, ...]
     hits: int
     method: str = ""
@@ -188,10 +186,10 @@ class LinkProxy(msgspec.Struct, frozen=True):
     """One proxy process, named like `x1`, between `src` and `dst`.
 
     Attributes:
-        backend: The backend that `dst` belongs to; empty if `dst` is a process.
+        backend: The backend that `dst` belongs to; empty if `dst` is not a server.
         server_index: The 0-based index of `dst` among the backend's servers.
-        cluster_members: Empty unless the proxy carries the traffic from the other members of a cluster to the member
-            `dst`. It then names all members, and `src` is the backend's name.
+        cluster_members: All servers of the backend, if the others reach `dst` through this proxy; otherwise empty. For
+            such a shared proxy, `src` is the backend's name.
     """
 
     name: str

@@ -1,17 +1,15 @@
-"""The top-level structs of an incident spec (`incident.toml`), its parser, and the selection of settings for a run.
+"""Parses and validates an incident spec (`incident.toml`), and selects the settings for a run.
 
-An incident has two variants: the broken one reproduces the failure, and the fixed one (stored as "canonical") does not.
-The original report (`[seed]`) is the written account on which the incident is based. The time scale is a factor by
-which a run multiplies all durations.
+A spec describes how to reproduce one failure: the processes to start, the faults to inject, and the settings that make
+the difference. For example, the setting `fencing` may be "off" in the incident's broken variant, which fails, and "on"
+in its fixed variant, which does not. The two variants differ only in their settings.
 
-Some TOML keys have two accepted names: a standard name (`setting`) and a released name from earlier versions
-(`toggle`). The parser converts standard names to released names (see `scenarios.spec.aliases`), so the docstrings here
-use the released names. A *released path*, such as `toggle[0].name`, is a key's path written with released names.
+`parse_spec` returns an `IncidentSpec`, or raises an error that lists every problem with its file, line and key. It also
+validates references between tables, such as a fault's target, so that a bad spec never starts a run.
 
-Invariants:
-- Each validation error is one line that names the file, the line, the key and the expected value.
-- References between tables (a fault's target, a setting in an argument) are validated here, before any run starts.
-- The broken and fixed variants differ only in the values of settings (`[[toggle]]` tables).
+Some names in the code come from earlier releases: the fixed variant is "canonical", and a `[[setting]]` table is a
+`[[toggle]]`. A spec may use either name of a table or key. The parser converts each to the old name
+(`scenarios.spec.aliases`).
 """
 
 from __future__ import annotations
@@ -68,9 +66,8 @@ Variant = Literal["broken", "canonical"]  # "canonical" is the stored name of th
 Mechanism = str  # the kind of coordination that fails in an incident
 CUSTOM_FAMILY = "Custom incidents"
 ERRORS_SHOWN_MAX = 100
-BUILTIN_CLUSTER_KINDS = tuple(
-    BUILTIN_CLUSTERS
-)  # backend kinds that run as a built-in cluster, unless external servers are given
+# The kinds of backend, such as "etcd", whose servers faultline implements itself.
+BUILTIN_CLUSTER_KINDS = tuple(BUILTIN_CLUSTERS)
 _TABLE_REFERENCE = re.compile(r"\b(?:proc|toggle)\[\d+\]")  # a key path inside the text of an error message
 _SETTING_NAME = re.compile(r"[^\s=]+\Z")
 _SLUG = re.compile(r"[a-z0-9]+(-[a-z0-9]+)*\Z")
@@ -86,10 +83,9 @@ class ScenarioInfo(SpecTable, frozen=True):
         mechanism: The kind of coordination that fails. Drills use it to find similar incidents.
         duration_s: The time limit; the run ends then even if its clients have not finished.
         must_run_alone: Whether the incident is too timing-sensitive to run concurrently with another run.
-        exact_scale: The time scale at which a run has the durations of the original report; 1 if the report gives none.
+        exact_scale: The factor by which to slow a run down to get the durations in the `OriginalReport`, if it has any.
         typical_durations_s: The workload durations of the broken and fixed variants on two idle cores; 0 if unmeasured.
-        core_share: The fraction of a CPU core that each process needs. If the machine provides less, the run is slowed
-            down with a larger time scale.
+        core_share: The fraction of a CPU core that each process needs. If the machine has less, the run is slowed down.
     """
 
     slug: str
@@ -106,7 +102,7 @@ class ScenarioInfo(SpecTable, frozen=True):
 
 
 class OriginalReport(SpecTable, frozen=True):
-    """The `[seed]` table: the original report on which the incident is based.
+    """The `[seed]` table: the written account of the failure on which the incident is based.
 
     Attributes:
         issue: The title.
@@ -134,17 +130,14 @@ class SettingSpec(SpecTable, frozen=True):
 
     Attributes:
         values: The allowed values. By default, these are the broken and the fixed value.
-        is_live: Whether it can be changed during a run (`set NAME VALUE`). Processes must then call
-            `process.setting(name)` on each use. A setting that is passed as an argument (`args = { x = "$name" }`) is
-            read once, so it cannot be live.
-        live_caveat: The damage that remains if the setting is changed to its fixed value during a run. It is a clause
-            for display, such as "existing holds never expire".
+        is_live: Whether it can be changed during a run, with the command `set NAME VALUE`.
+        live_caveat: The damage that remains after a live change to the fixed value, such as "old locks never expire".
         patterns: The design flaws in `OriginalReport.patterns` that the broken value reproduces.
         fixes: The fixes in `OriginalReport.fixes` that the fixed value implements.
-        configures_failure: Whether the setting configures the failure rather than the service. A trainee in an on-call
-            drill cannot change such a setting.
+        configures_failure: Whether the setting configures the failure, such as the length of a pause, rather than the
+            service. A trainee in an on-call drill cannot change such a setting.
         unsupported: Known but unsupported values, each with the reason.
-        formerly: Former names of values, which are still accepted, each with its current name.
+        formerly: Maps each former name of a value, which is still accepted, to its current name.
     """
 
     name: str
@@ -152,6 +145,8 @@ class SettingSpec(SpecTable, frozen=True):
     broken: str
     fixed: str = msgspec.field(name="canonical")
     help: str = ""
+    # Processes must read a live setting with `process.setting(name)` on each use. A setting that is passed as an
+    # argument (`args = { x = "$name" }`) is read once, so it cannot be live.
     is_live: bool = msgspec.field(default=False, name="hot")
     live_caveat: str = msgspec.field(default="", name="late")
     patterns: tuple[str, ...] = ()
@@ -259,8 +254,8 @@ class SpecCheck(msgspec.Struct, frozen=True):
 
     Attributes:
         spec: The spec as written, with invalid values replaced; None if the text is not TOML.
-        spellings: The name that the file uses for each key, by the key's released path (see the module docstring).
-        line_numbers: The line of each key, by its path in the file.
+        spellings: The name that the file uses for each key or table, such as `{"toggle": "setting"}`.
+        line_numbers: The line of each key, by its path as the file spells it, such as `setting[0].name`.
     """
 
     file: str
@@ -270,7 +265,7 @@ class SpecCheck(msgspec.Struct, frozen=True):
     line_numbers: dict[str, int] = {}
 
     def locate(self, error: str) -> Problem:
-        """Add the file and line to an error that starts with the released path of its key."""
+        """Convert an error such as "toggle[0].name: ..." to a `Problem`, with its line and the file's own key names."""
         path, _, message = error.partition(": ")
         key = restore_key(path, self.spellings)
         message = _TABLE_REFERENCE.sub(lambda table: restore_key(table[0], self.spellings), message)
@@ -492,7 +487,7 @@ def spec_for_settings(spec: IncidentSpec, settings: Mapping[str, str]) -> Incide
 
 
 def without_faults(spec: IncidentSpec) -> IncidentSpec:
-    """Return the spec without its faults, and with each process's `baseline_args` applied."""
+    """Return the spec for a healthy run: it has no faults, and each process's `baseline_args` override its `args`."""
     procs = tuple(msgspec.structs.replace(proc, args=proc.args | proc.baseline_args) for proc in spec.processes)
     return msgspec.structs.replace(spec, faults=(), processes=procs)
 

@@ -1,8 +1,10 @@
 """Checks a parsed spec against its struct types, and reports every unknown key, missing key and wrong type.
 
-msgspec stops at the first error. This module also builds a repaired document, in which each invalid value is replaced
-by its likely meaning, its default or a placeholder, so that the references between tables can be checked in the same
-pass.
+msgspec could do this check, but it stops at the first error. This module finds all errors, and also repairs a copy of
+the document. For example, if a spec has `cuont = 3`, the check reports the unknown key, and the copy has `count = 3`. A
+value whose meaning cannot be guessed is replaced by its default or by a placeholder.
+
+The caller can then run its other validation on the repaired copy, so that the user sees all errors at once.
 """
 
 from __future__ import annotations
@@ -44,7 +46,7 @@ class SchemaCheck:
         self.repaired = self._check_and_repair(document, types.type_info(struct), "")
 
     def is_side_effect(self, path: str) -> bool:
-        """Return whether an error at `path` in the repaired document may have been caused by a repair."""
+        """Return whether a later validation error at the key `path` may result from a repair, and should be hidden."""
         return any(_is_within_path(table, path) for table in self._uninterpretable) or any(
             _is_within_path(key, path) or key.rpartition(".")[0] == path for key in self._replaced
         )
@@ -120,11 +122,7 @@ class SchemaCheck:
     def _report_unknown_key(
         self, key: str, table: dict[str, Any], fields: dict[str, types.Field], path: str
     ) -> str | None:
-        """Report an unknown key, and return the valid key that was probably meant.
-
-        Return None if no valid key is similar, if the table already has that key, or if the value has the wrong type
-        for it.
-        """
+        """Report an unknown key. Return the valid key that was probably meant, or None if there is no good guess."""
         if len(self.errors) >= self._errors_max:
             return None
         if released_key(path, key) in fields:
@@ -136,6 +134,7 @@ class SchemaCheck:
         guess = _closest_match(key, [*valid, *fields])
         self._add_error(join_key(path, key), f"unknown key{_format_suggestion(guess)}; valid keys: {', '.join(valid)}")
         name = released_key(path, guess) if guess else None
+        # A guess is unusable if the table already has that key, or if the value has the wrong type for it.
         if name is None or name in table or not _has_expected_type(fields[name].type, table[key]):
             return None
         self._replaced.add(join_key(path, name))

@@ -1,52 +1,24 @@
-"""The `[view]` and `[window]` tables of an incident spec: how the dashboard displays the incident's records.
+"""The `[view]` and `[window]` tables of an incident spec: how the dashboard displays a run of the incident.
 
-A record is one JSON line in a process's ledger, history or trace file. A view is usually a table with one row per item,
-such as an order. Each column summarizes the records of one source, written `FOLDER[/PROCESS]:KIND`. For example:
+The dashboard builds its display from records, the JSON lines that the run's processes write. This view is a table with
+one row per order, and a column that counts the order's charges and turns red at the second one:
 
     [view]
     title = "orders"
     rows = "order"                      # the record field that identifies a row
-    workload = "id"                     # the workload field that lists rows before their first record
     [[view.column]]
     title = "charges"
-    of = "ledger/payd:charged"          # the source; also "history/w1:ok", or "trace:lock.acquired" for any process
-    show = "count"                      # or FIELD (its latest value), "sum FIELD", "each FIELD" (first letter of each
-                                        # value), "words FIELD" (all values in order), or "repeats FIELD FIELD"
-                                        # (records that match an earlier one in these fields)
-    bad = "> 1"                         # red if this holds; `good` is the test for green
-    same_as = "refunds"                 # or: green while equal to the column with this title, otherwise red
-    gauge = 1000                        # a bar beside the number, full at this value
-    [[view.column]]
-    title = "now"                       # a state: the latest of several kinds of records, each with its own text
-    [[view.column.stage]]
-    of = "trace:store.shadow"
-    says = "asks {asks}"                # may contain record fields
-    value = "asking"                    # what `bad` and `good` compare (default: the text); may contain fields too
-    [[view.column]]
-    title = "cells"                     # the last column may show a `Strip` field, with one glyph per element
-    of = "trace/edge:sketch.row"
-    show = "cells"
-    strip = true
-    bad = "> 8"                         # tests each element's level
-    [[view.counter]]
-    title = "charged"
     of = "ledger/payd:charged"
-    [[view.curve]]                      # a value plotted over time, below the table
-    title = "tokens in the bucket"
-    of = "trace/gateway:bucket.level"
-    show = "tokens"
-    full = 6000                         # the top of the y axis
-    bad = "> 200"
-    depth = 15                          # how far the y axis extends below zero
+    show = "count"
+    bad = "> 1"
 
-Instead of a table, a view can use another layout, such as a ring of servers. The `View` docstring lists the layouts.
-A *stage* is one of the states that a column can show. A *strip* is an array of levels that is drawn on one line.
-In the functions below, `line` is one decoded record, and `file` is its file, such as `ledger/payd.jsonl`.
+The value of `of` is a source, written `FOLDER[/PROCESS]:KIND`. This one selects the records of kind `charged` in the
+file `ledger/payd.jsonl`. Without a process, as in `trace:lock.acquired`, a source covers the files of all processes.
 
-Invariants:
-- A view only displays records. Red is a visual hint; the oracle alone decides the verdict.
-- A field is looked up in the record and then in its payload (`value`), so histories and ledgers use the same names.
-- A list is displayed and compared as its space-separated items: "db1 db2".
+Below the table, a view can have counters, each of which summarizes records in one value, and curves, which plot a value
+over time. Colors are only visual hints, and never affect the run's verdict.
+
+In the functions below, `line` is one decoded record, and `file` is the file that it came from.
 """
 
 from __future__ import annotations
@@ -77,12 +49,13 @@ class _ViewTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_onl
 
 
 class ColumnStage(_ViewTable, frozen=True):
-    """One state that a column can show, entered when a record from the source `of` arrives.
+    """One of the states that a column can show, such as "asking" or "waiting". Each row shows its latest state.
 
     Attributes:
-        text: The text to show, with `{field}` placeholders (TOML key "says"). An empty text clears the state.
+        of: The source whose records put a row into this state.
+        text: The text to show, with `{field}` placeholders (TOML key "says"). An empty text clears the cell.
         where, row: As in `Column`.
-        value: What the column's `bad` and `good` tests compare. The default is the text.
+        value: A text for the column's `bad` and `good` tests to use instead of `text`. It may have placeholders too.
     """
 
     of: str
@@ -93,20 +66,25 @@ class ColumnStage(_ViewTable, frozen=True):
 
 
 class Column(_ViewTable, frozen=True):
-    """A column of the table, or a counter below it.
+    """A column of the table, or a counter below it. It either summarizes one source or shows a state.
 
     Attributes:
-        of: The record source, such as `ledger/payd:charged`. Empty if the column has stages.
-        stage: The states that the column can show, each with its own source.
-        show: How a row's records become one value, such as "count" or "sum FIELD". See the module docstring.
+        of: The source to summarize.
+        stage: Instead of `of`, the states that the column can show.
+        show: How a row's records become one value:
+            - "count": The number of records.
+            - "FIELD": The latest value of the field.
+            - "sum FIELD": The sum of its values.
+            - "words FIELD": All of its values, in order.
+            - "each FIELD": The first letter of each of its values.
+            - "repeats FIELD ...": The number of records that equal an earlier one in these fields.
         where: Use only records that have these field values.
-        row: The field that identifies the row, if it differs from `view.rows`.
-        until: Sources that clear a table cell. For example, a `lock.released` record clears the lock's holder. The
-            clearing record must be in a file that `of` selects, and must contain the value that the cell shows.
-        bad, good: Comparisons, such as "> 1", that color a value red or green.
+        row: The field that identifies the row, if it differs from `View.rows`.
+        until: Sources whose records clear a cell. For example, a `lock.released` record clears the lock's holder.
+        bad, good: Tests, such as "> 1", that color a value red or green.
         same_as: The title of another column. A value is green if it equals that column's value, and otherwise red.
         gauge: If not 0, a bar is drawn beside the number, and is full at this value.
-        strip: Whether the value is a `Strip`.
+        strip: Whether the value is an array to draw as a `Strip`. Only the last column can be one.
     """
 
     title: str
@@ -115,6 +93,7 @@ class Column(_ViewTable, frozen=True):
     show: str = "count"
     where: dict[str, str] = {}
     row: str = ""
+    # A clearing record must be in a file that `of` selects, and must contain the value that the cell shows.
     until: tuple[str, ...] = ()
     bad: str = ""
     good: str = ""
@@ -127,7 +106,7 @@ class Strip(msgspec.Struct, frozen=True):
     """An array, such as a Count-Min sketch's counters, that a column with `strip = true` draws on one line.
 
     Attributes:
-        levels: One digit per element, from 0 (empty) to 9 (full).
+        levels: One digit per element, from 0 (empty) to 9 (full). The column's `bad` test applies to each digit.
         marked: The indexes of the elements to highlight.
         used: How many leading elements are in use; None for all.
     """
@@ -159,22 +138,23 @@ class Curve(_ViewTable, frozen=True, kw_only=True):
 
 
 class View(_ViewTable, frozen=True):
-    """The incident's own dashboard pane. It is a table unless `racks`, `ring`, `tiles`, `texts` or `cells` is set.
+    """The incident's own dashboard pane.
+
+    It is a table by default. Each of `racks`, `ring`, `tiles`, `texts` and `cells` selects another layout for the same
+    rows and columns.
 
     Attributes:
-        rows: The name of the record field that identifies a table row, such as "order".
-        workload: The name of the workload field that holds the row IDs, so that rows appear before their first record.
-        racks: The servers in each rack, by rack name. If set, each row is drawn as a server in its rack, and the first
-            column gives the server's state.
-        ring: The servers in ring order. If set, each row is drawn as a server on a ring. The first column gives the
-            reason why a server is out of the ring, and the second column counts what the server received.
-        tiles: Draw the columns side by side, each as a grid with one glyph per row. Suits a hundred rows or more.
-        texts: For a collaborative editing incident, the title of the column that holds each editor's text. The texts
-            are shown in full, with their differences highlighted. If another column has `show = "words FIELD"`, its
-            value is shown as the user's input.
-        cells: Draw each row as one large cell, filled according to its first column. Suits a few dozen rows.
+        rows: The record field that identifies a row, such as "order".
+        workload: The field of the run's generated input that holds the row IDs. With it, rows appear before their first
+            record.
+        racks: The servers of each rack. Each row is drawn as a server in its rack, with the first column as its state.
+        ring: The servers in ring order. Each row is drawn as a server on a ring. The first column says why the server
+            is out of the ring, and the second counts the data that it received.
+        tiles: Draw each column as a grid with one glyph per row. Suits a hundred rows or more.
+        texts: The title of a column whose values are documents, to show in full with their differences highlighted.
+        cells: Draw each row as one large box, filled according to its first column. Suits a few dozen rows.
         note: A legend, shown at the bottom if there is room.
-        rules: Display names for violation rules, such as `old_maps = "seconds with stale slot maps"`.
+        rules: Display names for the kinds of violation, such as `old_maps = "seconds with stale slot maps"`.
     """
 
     title: str = ""
@@ -183,6 +163,7 @@ class View(_ViewTable, frozen=True):
     racks: dict[str, tuple[str, ...]] = {}
     ring: tuple[str, ...] = ()
     tiles: bool = False
+    # For collaborative editing. If another column has `show = "words FIELD"`, it is shown as the user's input.
     texts: str = ""
     cells: bool = False
     note: str = ""
@@ -198,7 +179,7 @@ def rule_display_name(view: View, rule: str) -> str:
 
 
 class Window(_ViewTable, frozen=True):
-    """The vulnerable window: the period in which a fault injected into `process` causes violations.
+    """The `[window]` table: the period in which a fault injected into `process` causes violations.
 
     Attributes:
         opens: The source of the record that starts the period, such as `trace/w1:lock.acquired`.
@@ -258,7 +239,7 @@ def stages_or_column(column: Column) -> tuple[Column | ColumnStage, ...]:
 
 
 def column_part_for(column: Column, file: str, kind: str, line: dict[str, Any]) -> Column | ColumnStage | None:
-    """Return the column or the stage of it that matches a record, or None."""
+    """Return the first item of `stages_or_column(column)` that matches a record, or None."""
     for part in stages_or_column(column):
         source = parse_source(part.of)
         selected = (source.kind == kind and source.matches_file(file)) or retracts_value(column, kind)
@@ -283,7 +264,9 @@ def stage_value(stage: ColumnStage, line: dict[str, Any]) -> str | None:
 
 
 def field(line: dict[str, Any], name: str) -> Any:
-    """Return a field of the record or else of its payload, or None if neither has it."""
+    """Return a field of a record, or None. If the record has an object named `value`, look in that object too."""
+    # History records nest their fields in `value`, the payload. Looking there lets a spec use the same field names for
+    # histories and ledgers.
     payload = _record_payload(line)
     if name in line and line[name] is not payload:  # if `value` is the payload, look for `value` inside it
         return line[name]
@@ -301,11 +284,9 @@ def format_value(value: object) -> str:
 
 
 def meets_conditions(column: Column | ColumnStage | Curve, line: dict[str, Any]) -> bool:
-    """Return whether a record satisfies every `where` condition, in its own fields or in its payload.
-
-    Both places are checked because a record and its payload can have fields with the same name. For example, every
-    history record has a timestamp called `time`, which would otherwise hide a payload field called `time`.
-    """
+    """Return whether a record has all the field values that `column.where` requires."""
+    # Check both the record and its payload, because they can have fields with the same name. For example, every history
+    # record has a timestamp called `time`, which would otherwise hide a payload field called `time`.
     return all(
         format_value(field(line, name)) == wanted
         or (name in (payload := _record_payload(line)) and format_value(payload[name]) == wanted)
@@ -314,7 +295,8 @@ def meets_conditions(column: Column | ColumnStage | Curve, line: dict[str, Any])
 
 
 def parse_show(column: Column) -> tuple[str, str]:
-    """Split a column's `show` into (function, fields). A bare field name means "newest"; "count" has no field."""
+    """Split a column's `show` into (function, fields): "sum cents" gives ("sum", "cents")."""
+    # A bare field name means "newest", and "count" has no field.
     verb, _, name = column.show.partition(" ")
     return (verb, name) if name or verb == "count" else ("newest", verb)
 

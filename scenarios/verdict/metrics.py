@@ -1,11 +1,15 @@
 """Computes metrics from the records of an incident run, and decides when the spec's alert rules fire.
 
-An alert rule tests a metric expression (`scenarios.spec.alerts` defines the syntax). An expression consists of *terms*.
-A term, such as `count ledger/payd:charged`, applies a function (`count`) to the records of its *main source*
-(`ledger/payd:charged`). Some functions compare these records with the records of *other sources*.
+An alert rule tests a metric expression, whose syntax `scenarios.spec.alerts` defines. For example, this one counts the
+orders that were placed but not charged:
 
-A `Metric` computes one term, and an `AlertEvaluator` combines the terms of one rule. A finished run is replayed in time
-order, with the rules evaluated ten times per second.
+    lacking ledger/shop:placed by order in ledger/payd:charged
+
+Such a call of a function (`lacking`) is a term, and an expression is one term or a difference of terms. A term reads
+the records of a main source (`ledger/shop:placed`), and may compare them with other sources (`ledger/payd:charged`).
+
+A `Metric` computes one term, and an `AlertEvaluator` combines the terms of one rule. Both receive records one at a
+time. To evaluate a finished run, its records are replayed in time order, and the rules are checked ten times a second.
 """
 
 from __future__ import annotations
@@ -127,11 +131,7 @@ class _GroupCounts(Metric):
 
 
 class _Disagreements(Metric):
-    """Computes `distinct`: the number of groups in which processes disagree on the latest value of a field.
-
-    A record's value belongs to the process that wrote the record, unless the record names another process in a field
-    called "by". That field is unrelated to `Term.by`.
-    """
+    """Computes `distinct`: the number of groups in which processes disagree on the latest value of a field."""
 
     def __init__(self, term: Term, began_ns: int) -> None:
         super().__init__(term, began_ns)
@@ -139,6 +139,8 @@ class _Disagreements(Metric):
 
     def add_primary(self, record: SourceRecord) -> None:
         found = field(record.line, self.term.field)
+        # A value belongs to the process that wrote the record, unless the record names another process in a field
+        # called "by". That field is unrelated to `Term.by`.
         self.newest[self.group_key(record)][format_value(field(record.line, "by") or record.process)] = format_value(
             found
         )
@@ -174,10 +176,7 @@ class _OutstandingKeys(Metric):
 
 
 class _StaleReads(Metric):
-    """Computes `stale`: the number of reads that returned a lower value than one that had already been written.
-
-    Only writes recorded before the read was sent count, because a read need not see a concurrent write.
-    """
+    """Computes `stale`: the number of reads that returned a lower value than one written before the read was sent."""
 
     def __init__(self, term: Term, began_ns: int) -> None:
         super().__init__(term, began_ns)
@@ -186,6 +185,7 @@ class _StaleReads(Metric):
         self.count = 0
 
     def add(self, record: SourceRecord) -> None:
+        # Note the writes so far when a request is sent, because a read need not see a concurrent write.
         if record.folder == "history" and record.kind == "invoke":
             self.known_at_request[record.process, record.line.get("index")] = dict(self.known)
         super().add(record)
@@ -300,14 +300,11 @@ def format_message(alert: Alert, value: float) -> str:
 
 
 def find_fired_alerts(alerts: Iterable[Alert], records: Records) -> tuple[AlertFired, ...]:
-    """Return the alerts that fired during a finished run, in time order.
-
-    Rules that need a baseline are skipped. Damaged records give no alerts; the verdict reports the damage.
-    """
+    """Return the alerts that fired during a finished run, in time order. Rules that need a baseline are skipped."""
     try:
         evaluators = replay_alerts([alert for alert in alerts if not alert.against], records)
     except RecordsDamaged:
-        return ()
+        return ()  # the verdict reports the damage
     return tuple(
         sorted(
             (evaluator.fired for evaluator in evaluators if evaluator.fired is not None), key=lambda alert: alert.at_s

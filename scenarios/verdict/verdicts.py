@@ -1,18 +1,15 @@
 """Computes, stores and verifies the verdict of an incident run, and finds earlier runs by their verdicts.
 
-The incident's oracle checks the run's records for violations. The verdict VACUOUS means that the run is inconclusive.
-The verdict is the first one in this list whose condition holds:
-- ERROR: the run could not be completed, or its records are damaged.
-- VACUOUS: the run did not exercise the failure.
-- FAIL: there are more violations than the spec allows.
-- VACUOUS: a fix is enabled but the records do not show it taking effect, or some work did not finish.
-- PASS: none of the above.
+After a run, the incident's checker (the oracle) searches the run's record files for violations, such as an order that
+was charged twice. The first of these cases that applies gives the verdict:
+1. ERROR: the run could not be completed, or its records are damaged.
+2. VACUOUS (inconclusive): the run did not exercise the failure.
+3. FAIL: there are more violations than the spec allows.
+4. VACUOUS: some work did not finish, or a fix is enabled but the records do not show it taking effect.
+5. PASS.
 
-Invariants:
-- The verdict comes from the files alone, reread from the start. The runner (the process that runs the incident) adds
-  only what no file shows, such as its own failure.
-- `verdict.json` holds the SHA-256 of every record file. The records in a ledger file are also hash-chained, but the
-  chain cannot reveal that the file was truncated.
+The verdict is stored in `verdict.json`, together with the SHA-256 of every record file. Later, `verify` can detect a
+modified file and recompute the verdict from the files.
 """
 
 from __future__ import annotations
@@ -50,9 +47,10 @@ class VerdictFile(msgspec.Struct, frozen=True):
 def compute_verdict(
     incident: Incident, run_dir: Path, duration_s: float, run_error: str = "", exits: tuple[UnexpectedExit, ...] = ()
 ) -> Outcome:
-    """Compute the verdict for `run_dir`.
+    """Compute the verdict from the files in `run_dir`.
 
-    The runner supplies `run_error`, its own failure if any, and `exits`, the processes that exited unexpectedly.
+    The caller adds only what no file shows: `run_error` is the reason why the run could not be completed, or "", and
+    `exits` lists the processes that exited unexpectedly.
     """
     records = Records(run_dir)
     params = records.params()
@@ -118,6 +116,7 @@ def write_verdict(run_dir: Path, outcome: Outcome) -> None:
 
 def hash_record_files(run_dir: Path) -> dict[str, str]:
     """Return the SHA-256 of each record file, by relative path."""
+    # Ledgers are included, although their records are hash-chained, because a chain cannot reveal truncation.
     files = sorted(path for path in run_dir.rglob("*.json*") if path.is_file() and not path.name.endswith(VERDICT_FILE))
     return {
         path.relative_to(run_dir).as_posix(): hashlib.sha256(read_file(path, RUN_FILE_BYTES_MAX)).hexdigest()
@@ -139,10 +138,9 @@ def _read_verdict_file(run_dir: Path) -> VerdictFile:
 
 
 def verify(run_dir: Path, slug: str = "") -> Outcome:
-    """Recompute a finished run's verdict. Return ERROR, with the location, if a file or the result has changed.
+    """Recompute a finished run's verdict. If a file or the verdict has changed, return an ERROR that says which.
 
-    Modified records are not passed to the oracle, because its result would say nothing about the original run.
-    Raise `UsageError` if the incident is unavailable, or if `slug` is given and the run is of another incident.
+    Raise `UsageError` if the run's incident is unknown, or if `slug` is given and names a different incident.
     """
     with in_use(run_dir):
         return _verify_run_dir(run_dir, slug)
@@ -160,6 +158,7 @@ def _verify_run_dir(run_dir: Path, slug: str) -> Outcome:
     original = verdict_file.outcome
     if slug and slug != original.slug:
         raise UsageError(f"{run_dir} is a run of {original.slug!r}, but --incident names {slug!r}")
+    # Modified records are not passed to the oracle, because its result would say nothing about the original run.
     if changed := damaged or _first_file_change(verdict_file.files, hash_record_files(run_dir)):
         return Outcome(
             slug=original.slug,
@@ -237,12 +236,12 @@ def raw_line(run_dir: Path, location: str) -> str:
 
 
 class LatestVerdict(msgspec.Struct, frozen=True):
-    """The latest verdict of a variant.
+    """The latest verdict of an incident's broken or fixed variant.
 
     Attributes:
         verdict: The verdict of the newest run that did not end in ERROR. It is ERROR if every run did.
-        run_dir: The directory of that run.
-        error: The error message of the variant's newest run if that run ended in ERROR; otherwise empty.
+        run_dir: The directory of the run that has this verdict.
+        error: The error message of the very latest run, if that run ended in ERROR; otherwise empty.
     """
 
     verdict: str
@@ -286,11 +285,7 @@ def last_good_pair(runs_dir: Path, slug: str) -> tuple[Path, Path] | None:
 
 
 def find_counterpart(run_dir: Path) -> Path | None:
-    """Return a finished run of the other variant with the same seed and time scale, or None.
-
-    `faultline pair` runs the broken variant and then the fixed one. For a broken run, the search therefore starts with
-    the runs that followed it. For a fixed run, it starts with the runs that preceded it.
-    """
+    """Return a finished run of the other variant with the same seed and time scale, or None."""
     outcome = _read_outcome(run_dir)
     if outcome is None:
         return None
@@ -299,6 +294,8 @@ def find_counterpart(run_dir: Path) -> Path | None:
     index = bisect(others, run_dir)
     later = others[index:]
     earlier = others[:index][::-1]
+    # `faultline pair` runs the broken variant and then the fixed one. For a broken run, the search therefore starts
+    # with the runs that followed it. For a fixed run, it starts with the runs that preceded it.
     for other in (*later, *earlier) if was_broken else (*earlier, *later):
         found = _read_outcome(other)
         if found is not None and (found.seed, found.scale) == (outcome.seed, outcome.scale):

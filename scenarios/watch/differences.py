@@ -1,21 +1,15 @@
-"""Compares the broken and fixed runs of an incident, and selects the rows and columns that explain the verdicts.
+"""Compares the broken and fixed runs of an incident, and summarizes what the fix changed.
 
-The dashboard shows each run as a table with counters, defined by the spec's `[view]` (see `scenarios.spec.view`). A
-column's `bad` and `good` tests rank each value as bad, neutral or good. `compare_runs` reduces the two tables to a few
-"broken → fixed" pairs:
+The dashboard shows each run as a table with counters (`scenarios.spec.view`). `compare_runs` reduces the two tables to
+a few lines, such as "ten orders: charges 2 → 1".
 
-1. Keep the decisive columns: those in which some row ranks higher in the fixed run, and no row ranks lower. If a
-   decisive column is expected to equal another column (`same_as`), keep that column too, because it holds the expected
-   value.
-2. Keep the rows that improved. If some of them are bad in the broken run, keep only those.
-3. Merge similar rows. Rows are similar if, in each kept column, their values have the same rank and are either equal or
-   both text. Here, text is any value other than a positive integer or an empty cell.
+The comparison uses each value's rank, which is bad, neutral or good, according to the tests in the incident spec. A
+value improved if it ranks higher in the fixed run. The summary is built in three steps:
+1. Keep the decisive columns: those in which some value improved and none got worse.
+2. Keep the rows that improved in a decisive column.
+3. Merge rows that have similar values into one line.
 
-Two kinds of bad value do not explain the difference between the verdicts:
-- A value that is bad in both runs is attributed to the fault (`bad_in_both_runs`).
-- A value that is bad only in a fixed run that passed is shown as neutral.
-
-The module also provides the UI's helpers for ranking and formatting a single value.
+The module also ranks and formats single values for the dashboard.
 """
 
 from __future__ import annotations
@@ -28,7 +22,7 @@ from scenarios.spec.view import Column, evaluate_test, format_value, parse_show
 from scenarios.watch.run_view import Cell, RunView
 
 VALUE_CHARS_MAX = 20
-ROWS_MAX = 5  # if more rows than this remain, rows that differ only in their numbers are also merged
+ROWS_MAX = 5  # if a summary has more lines than this, lines that differ only in their numbers are merged too
 
 
 class Value(msgspec.Struct, frozen=True):
@@ -46,12 +40,11 @@ class Change(msgspec.Struct, frozen=True):
 
 
 class Row(msgspec.Struct, frozen=True):
-    """A group of similar table rows, such as several orders.
+    """One line of the summary, which stands for a group of similar table rows.
 
     Attributes:
-        names: The IDs of the rows.
-        changes: One entry per shown column. It holds the values of the group's first row. If rows with different
-            numbers were merged (see `ROWS_MAX`), it holds ranges such as "4 to 12" instead.
+        names: The IDs of the table rows, such as order IDs.
+        changes: For each column of the summary, the values of the group's first row, or ranges such as "4 to 12".
     """
 
     names: tuple[str, ...]
@@ -70,16 +63,16 @@ class FinalTexts(msgspec.Struct, frozen=True):
 
 
 class Differences(msgspec.Struct, frozen=True):
-    """The comparison of two runs.
+    """The summary of two runs.
 
     Attributes:
-        total_rows: The total number of rows, including those that do not differ.
-        totals: The violation count, followed by the counters that differ. Counters whose rank changed come first.
+        total_rows: The number of table rows, including those that the summary omits.
+        totals: The violation count, followed by the counters that differ.
         settings: The settings that differ, with their values in the two runs.
-        rules: The violation counts for each of the oracle's rules, such as "duplicate charge".
+        rules: The number of violations of each rule, such as "duplicate charge".
         sufficient_settings: The settings that are known to be a sufficient fix.
         texts: The editors' texts, if they are not all equal.
-        rule_names: The incident spec's display names for rules.
+        rule_names: The incident spec's display names for the rules.
     """
 
     title: str
@@ -109,6 +102,7 @@ def compare_runs(broken: RunView, fixed: RunView, minimal_fix: Sequence[str] = (
             key = tuple(map(_similarity_key, changes))
             row = similar.setdefault(key, Row((), changes))
             similar[key] = msgspec.structs.replace(row, names=(*row.names, name))
+    # If some of the improved rows are bad in the broken run, show only those.
     bad_rows = [row for row in similar.values() if any(change.broken.rank < 0 for change in row.changes)]
     rows = sorted(bad_rows or similar.values(), key=lambda row: _severity_key(row.changes))
     rows = rows if len(rows) <= ROWS_MAX else _merge_into_ranges(rows)
@@ -132,10 +126,9 @@ def compare_runs(broken: RunView, fixed: RunView, minimal_fix: Sequence[str] = (
 
 
 def _sufficient_settings(settings: Mapping[str, object], fixed: RunView, minimal_fix: Sequence[str]) -> tuple[str, ...]:
-    """Return the names of the settings that explain why the fixed run passed.
+    """Return the names of the settings that explain why the fixed run passed, or () if they are not known.
 
-    If the fixed run applied `minimal_fix`, return the settings in it. Otherwise, if the runs differ in exactly one
-    setting, return that setting. Return () if neither applies, or if the fixed run did not pass.
+    They are known if that run applied `minimal_fix`, or if `settings`, the settings that differ, has only one entry.
     """
     if fixed.outcome is None or fixed.outcome.verdict != "PASS":
         return ()
@@ -146,7 +139,7 @@ def _sufficient_settings(settings: Mapping[str, object], fixed: RunView, minimal
 
 
 def _with_reference_columns(columns: Sequence[Column], decisive_indexes: Sequence[int]) -> list[int]:
-    """Return `decisive_indexes`, with each index preceded by that of the column named in its `same_as`, if any."""
+    """Return the decisive columns, each preceded by the column that holds its expected value (`same_as`), if any."""
     titles = [column.title for column in columns]
     shown = []
     for i in decisive_indexes:
@@ -157,7 +150,7 @@ def _with_reference_columns(columns: Sequence[Column], decisive_indexes: Sequenc
 
 
 def _improved_rows(runs: tuple[RunView, RunView], row_names: list[str], column_index: int) -> list[str]:
-    """Return the rows that rank higher in column `column_index` of the fixed run, or [] if any row ranks lower."""
+    """Return the rows that improved in a column, or [] if any row got worse in it."""
     ranks = {
         name: (rank_of_cell(runs[0], name, column_index), rank_of_cell(runs[1], name, column_index))
         for name in row_names
@@ -179,18 +172,16 @@ def _compare_cell(runs: tuple[RunView, RunView], row_name: str, column_index: in
 
 
 def _neutralize_fixed_value(runs: tuple[RunView, RunView], broken: Value, fixed: Value) -> Change:
-    """Make a value neutral if it is bad only in a fixed run that passed. A value that is bad in both runs is kept."""
+    """Pair two values. If only the fixed value is bad and its run passed anyway, rank that value as neutral."""
     passed = runs[1].outcome is not None and runs[1].outcome.verdict == "PASS"
     harmless = passed and fixed.rank < 0 <= broken.rank
     return Change(broken, msgspec.structs.replace(fixed, rank=0) if harmless else fixed)
 
 
 def _similarity_key(change: Change) -> tuple[object, ...]:
-    """Return a key that is equal for changes whose rows can be merged.
-
-    The key always includes the ranks of both values. It includes the text of a value only if that text is empty or a
-    positive integer.
-    """
+    """Return a key that is equal for similar changes. Rows are merged if their changes are similar in all columns."""
+    # Similar values have the same rank. Empty cells and positive integers must also be equal, but other texts may
+    # differ.
     values = change.broken, change.fixed
     return tuple((side.rank, side.text if side.text == "" or _parse_count(side.text) else "word") for side in values)
 
@@ -225,7 +216,8 @@ def _format_range(values: Sequence[Value]) -> Value:
 
 
 def _severity_key(changes: tuple[Change, ...]) -> tuple[int, ...]:
-    """Sort the broken run's worst values first, column by column. A higher number counts as worse."""
+    """Return a sort key that puts the rows with the worst values in the broken run first."""
+    # Compare column by column. At the same rank, a higher number counts as worse.
     return tuple(part for change in changes for part in (change.broken.rank, -_parse_count(change.broken.text)))
 
 
@@ -253,14 +245,12 @@ def _compare_totals(runs: tuple[RunView, RunView]) -> dict[str, Change]:
         if broken_cell.value != fixed_cell.value
         and not (column.stage and _should_omit_counter(column, broken_cell, fixed_cell))
     }
+    # Counters whose rank changed come first.
     return totals | dict(sorted(counters.items(), key=lambda counter: counter[1].broken.rank == counter[1].fixed.rank))
 
 
 def _should_omit_counter(column: Column, broken: Cell, fixed: Cell) -> bool:
-    """Return whether to omit a counter that shows a state (`Column.stage`) from the comparison.
-
-    The counter is omitted if it is empty in either run, or if it ranks lower in the fixed run.
-    """
+    """Return whether a counter that shows a state is empty in either run, or got worse in the fixed run."""
     if not (format_cell(broken.value) and format_cell(fixed.value)):
         return True
     return rank_of(column, fixed.compared) < rank_of(column, broken.compared)
@@ -298,9 +288,9 @@ def _compare_rule_counts(runs: tuple[RunView, RunView]) -> dict[str, Change]:
 
 
 def bad_in_both_runs(broken: RunView, fixed: RunView) -> frozenset[tuple[str, int]]:
-    """Return the values that are bad in both runs, and are therefore caused by the fault.
+    """Return the positions of the values that are bad in both runs. They are attributed to the injected fault.
 
-    A table cell is returned as (row name, column index), and a counter as ("", counter index).
+    The position of a table cell is (row name, column index), and that of a counter is ("", counter index).
     """
     if broken.view != fixed.view:
         return frozenset()
@@ -320,10 +310,8 @@ def bad_in_both_runs(broken: RunView, fixed: RunView) -> frozenset[tuple[str, in
 
 
 def rank_of(column: Column, value: object) -> int:
-    """Return -1 if the value meets the column's `bad` test, 1 if it meets the `good` test, and otherwise 0.
-
-    With `show = "each FIELD"`, the value has one letter per record. It is bad if any letter is bad.
-    """
+    """Return -1 if the value meets the column's `bad` test, 1 if it meets the `good` test, and otherwise 0."""
+    # With `show = "each FIELD"`, the value has one letter per record. It is bad if any letter is bad.
     values = format_value(value) if parse_show(column)[0] == "each" and value is not None else (value,)
     if any(value is not None and evaluate_test(column.bad, value) for value in values):
         return -1
@@ -331,11 +319,12 @@ def rank_of(column: Column, value: object) -> int:
 
 
 def rank_of_cell(run: RunView, row_name: str, column_index: int) -> int:
-    """Rank a cell as `rank_of` does. A cell in a `same_as` column is good only if it equals the other column's."""
+    """Return the rank of a table cell: -1 (bad), 0 or 1 (good)."""
     column = run.view.column[column_index]
     cells = run.rows.get(row_name, {})
     if column_index not in cells:
         return 0
+    # A column with `same_as` is ranked by whether it equals the other column, rather than by its own tests.
     if column.same_as:
         other = cells.get([candidate.title for candidate in run.view.column].index(column.same_as))
         if other is not None:

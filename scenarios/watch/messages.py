@@ -1,11 +1,12 @@
-"""The messages between an incident run and its attached clients, over a Unix socket in the run's private directory.
+"""The messages between an incident run and an attached UI, over a Unix socket in the run's private directory.
 
-The run sends updates (`RunUpdate`), and a client, such as the UI, sends commands (`CommandRequest`).
+The run sends a `RunDescription` first and `RunFinished` last. In between, it sends its records, which are the JSON
+lines that it writes to its files (`RecordLines`), and the current time (`Clock`). The UI can send a command, such as
+`pause w1`, in a `CommandRequest`, and gets a `CommandResponse`. The user who enters commands is called the operator.
 
 Invariants:
-- Everything that happens in a run is sent as lines of its record files (`RecordLines`), so a finished run can be viewed
-  like a live one. The other updates carry only the description, the time, command responses and the verdict.
-- A UI controls a run only as an attached client, using the operator command grammar.
+- Every event of a run reaches the UI as a record, so a finished run can be viewed like a live one.
+- The UI controls a run only through commands.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from scenarios.records.outcome import Outcome
 from scenarios.spec.view import View, Window
 
 LINES_MAX = 500  # record lines per message
-# Commands that a client may send besides the operator's fault commands. Their texts are part of the released protocol.
+# Commands that the UI may send besides fault commands. Their texts must not change, for compatibility.
 GO = "go"  # start a workload that is waiting
 FREEZE = "stand"  # stop all processes and the run's clock
 RESUME = "go on"  # end the freeze
@@ -34,9 +35,8 @@ class ProcessDescription(msgspec.Struct, frozen=True, array_like=True):
 
     Attributes:
         app: The module that it runs.
-        client: Whether it is a workload client (unrelated to attached clients). The run ends when all workload clients
-            have finished.
-        starts_on_event: Whether it starts only on a trace event.
+        client: Whether it sends the workload's requests. The run ends when all such processes have finished.
+        starts_on_event: Whether it starts only when another process reports a certain event.
         editor: Whether an operator can type into it.
     """
 
@@ -129,7 +129,7 @@ class RunFinished(msgspec.Struct, frozen=True, array_like=True, tag="judged"):
 
 
 class CommandRequest(msgspec.Struct, frozen=True, array_like=True, tag="ask"):
-    """A command from an attached client. `text` is an operator command or a constant defined above, such as `GO`."""
+    """A command line from the UI, such as `pause w1` or `GO`. `request` is a number that the response repeats."""
 
     request: int
     text: str

@@ -1,15 +1,17 @@
-"""Builds a client's snapshot of an incident run (`RunView`) by applying the run's messages to it, one at a time.
+"""Builds the dashboard's snapshot of an incident run (`RunView`) from the messages that the run sends.
 
-Most messages are a `RecordLines` (called `batch` here), which holds new lines of one of the run's record files:
-- `phases.jsonl`, `supervisor.jsonl` and `faults.jsonl` update the run's phase, the process states and the faults.
-- Ledgers, histories and traces update the table, counters and curves that the incident spec's `[view]` defines (see
-  `scenarios.spec.view`). They also add marks to the dashboard's timeline, which groups time into fixed-length slots.
+Most messages carry a batch of records, which are new JSON lines from one of the run's files. For example, a `charged`
+record from `ledger/payd.jsonl` adds 1 to its order's row in the table, and puts a mark on the timeline.
 
-A column of the table either summarizes records, or shows which of several *stages* (states) a row has reached.
-A parameter named `part` is the column or stage whose definition matched the record.
+The file determines what a record updates:
+- `phases.jsonl`, `supervisor.jsonl` and `faults.jsonl` update the run's phase, its processes and its faults.
+- Files in `ledger/`, `history/` and `trace/` update the table, counters and curves that the incident spec defines.
 
-This module does not validate records; computing the verdict does. The `run_view` module lists the snapshot's
-invariants.
+A column of the table either summarizes records, for example by counting them, or shows which of several stages a row
+has reached (`scenarios.spec.view`). A parameter named `part` is the summarizing column, or the stage, that matched the
+record.
+
+This module does not validate records. They are validated when the verdict is computed.
 """
 
 from __future__ import annotations
@@ -112,15 +114,11 @@ def _apply_each_line(
 
 
 def _apply_phase(run: run_view.RunView, line: dict[str, Any]) -> run_view.RunView:
-    """Apply a line of `phases.jsonl`.
-
-    A manual run freezes before each planned fault and asks the operator what to inject. It logs the phase "stands" when
-    it freezes. When it resumes, it logs the phase "goes on" together with the operator's answer.
-    """
+    """Apply a record of `phases.jsonl`: a new phase of the run, or a freeze in which the user decides on faults."""
     phase = str(line.get("phase", ""))
-    if phase == "stands":
+    if phase == "stands":  # a manual run has frozen, and asks the operator whether to inject these faults
         return replace(run, pending_faults=tuple(msgspec.convert(line["asks"], tuple[run_view.PendingFault, ...])))
-    if phase == "goes on":
+    if phase == "goes on":  # the operator has answered, and the run has resumed
         return replace(run, pending_faults=(), answers=(*run.answers, str(line.get("answer", ""))))
     if phase == "running":
         return replace(run, phase=phase, workload_start_ns=line["mono_ns"])
@@ -145,7 +143,7 @@ def _apply_process_event(run: run_view.RunView, line: dict[str, Any]) -> run_vie
 
 
 def _apply_fault(run: run_view.RunView, line: dict[str, Any]) -> run_view.RunView:
-    """Apply a line of `faults.jsonl`. `scenarios.faults.log` describes its phases."""
+    """Apply a record of `faults.jsonl`, which starts, ends or updates one fault (see `scenarios.faults.log`)."""
     step = line.get("step", -1)
     fault_type = str(line.get("do", ""))
     target = str(line.get("target", ""))
@@ -295,25 +293,23 @@ def _append_value_points(
 
 
 def _append_count_points(points: tuple[run_view.Cell, ...], lines: list[dict[str, Any]]) -> tuple[run_view.Cell, ...]:
-    """Add the records to a curve that counts records, which has one point per timeline slot.
-
-    If the curve then has more than `CURVE_MAX` points, merge the oldest points into one.
-    """
+    """Add records to a curve that plots the number of records in each interval of `TIMELINE_SLOT_NS`."""
     counts = Counter({cell.at_ns: cell.value for cell in points})
     counts.update(record_time_ns(line) // run_view.TIMELINE_SLOT_NS * run_view.TIMELINE_SLOT_NS for line in lines)
     slots = sorted(counts)
+    # Beyond `CURVE_MAX` points, merge the oldest points into one.
     early = slots[: -run_view.CURVE_MAX]
     counts.update({slots[len(early)]: sum(counts[slot] for slot in early)} if early else {})
     return tuple(run_view.Cell(counts[slot], slot) for slot in slots[len(early) :])
 
 
 def _track_request_row(open_requests: dict[int, str], line: dict[str, Any], kind: str, row_field: str) -> str | None:
-    """Return the table row of a history line that completes a request, or None for any other line.
+    """Remember the table row of a client's request, and return that row when the request's outcome arrives.
 
-    A history has an `invoke` line for each request and a later line for its outcome. The outcome line may not name the
-    row, so this function keeps the row of the `invoke` line in `open_requests` until the outcome arrives. `row_field`
-    is the name of the record field that identifies a row.
+    Return None for any other record. `row_field` is the name of the record field that identifies a row.
     """
+    # A history has an `invoke` record for each request, and a later record with the same index for its outcome. The
+    # outcome may not name the row, so the row is kept in `open_requests` until then.
     index = line.get("index")
     if not isinstance(index, int):
         return None
@@ -332,7 +328,7 @@ def record_time_ns(line: dict[str, Any]) -> int:
 
 
 def _insert_slot(slots: tuple[int, ...], slot: int) -> tuple[int, ...]:
-    """Insert a timeline slot into a sorted tuple, unless it is already there."""
+    """Insert a slot (a time in units of `TIMELINE_SLOT_NS`) into a sorted tuple, unless it is already there."""
     if slots and slots[-1] == slot:
         return slots
     index = bisect_left(slots, slot)
@@ -357,19 +353,15 @@ def _cell_after_record(
 def _is_timeline_event(
     part: Column | ColumnStage, key: str, row: str, line: dict[str, Any], previous_values: dict[str, tuple[str, str]]
 ) -> bool:
-    """Return whether this record gets a mark on the timeline. The rule depends on what its column shows:
+    """Return whether a record gets a mark on the timeline. Gauge readings and unchanged states get none.
 
-    - An aggregate, such as a count or sum: every record is marked.
-    - A stage, or a field's newest value: the record is marked if its row or text differs from the previous record's.
-      As an exception, a record whose field holds a number or an object is never marked.
-
-    This function stores the record's row and text in `previous_values[key]` for the next call.
+    The state is remembered in `previous_values[key]` for the next call.
     """
     if isinstance(part, Column) and parse_show(part)[0] != "newest":
-        return True
+        return True  # an aggregate, such as a count or sum, marks every record
     value = stage_text(part, line) if isinstance(part, ColumnStage) else field(line, parse_show(part)[1])
     if isinstance(value, int | float | dict):
-        return False  # a gauge, which is reported repeatedly
+        return False  # a number or an object is a gauge, which is reported repeatedly
     current = row, format_value(value)
     changed = previous_values.get(key) != current
     previous_values[key] = current
@@ -400,7 +392,7 @@ def _aggregate_cell(column: Column, previous: run_view.Cell | None, line: dict[s
 def _clear_if_retracted(
     column: Column, previous: run_view.Cell | None, line: dict[str, Any], at_ns: int
 ) -> run_view.Cell:
-    """Apply a record from one of the `Column.until` sources: clear the cell if it shows the value in the record."""
+    """Clear a cell if it shows the value that this record withdraws, as when a lock's holder releases it."""
     if previous is None or previous.value == field(line, parse_show(column)[1]):
         return run_view.Cell(None, at_ns)
     return previous
@@ -451,10 +443,7 @@ def _format_fields(line: dict[str, Any]) -> str:
 
 
 def _record_window_times(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
-    """Add the times at which the batch's records open or close the vulnerable window.
-
-    The vulnerable window is the period in which a fault causes violations (the spec's `[window]`).
-    """
+    """Add the times at which the batch's records start or end the period in which a fault causes violations."""
     window = run.description.window if run.description is not None else None
     if window is None:
         return run

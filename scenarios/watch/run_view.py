@@ -1,14 +1,18 @@
-"""`RunView`: an immutable snapshot of an incident run, derived only from the messages that the run has sent.
+"""`RunView`: an immutable snapshot of an incident run, as the dashboard draws it.
 
-`reducer` builds the snapshot, and the dashboard draws it. The incident spec defines its table, counters and curves, and
-the vulnerable window: the period in which a fault causes violations (see `scenarios.spec.view`).
+The run's processes write records, which are JSON lines, and the run streams them to the dashboard. `reducer` turns them
+into snapshots. For example, a `charged` record adds 1 to a cell of the table, and a record that the worker w1 stopped
+changes that process's state to "paused".
 
-A *planned fault* comes from the spec, and a *manual fault* comes from an operator's command.
+The incident spec defines the table and its counters and curves (`scenarios.spec.view`). It may also define a vulnerable
+window: the period in which a fault causes violations, such as the time for which w1 holds a lock.
+
+A planned fault comes from the spec. A manual fault comes from a command of the user, called the operator.
 
 Invariants:
-- The same record lines produce the same snapshot, however the files are interleaved.
+- The same records produce the same snapshot, however their files are interleaved.
 - Every collection is bounded. Omitted rows are counted.
-- Cells and counters come from the records. The verdict comes only from `RunFinished` and is never predicted.
+- The verdict comes only from the run, and is never predicted from the records.
 """
 
 from __future__ import annotations
@@ -35,23 +39,24 @@ TIMELINE_SLOT_NS = 50_000_000  # the timeline's resolution: records within one s
 
 
 class Cell(msgspec.Struct, frozen=True):
-    """A table cell or counter.
+    """The value of a table cell, a counter or a point of a curve.
 
     Attributes:
-        value: The newest record's value, or a count or sum.
+        value: The value to display, such as a count, a sum or the newest record's value.
         at_ns: The time of the newest record.
         seen_values: The values seen so far, for a cell that counts repeats.
-        code: For a column with stages, the current stage's `value`, which the column's `bad` and `good` tests compare.
+        code: If not None, the value to use instead of `value` when choosing the cell's color.
     """
 
     value: Any
     at_ns: int
     seen_values: frozenset[str] = frozenset()
+    # Set in a column with stages, from `ColumnStage.value`.
     code: str | None = None
 
     @property
     def compared(self) -> Any:
-        """The value to use in `bad`, `good` and `same_as` comparisons: `code` if set, and otherwise `value`."""
+        """The value that decides the cell's color: `code` if it is set, and otherwise `value`."""
         return self.value if self.code is None else self.code
 
 
@@ -86,7 +91,8 @@ class ObservedFault(msgspec.Struct, frozen=True):
     Attributes:
         step: Its index among the planned faults, or -1 for a manual fault.
         fault_type: The fault type, such as "pause".
-        trigger: A failpoint or trace event as in the spec, "time", or "hand" for a manual fault.
+        trigger: What started it: the spec's trigger, such as "trace:lock.acquired@w1"; "time" for a timed fault; or
+            "hand" for a manual fault.
         started_ns: When it took effect.
         ended_ns: 0 while the fault is active.
         hits: For a fault that applies repeatedly, such as dropping responses, how often it has applied so far.
@@ -114,11 +120,7 @@ class TraceEvent(msgspec.Struct, frozen=True):
 
 
 class PendingFault(msgspec.Struct, frozen=True):
-    """A planned fault that awaits the operator's decision, decoded from `phases.jsonl`.
-
-    Pending faults occur only in a *manual run*, which freezes before each planned fault and asks the operator what to
-    inject.
-    """
+    """A planned fault that is due, in a run that freezes to let the operator decide on each planned fault."""
 
     fault_type: str = msgspec.field(name="do")
     target: str
@@ -135,33 +137,28 @@ class CommandResult(msgspec.Struct, frozen=True):
 
 
 class RunView(msgspec.Struct, frozen=True):
-    """Everything that a client knows about a run.
+    """Everything that the dashboard knows about a run.
 
-    A record is one JSON line that a process writes. `record_counts`, `first_record_ns` and `timeline_slots` are keyed
-    by file and record kind, such as "ledger/payd.jsonl:charged".
+    Three fields have an entry per file and kind of record, with keys such as "ledger/payd.jsonl:charged":
+    - `record_counts`: The number of such records.
+    - `first_record_ns`: The time of the first one.
+    - `timeline_slots`: The times at which the timeline marks them, in units of `TIMELINE_SLOT_NS`.
 
     Attributes:
-        description: The description of the run; None until the first message arrives.
-        settings: The current settings.
-        trace_events: The most recent trace events.
+        description: The description of the run; None until it has been received.
         unsent_bytes: Bytes of records that the run has not sent yet.
+        settings: The current settings.
         rows: The table: each row's cells by column index.
-        open_requests: For each history file, the row of each operation that has no outcome yet, by operation index.
-        curves: The points of each curve in time order. A counting curve has one point per timeline slot.
-        record_counts: The number of records.
-        first_record_ns: The time of the first record.
-        timeline_slots: The times of the records that the timeline marks, in units of `TIMELINE_SLOT_NS`.
-        previous_values: The row and text of the latest record, which the reducer uses to detect changes. The keys have
-            the form "FILE:KIND.INDEX" for a column and "FILE:KIND+INDEX" for a counter.
-        window_opens_ns, window_closes_ns: The times at which the vulnerable window opened and closed. A fault causes
-            violations only inside this window.
+        open_requests, previous_values: Working state of `reducer`, which is not displayed.
+        curves: The points of each curve, in time order.
+        trace_events: The most recent trace events.
+        window_opens_ns, window_closes_ns: The times at which the vulnerable window opened and closed.
         last_response: The response to the latest command.
         lost_reason: Why the run ended without a verdict.
-        pending_faults: The faults that a frozen manual run is asking the operator about.
-        answers: The operator's answers to earlier prompts.
-        frozen_ns: How long the current freeze has lasted.
-        bad_in_both: The cells (row, column) and counters ("", index) that meet their `bad` test in the runs of both the
-            broken and the fixed variant.
+        pending_faults: The faults on which the operator must decide now.
+        answers: The operator's earlier decisions on pending faults.
+        frozen_ns: How long the run has been frozen; 0 if it is running.
+        bad_in_both: The values that are bad in both the broken and the fixed run (`differences.bad_in_both_runs`).
     """
 
     description: RunDescription | None = None
@@ -175,12 +172,15 @@ class RunView(msgspec.Struct, frozen=True):
     settings: dict[str, str] = {}
     rows: dict[str, dict[int, Cell]] = {}
     omitted_rows: int = 0
+    # History file -> operation index -> the row of that operation, for each operation that has no outcome yet.
     open_requests: dict[str, dict[int, str]] = {}
     counters: tuple[Cell, ...] = ()
     curves: tuple[tuple[Cell, ...], ...] = ()
     record_counts: dict[str, int] = {}
     first_record_ns: dict[str, int] = {}
     timeline_slots: dict[str, tuple[int, ...]] = {}
+    # The row and text of the latest record, for detecting changes. The keys have the form "FILE:KIND.INDEX" for a
+    # column and "FILE:KIND+INDEX" for a counter.
     previous_values: dict[str, tuple[str, str]] = {}
     trace_events: tuple[TraceEvent, ...] = ()
     window_opens_ns: tuple[int, ...] = ()
@@ -200,11 +200,9 @@ class RunView(msgspec.Struct, frozen=True):
 
     @property
     def timed_out(self) -> bool:
-        """Whether the run was inconclusive (VACUOUS) because it reached its time limit.
-
-        It is False while a manual fault is active, since that fault may explain the unfinished work.
-        """
+        """Whether the run was inconclusive (VACUOUS) because it reached its time limit."""
         is_vacuous = self.outcome is not None and self.outcome.verdict == "VACUOUS"
+        # An active manual fault may explain the unfinished work, so the time limit is not blamed.
         if any(fault.step < 0 and not fault.ended_ns for fault in self.faults):
             return False
         return (

@@ -1,18 +1,19 @@
-"""Oracle: compare the crawled site's access log with the new pages that the crawlers should have fetched.
+"""Oracle: check that the crawlers fetched the site's new pages, and fetched no page twice.
 
-Part of the bloom-skips-urls incident, in which a web crawler skips new pages because its Bloom filter is saturated.
+In the bloom-skips-urls incident, crawlers ask a Bloom filter whether each URL was crawled before. The filter responds
+with "fresh" (certainly not) or "seen" (possibly). When it is saturated, it often reports a new page as "seen". That is
+a false positive, and the page is skipped.
 
-In a crawler's history, "offer" is a Bloom filter lookup, which classifies each URL as "fresh" (certainly new) or "seen"
-(possibly known). "confirm" is a lookup in the exact set of crawled URLs, which has no false positives.
+A new page is one that was not crawled before the run. It is a high-value page if the site's sitemap lists it. The
+parameter `is_high_value_by_url` has one entry for each new page.
 
-A new page is one that was not crawled before the run. The mapping `is_high_value_by_url` has one entry for each new
-page. A high-value page is a new page that the site's sitemap lists.
+The oracle reads the site's access log. These are violations:
+- A high-value page is skipped.
+- More than 1% of the new pages are skipped.
+- A page that was already crawled is fetched again.
 
-Violations: a high-value page is never fetched, more than 1% of the new pages are skipped, or a known page is fetched
-again.
-
-Coverage (required for a conclusive run): the filter was preloaded, every new page was checked against it, and every
-skipped page was a false positive.
+The run is conclusive only if the filter was preloaded with the old pages, every new page was checked against it, and
+every skipped page was a false positive.
 """
 
 from __future__ import annotations
@@ -62,6 +63,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
 
 def _first_responses(responses: list[Line], classification: str) -> dict[str, Line]:
     """Map each URL to the first filter response that gave it this classification: "seen" or "fresh"."""
+    # In a crawler's history, "offer" is a Bloom filter lookup.
     return {url: line for line in reversed(responses) if line["f"] == "offer" for url in line["value"][classification]}
 
 
@@ -109,10 +111,8 @@ def _find_repeated_fetches(access_log: list[Line], is_high_value_by_url: dict[st
 
 
 def _was_preloaded(records: Records, responses: list[Line], is_high_value_by_url: dict[str, bool]) -> bool:
-    """Return whether the filter was preloaded before it first classified a new page as "fresh".
-
-    At least `PRELOADED_PAGES` URLs must have been inserted. A URL counts even if all of its bits were already set.
-    """
+    """Return whether the filter was loaded with the old pages before it first classified a new page as "fresh"."""
+    # The field "offered" counts every inserted URL, even one whose bits were all set already.
     loaded = records.trace("filter", "filter.loaded")
     lookup_times_ns = [
         line["time"]
@@ -127,12 +127,9 @@ def _was_preloaded(records: Records, responses: list[Line], is_high_value_by_url
 
 
 def _alarmed_in_time(records: Records) -> bool:
-    """Return whether the false positive alarm behaved correctly.
-
-    The filter periodically reports its estimated false positive rate. If any report exceeded
-    `FALSE_POSITIVE_ALARM_THRESHOLD`, the alarm must have fired exactly once, no later than the first such report. If
-    none did, the alarm must not have fired.
-    """
+    """Return whether the filter raised one alarm when its false positive rate got too high, and none otherwise."""
+    # The filter periodically reports its estimated rate. The alarm must come no later than the first report above the
+    # threshold.
     entries_over_threshold = [
         line["entries"]
         for line in records.trace("filter", "filter.level")
@@ -168,4 +165,6 @@ def _compute_metrics(
 
 
 def _exact_lookups(records: Records, crawler: str) -> list[Line]:
+    """Return a crawler's requests to double-check a "seen" response against the complete list of crawled URLs."""
+    # In a crawler's history, "confirm" is a lookup in the exact set of crawled URLs, which has no false positives.
     return [line for line in records.history(crawler) if line["type"] == "invoke" and line["f"] == "confirm"]

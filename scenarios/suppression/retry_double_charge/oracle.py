@@ -1,19 +1,15 @@
-"""Oracle: compare the ledger of the payment service (payd) with the responses that the checkout client received.
+"""Oracle: check that the payment service (payd) charged every payment once, and that the client learned of it.
 
-Part of the retry-double-charge incident, in which payments that are retried without an idempotency key are charged
-twice.
+In the retry-double-charge incident, a checkout client retries payments without an idempotency key, so they are charged
+twice. Two faults provoke the retries: the responses to ten payments are dropped, and five other payments are delayed
+inside payd until the client times out.
 
-The incident injects two faults. It drops the responses to ten payments, and it delays five payments inside payd until
-the client times out.
+The oracle compares payd's ledger with the responses that the client received. These are violations:
+- A payment is charged twice, or is confirmed without a charge.
+- A payment is rejected, or the client gives up without knowing its outcome.
+- A charge matches no payment.
 
-Violations: a payment is charged twice, confirmed without a charge, rejected, or abandoned with an unknown outcome, or a
-charge matches no payment.
-
-Coverage (required for a conclusive run): ten responses were dropped after the charge, and five retries overlapped their
-first attempt. If the `crash` setting is not "off", payd must instead have crashed between a charge and its response.
-
-With the full fix enabled, a run passes only if payd answered at least 15 retries from its stored results. That is one
-retry for each dropped response and for each delayed payment.
+The run is conclusive only if its faults had the intended effect (`_check_coverage`).
 """
 
 from __future__ import annotations
@@ -36,6 +32,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     replayed = [line for line in history if line["type"] == "ok" and line["value"].get("replayed")]
     fix_checks: dict[str, bool] = {}
     coverage = _check_coverage(records, params, ledger, history)
+    # payd must have answered one retry from its stored results for each dropped response and each delayed payment.
     if _has_full_fix(params):
         fix_checks["15 responses were replays of stored results"] = (
             len(replayed) >= LOST_RESPONSES + OVERLAPPING_RETRIES
@@ -55,6 +52,11 @@ def judge(records: Records, params: RunParams) -> OracleResult:
 
 
 def _check_coverage(records: Records, params: RunParams, ledger: list[Line], history: list[Line]) -> dict[str, bool]:
+    """Return, by label, whether each of the faults had the intended effect.
+
+    Normally, the responses must have been dropped after the charge, and the delayed payments retried while still in
+    progress. If the `crash` setting makes payd crash, only a crash between a charge and its response is required.
+    """
     charged = [line for line in ledger if line["kind"] == "charged"]
     if params.settings["crash"] != "off":  # the crash preempts some of the dropped and delayed responses
         return {
@@ -143,10 +145,7 @@ def _payments_with_lost_responses(records: Records, charges: list[Line]) -> set[
 
 
 def _late_completion_times(records: Records, ledger: list[Line], history: list[Line]) -> dict[str, int]:
-    """Map each delayed payment to the time at which payd completed its first attempt.
-
-    Only payments whose client had already timed out by then are included.
-    """
+    """Return when payd completed each delayed payment's first attempt, if the client had timed out by then."""
     delayed = _fault_times_by_payment(records, "delay")
     timed_out_ns: dict[int, int] = {line["index"]: line["time"] for line in history if line["type"] == "info"}
     first_attempts: dict[str, int] = {}

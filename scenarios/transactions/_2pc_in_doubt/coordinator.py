@@ -1,27 +1,21 @@
-"""The transaction coordinator for transfers between two banks.
+"""The transaction coordinator, which moves money from an account at one bank to an account at another.
 
-Runs as the processes `c1` and `c2` in the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes
-and leaves bank accounts locked.
+It normally uses two-phase commit (2PC): each bank locks its account and votes, and the coordinator then decides to
+commit or abort. If the coordinator crashes before a bank receives the decision, that account stays locked. This is the
+failure in the 2pc-in-doubt incident, in which this module runs as the processes `c1` and `c2`.
 
-In 2PC, each bank locks its account and votes, and the coordinator then decides to commit or abort. A transfer is in
-doubt at a bank that has voted yes but has not received the decision. With `protocol=saga`, a transfer instead runs as a
-saga: a debit and then a credit, without locks or votes.
+To recover, the coordinator that is the leader periodically runs a sweep, which completes the transfers that a crash
+left unfinished. The incident's variants differ in who can do that:
+- Broken: a single coordinator keeps its decisions in a local file, so the accounts stay locked until it restarts.
+- Fixed: decisions are stored in a Raft cluster, and a standby becomes the leader when the old leader's lease expires.
 
-Broken variant: a single coordinator keeps its decisions in a local file, so transfers stay in doubt while it is down.
-Fixed variant: decisions are stored in Raft, and a standby takes over when the leader's lease expires.
-
-Invariants:
-- A coordinator accepts transfers only while it leads, but always completes those that it has started.
-- The leader periodically completes the transfers that a coordinator crash left unfinished, even if the crash was its
-  own. This recovery pass is called a sweep.
-- A request to the Raft store times out after `lease_ms`, because a paused Raft node would otherwise delay every
-  decision. Such requests are safe to retry.
+Invariant: a coordinator accepts transfers only while it leads, but always completes those that it has started.
 
 Process args:
     banks: The names of the bank processes.
-    protocol: "two-phase" (see `two_phase.py`) or "saga" (see `transfer_saga.py`).
+    protocol: "two-phase" (`two_phase.py`), or "saga" for a debit and then a credit without locks (`transfer_saga.py`).
     coordinator: "single", or "raft" for leader election with a standby.
-    coord_log: Where decisions or unfinished sagas are logged: in a file ("local") or in the Raft store ("replicated").
+    coord_log: Where decisions or unfinished sagas are logged: in a file ("local") or in Raft ("replicated").
     lease_ms, sweep_ms: The duration of the leader's lease and the interval between sweeps.
 """
 
@@ -46,6 +40,8 @@ NOT_LEADER = 421  # the RPC status that a standby responds with
 async def main(process: Process) -> None:
     args = process.args
     replicated = (args["coordinator"], args["coord_log"]) != ("single", "local")
+    # Requests to Raft time out, because a paused Raft node would otherwise delay every decision. They are safe to
+    # retry.
     kv = await open_kv(process, "kv", timeout_ms=args["lease_ms"]) if replicated else None
     banks = {bank: RpcClient(process.socket_path(bank)) for bank in args["banks"]}
     transfers = _build_saga(process, kv, banks) if args["protocol"] == "saga" else _build_two_phase(process, kv, banks)

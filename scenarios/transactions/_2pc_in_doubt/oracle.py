@@ -1,26 +1,23 @@
-"""Oracle: check the two banks' ledgers against the customers' history and the coordinator's crash time.
+"""Oracle: check that every transfer between two banks was atomic, finished in time and was reported correctly.
 
-Part of the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and leaves bank accounts
-locked.
+In the 2pc-in-doubt incident, a two-phase commit (2PC) coordinator crashes and leaves bank accounts locked.
 
-A transfer between the banks has two parts: the debit at one bank and the credit at the other. In 2PC, a part is open
-from its prepare until its commit or abort, and a transfer is open while either part is. With `protocol=saga`, a
-transfer is open from its debit until the credit or the reversal of the debit. In the ledgers, "stepped" is an applied
-saga step and "moved" is a transfer within one bank.
+A transfer has two parts: the debit at one bank and the credit at the other. It is open from its start until it is fully
+applied or undone:
+- In 2PC, each part is open from its prepare until its commit or abort.
+- In a saga (`protocol=saga`), the transfer is open from its debit until the credit or the reversal of the debit.
 
-Violations, by their stored rule names:
-- in_doubt: a prepared transfer has no outcome after two seconds (at time scale 1).
-- torn: a transfer is committed at one bank but not at the other.
-- sum: the total balance differs from the initial total while no transfer is open, or at the end of the run. The check
-  at the end is skipped if a transfer that was opened after `cutoff_ns` (see below) is still open.
-- word: the outcome reported to a customer differs from the ledgers.
-- strange: a change matches no request, or was applied twice.
+The oracle compares the banks' ledgers with the customers' requests and responses. These are violations:
+- A part stays prepared for longer than `MAX_IN_DOUBT_MS`.
+- One bank commits a transfer and the other does not.
+- Money is created or lost.
+- The outcome reported to a customer differs from the ledgers.
+- A balance change matches no request, or is applied twice.
 
-`cutoff_ns` is the time two seconds before the end of the run. A transfer that was opened after it is allowed to be
-unfinished.
+The end of the run may interrupt a transfer, which is not a violation. The parameter `cutoff_ns` is therefore the time
+`MAX_IN_DOUBT_MS` before the end, and a transfer that was opened after it may still be open.
 
-Coverage (required for a conclusive run): five transfers (or one, with `kill_point=one_in_doubt`) were open when the
-coordinator crashed, and transfers resumed after its restart.
+The run is conclusive only if it exercised the failure. Above all, enough transfers must have been open at the crash.
 """
 
 from __future__ import annotations
@@ -33,10 +30,10 @@ from scenarios.records import Line, OracleResult, Records, RunParams, Violation
 BANKS = ("banka", "bankb")
 COORDINATOR = "c1"
 MAX_IN_DOUBT_MS = 2_000
-# Overrides `OPEN_TRANSFERS_MIN` for these values of the `kill_point` setting.
+# The `kill_point` setting selects when the coordinator crashes. These values of it need fewer open transfers.
 OPEN_TRANSFERS_MIN_BY_KILL_POINT = {"one_in_doubt": 1}
 OPEN_TRANSFERS_MIN = 5  # transfers that must be open when the coordinator crashes
-_BALANCE_CHANGE_KINDS = ("committed", "stepped")
+_BALANCE_CHANGE_KINDS = ("committed", "stepped")  # the ledger records of a 2PC commit and of an applied saga step
 
 
 class _PartRecords:
@@ -68,7 +65,7 @@ OpenParts = dict[tuple[str, str], int]
 
 
 def judge(records: Records, params: RunParams) -> OracleResult:
-    """Check that every transfer was atomic, was resolved in time, and was reported correctly."""
+    """Check the banks' ledgers for violations, and check that the crash interrupted enough transfers."""
     ledgers = {bank: records.ledger(bank) for bank in BANKS}
     lines = sorted((line for ledger in ledgers.values() for line in ledger), key=lambda line: line["at_ns"])
     parts_by_bank = {bank: _group_by_transfer(ledger) for bank, ledger in ledgers.items()}
@@ -135,10 +132,7 @@ def _crash_and_restart_times(records: Records) -> tuple[int | None, int | None]:
 
 
 def _transfers_open_at(parts_by_bank: dict[str, PartsByTransfer], time_ns: int | None) -> set[str]:
-    """Return the transfers that were open at `time_ns`, for the coverage check.
-
-    A 2PC transfer is left out if only one of the banks had prepared it by then.
-    """
+    """Return the transfers that were open at `time_ns`. In 2PC, both banks must have prepared them by then."""
 
     def happened_before(line: Line | None) -> bool:
         return line is not None and time_ns is not None and line["at_ns"] < time_ns
@@ -213,17 +207,15 @@ def _find_non_atomic_transfers(parts_by_bank: dict[str, PartsByTransfer]) -> Ite
 
 
 def _find_first_wrong_total(bank_records: list[Line], cutoff_ns: float) -> Iterator[Violation]:
-    """Yield at most one violation, for the first time that the total balance differs from the initial total.
-
-    The total is checked whenever no transfer is open. It is also checked after the last record, unless a transfer that
-    was opened after `cutoff_ns` is still open.
-    """
+    """Yield a violation for the first time, if any, that the total of all balances differs from the initial total."""
     total = sum(sum(line["accounts"].values()) for line in bank_records if line["kind"] == "opened")
     change = 0
     open_transfers: OpenParts = {}
     for number, line in enumerate(bank_records):
         change += line["cents"] if line["kind"] in _BALANCE_CHANGE_KINDS else 0
         _track_open_transfers(open_transfers, line)
+        # Check the total whenever no transfer is open. Also check it after the last record, unless a transfer that was
+        # opened after `cutoff_ns` is still open.
         at_end = number == len(bank_records) - 1 and all(since_ns <= cutoff_ns for since_ns in open_transfers.values())
         if change and (at_end or not open_transfers):
             summary = f"total balance is {abs(change)} cents {'below' if change < 0 else 'above'} the initial {total}"
@@ -262,6 +254,7 @@ def _find_misreported_outcomes(
 ) -> Iterator[Violation]:
     """Yield transfers reported as successful but not fully applied, or reported as failed but partly applied."""
     open_transfers = {txn for (txn, _), since_ns in _find_unclosed_parts(bank_records).items() if since_ns > cutoff_ns}
+    # A "moved" record is a transfer within one bank.
     moved = {line["txn"] for line in bank_records if line["kind"] == "moved"}
     for line in responses:
         transfer = line["value"]
