@@ -1,12 +1,12 @@
-"""The log of a drill: its batches, alerts and actions, and everything else that it is scored on.
+"""Defines `DrillLog`, the record of a drill from which its score is computed.
 
-A batch is one run of the service's workload. It is affected if it ran after the incident started, and clean if it had
-no violations and served enough requests. A baseline batch runs before the incident.
+A drill runs the service's workload repeatedly, and each run is a batch. A batch is clean if it had no correctness
+violations and completed enough of its expected work. A typical log reads:
 
-A pin is a log line or log file that the trainee marked as evidence. A detail is an answer to the drill's detail
-question (see `Rubric`).
-
-In a lab drill, the trainee can send a simulated repair crew, which repairs the fault only if the diagnosis is right.
+1. Batches 1 and 2 run before the incident starts. These are baseline batches.
+2. The incident starts with batch 3, so this and all later batches are called affected. An alert pages the trainee.
+3. The trainee performs actions, such as pinning a log line to mark it as evidence, or changing a setting.
+4. Batches 6 and 7 are clean again, so the service has recovered.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from scenarios.records.outcome import AlertFired
 
 RECOVERY_BATCHES = 2  # consecutive clean batches that count as recovery
 INVALID_SHARE_MAX = 1 / 3  # a drill has no score if a larger share of its batches has an invalid result
-SERVED_MIN = 0.9  # the share of the fixed variant's work that a clean batch must complete
+SERVED_MIN = 0.9  # the share of its expected work that a clean batch must complete
 REPEAT_LABEL = "FIRING (repeat)"  # replaces "PAGE" in front of an alert that has already paged
 _FREE_TEXT_VERBS = (Verb.DIAGNOSE, Verb.NOTE, Verb.HINT, Verb.DETAIL, Verb.UPDATE)
 
@@ -38,8 +38,8 @@ class BatchResult(msgspec.Struct, frozen=True):
         affected: The incident affected the batch; false for a baseline batch.
         settings: The settings that the batch ran with.
         evidence_files: Prefixes of the log files that show the root cause.
-        served: The completed work relative to the fixed variant, from 0 to 1.
-        truth: The evidence, correct details and impact, which the trainee does not see before the debrief.
+        served: The completed work, from 0 to 1, relative to what the service completes with the incident fixed.
+        truth: The facts that the trainee's answers are scored against. They stay hidden until the debrief.
         host_overloaded: The host was overloaded, so the result is invalid whatever the verdict.
     """
 
@@ -68,11 +68,9 @@ class BatchResult(msgspec.Struct, frozen=True):
 
     @property
     def has_no_impact(self) -> bool:
-        """Whether the verdict shows no customer impact.
-
-        That is true of PASS, and of an inconclusive (VACUOUS) verdict without violations. A successful mitigation can
-        make a run inconclusive, by preventing the failure from being triggered at all.
-        """
+        """Whether the verdict shows no correctness problem. Unlike `clean`, this ignores how much work was served."""
+        # An inconclusive (VACUOUS) run counts too: a successful mitigation can prevent the failure from being triggered
+        # at all.
         return self.verdict == "PASS" or (self.verdict == "VACUOUS" and not self.violations)
 
     @property
@@ -98,7 +96,10 @@ def describe_batch(batch: BatchResult) -> str:
 
 
 class ActionOutcome(StrEnum):
-    """The outcomes of an action that matter for the score and cannot be derived from the batches."""
+    """What an action achieved, where that matters for the score and the batches do not show it.
+
+    A repair is an action in a lab drill. It sends a simulated crew, which succeeds only if the diagnosis is right.
+    """
 
     NONE = ""
     WAS_DOWN = "was_down"  # the restarted process was not running
@@ -111,7 +112,7 @@ class ActionRecord(msgspec.Struct, frozen=True):
 
     Attributes:
         at_s: When it was performed, in seconds since the drill started.
-        result: Its outcome, as shown to the trainee. For a pinned line, the text of the line.
+        result: The response shown to the trainee. For a pinned line, the text of the line.
         delayed_until_s: When it took effect, if that was later; otherwise 0.
         actor: In a team drill, the name of the responder who performed it. An unset field is not saved.
     """
@@ -302,10 +303,7 @@ def current_pins(actions: Sequence[ActionRecord]) -> dict[str, ActionRecord]:
 
 
 def clean_streak_start_s(affected_batches: Sequence[BatchResult]) -> float | None:
-    """Return when the final streak of clean batches started.
-
-    Return None unless the last `RECOVERY_BATCHES` batches are all clean.
-    """
+    """Return when the final streak of clean batches started, or None if it is shorter than `RECOVERY_BATCHES`."""
     clean = _final_clean_streak(affected_batches)
     return clean[0].began_s if len(clean) >= RECOVERY_BATCHES else None
 
@@ -315,15 +313,11 @@ def _final_clean_streak(affected_batches: Sequence[BatchResult]) -> list[BatchRe
 
 
 def recovered_at(log: DrillLog, affected_batches: Sequence[BatchResult]) -> float | None:
-    """Return when the service recovered, or None unless the last `RECOVERY_BATCHES` batches are all clean.
-
-    The recovery batch is the first one in the final streak of clean batches. The result is the time of the trainee's
-    last setting change before the recovery batch ended. If there is no such change, the result is the start of the
-    recovery batch.
-    """
+    """Return the time of the setting change that led to recovery, or None if the service has not recovered."""
     if clean_streak_start_s(affected_batches) is None:
         return None
     first = _final_clean_streak(affected_batches)[0]
+    # Use the last change before the first clean batch ended. Without any change, use the start of that batch.
     return max(
         (record.at_s for record in log.actions if record.action.verb == Verb.MITIGATE and record.at_s <= first.ended_s),
         default=first.began_s,

@@ -1,7 +1,7 @@
-"""Value types for what the trainee can observe of a batch (one run of the service's workload), and the change log.
+"""Value types for what the trainee sees during a drill: log lines, metrics, alerts, processes and changes.
 
-A signal is a service-level metric, such as traffic or p99 latency. Events and fields have stored names, which appear in
-the record files, and may be displayed under other names.
+A drill runs the service's workload repeatedly, and each run is a batch. A `BatchObservation` holds what is visible of
+one batch, such as the lines that the process w1 logged and the batch's p99 latency.
 
 Invariant: these types hold only what an operator of the service could see. Injected faults, failpoints and the spec's
 descriptions of them never appear.
@@ -17,7 +17,7 @@ from typing import Literal
 import msgspec
 
 NS = 1_000_000_000  # nanoseconds per second
-# The names of the signals that every service with clients has.
+# The names of the metrics that every service with clients has.
 TRAFFIC = "traffic"
 ERRORS = "errors"
 LATENCY = "p99 latency"
@@ -26,18 +26,17 @@ Level = Literal["DEBUG", "INFO", "WARN", "ERROR"]
 
 
 class ObservedLine(msgspec.Struct, frozen=True, dict=True):
-    """One log line.
+    """One log line, as displayed. The log file on disk may use other names for the event and its fields.
 
     Attributes:
         file: The log file without its suffix, such as "history/w1".
-        is_periodic: The line is periodic noise, and is shown only when the trainee filters by process or text.
+        is_periodic: Whether the line is routine noise, shown only when the trainee filters the log.
         number: The 1-based position of the line in its file.
         service: The component that the process is an instance of; "" if the spec names none.
         request_id: The request that the line belongs to, the same in the client's and the server's log; "" if none.
-        kind: The stored name of the event, such as "lock.lost". In a lab drill, the kind of event (such as
-            "SUSPECT"), "status", or the name of a sampled metric.
-        value: The value of that metric.
-        stored_text: `text` with the stored field names in place of the displayed ones; "" if they are the same.
+        kind: The type of line as named on disk, such as "lock.lost".
+        value: The measurement, if the line is a sample of a metric.
+        stored_text: `text` with the field names that are used on disk; "" if they are the same.
     """
 
     at_ns: int
@@ -48,7 +47,7 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
     level: Level = "INFO"
     service: str = ""
     request_id: str = ""
-    kind: str = ""
+    kind: str = ""  # in a lab drill: an event type such as "SUSPECT", "status", or the name of the sampled metric
     value: float | None = None
     stored_text: str = ""
 
@@ -69,18 +68,13 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
 
     @cached_property
     def search_text(self) -> str:
-        """The lowercase text that a search covers. It joins these forms of the line:
-
-        - `LEVEL ORIGIN MESSAGE`
-        - `PROCESS MESSAGE`
-        - `kind` and `stored_text`
-        """
+        """The lowercase text that a search covers: the level, origin and message, and the names used on disk."""
         message = self.message
         return f"{self.level} {self.origin} {message}\n{self.process} {message}\n{self._stored_names}".lower()
 
     @property
     def _stored_names(self) -> str:
-        """The `kind` and the `stored_text`, which scripts written for earlier releases may search for."""
+        """The `kind` and `stored_text`, which drill scripts for earlier versions of faultline may search for."""
         if not self.stored_text:
             return self.kind
         request = f" req={self.request_id}" if self.request_id else ""
@@ -97,7 +91,7 @@ def normalize_phrase(phrase: str) -> str:
 
 
 class LogEntry(msgspec.Struct, frozen=True, gc=False):
-    """A log line with its place in the drill. `at_s` is in seconds since the drill started."""
+    """An `ObservedLine` with its batch number and its time in seconds since the drill started."""
 
     batch: int
     at_s: float
@@ -105,7 +99,7 @@ class LogEntry(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def reference(self) -> str:
-        """The name by which `pin` identifies the line, such as `4:ledger/payd:12`."""
+        """The ID with which the trainee marks the line as evidence, such as `4:ledger/payd:12`."""
         return f"{self.batch}:{self.line.file}:{self.line.number}"
 
 
@@ -128,8 +122,8 @@ class AlertState(msgspec.Struct, frozen=True):
     """The present state of an alert that has fired at least once.
 
     Attributes:
-        message: The alert's text with the latest value that met its condition.
-        current: The latest measurement; None if it is undefined or `message` already shows it.
+        message: The alert's text, which includes the measurement that last made it fire.
+        current: The latest measurement, if there is a newer one; otherwise None.
     """
 
     name: str
@@ -162,7 +156,7 @@ class ObservedProcess(msgspec.Struct, frozen=True):
 
 
 class Change(msgspec.Struct, frozen=True):
-    """A change to the service.
+    """A change to the service, made by the trainee or by a release (a simulated deployment by another team).
 
     Attributes:
         at_s: When it was made, in seconds since the drill started.
@@ -192,11 +186,11 @@ class BatchObservation(msgspec.Struct, frozen=True, dict=True):
 
     Attributes:
         began_ns: When the workload started; 0 if it has not.
-        counts: Occurrences per event, keyed like "payd charged".
-        files: The log files that have records.
-        setup_ns: When the batch was set up, on the clock of its records.
+        counts: How often each process logged each event, under keys such as "payd charged".
+        files: The log files that are not empty.
+        setup_ns: When the batch was set up, on the same clock as the log lines.
         setup_s: The same moment, in seconds since the drill started.
-        signals: Traffic, errors, latency and the business metric, as far as the service has them.
+        signals: The service's metrics, such as traffic, errors and latency.
     """
 
     began_ns: int = 0
@@ -210,7 +204,7 @@ class BatchObservation(msgspec.Struct, frozen=True, dict=True):
     signals: tuple[Signal, ...] = ()
 
     def signal(self, name: str) -> Signal | None:
-        """Return the signal with this name, if the batch has it."""
+        """Return the metric with this name, if the batch has it."""
         return next((signal for signal in self.signals if signal.name == name), None)
 
     def at_s(self, line: ObservedLine) -> float:
@@ -234,9 +228,9 @@ class BatchObservation(msgspec.Struct, frozen=True, dict=True):
         return [line.search_text for line in self.lines]
 
     def entries(self, batch: int, phrase: str = "", process: str = "") -> tuple[LogEntry, ...]:
-        """Return the lines that `matching` selects as `LogEntry` values. `batch` is the number of this batch."""
+        """Search like `matching`, but return `LogEntry` values. `batch` is the number of this batch."""
         return self.as_entries(batch, self.matching(phrase, process))
 
     def as_entries(self, batch: int, lines: Iterable[ObservedLine]) -> tuple[LogEntry, ...]:
-        """Return lines of this batch, whose number is `batch`, as `LogEntry` values."""
+        """Convert lines of this batch to `LogEntry` values. `batch` is the number of this batch."""
         return tuple([LogEntry(batch, self.at_s(line), line) for line in lines])

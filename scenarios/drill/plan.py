@@ -1,13 +1,14 @@
-"""Plans an on-call drill from an incident spec, a seed and a difficulty level.
+"""Plans an on-call drill. The same incident spec, seed and difficulty level always give the same plan.
 
-A plan lists the batches to run, the candidate root causes to offer, and the releases. A batch is one run of the
-service's workload. A release is a setting change that the trainee did not make, like a deployment by another team.
+A plan has three parts:
 
-Invariants:
-- The same incident spec, seed and level give the same plan.
-- Baseline batches come first and have no faults. The incident affects all later batches, so it never ends by itself.
-- A decoy is a release that was measured to have no effect. Decoys start no later than the incident, and teach that a
-  recent change is not necessarily the cause.
+- Batches: the runs of the service's workload. For example, batches 1 to 3 are healthy baseline batches, and the
+  incident affects every batch from 4 on. The incident never ends by itself.
+- Choices: the candidate root causes from which the trainee picks.
+- Releases: setting changes that the trainee did not make, like deployments by another team.
+
+Some incidents are caused by a release, and others by an injected fault. A plan can also have decoys: releases that were
+measured to have no effect. Decoys teach that a recent change is not necessarily the cause.
 """
 
 from __future__ import annotations
@@ -44,9 +45,9 @@ class Choice(msgspec.Struct, frozen=True):
 
 
 FALSE_ALARM_TEXT = "False alarm from an oversensitive alert threshold"
-# Released drill scripts match the former wording, so it must not be reworded along with the text.
+# Existing drill scripts select this choice by the wording in `formerly`, so that wording must never change.
 FALSE_ALARM = Choice(FALSE_ALARM_ID, FALSE_ALARM_TEXT, formerly=("no customer is harmed: the alarm is too tight",))
-_STORED_FIXED_VARIANT = "cured"  # the value of `drill.before` in an incident spec
+_STORED_FIXED_VARIANT = "cured"  # the value of `drill.before` if a release starts the incident
 
 
 class Level(msgspec.Struct, frozen=True):
@@ -57,7 +58,7 @@ class Level(msgspec.Struct, frozen=True):
         max_batches: The default maximum number of batches.
         choice_count: The number of candidate root causes.
         target_multiplier: The multiplier for the spec's target times.
-        max_releases: The maximum number of releases (setting changes) that are unrelated to the incident.
+        max_releases: The maximum number of decoys.
     """
 
     batch_interval_s: float
@@ -93,6 +94,7 @@ class Plan(msgspec.Struct, frozen=True):
     Attributes:
         choice_texts: The texts of `choices`.
         root_cause: The text of the true root cause.
+        releases: The decoys.
         choices: The candidate root causes, in display order.
         root_cause_id: The id of the true root cause.
         former_choices: The root causes that older faultline versions offered for this seed. Only scripts select them.
@@ -134,7 +136,7 @@ class Plan(msgspec.Struct, frozen=True):
 
 
 def baseline_uses_fixed_variant(spec: IncidentSpec) -> bool:
-    """Return whether baseline batches run the fixed variant. A release then starts the incident."""
+    """Return whether a release starts the incident, by switching from the spec's fixed settings to its broken ones."""
     return spec.drill.baseline_variant == _STORED_FIXED_VARIANT
 
 
@@ -192,10 +194,9 @@ def plan_incident_drill(
 def shuffle_choices(
     choices: Sequence[Choice], former_choices: Sequence[Choice], rng: random.Random
 ) -> tuple[tuple[Choice, ...], tuple[Choice, ...]]:
-    """Shuffle the choices and those of earlier faultline versions with the same permutation.
+    """Shuffle the current choices and those of earlier faultline versions with the same permutation.
 
-    Both sequences must start with the true root cause. The true root cause then keeps the menu letter that it had in
-    earlier versions, so older drill scripts still select it.
+    Both must start with the true root cause. It then keeps its menu letter, which older drill scripts rely on.
     """
     order = list(range(len(choices)))
     rng.shuffle(order)
@@ -205,14 +206,11 @@ def shuffle_choices(
 
 
 def _trigger_settings(spec: IncidentSpec, helpful: Sequence[str]) -> list[str]:
-    """Return the names of the settings whose release causes the incident.
-
-    These are the settings that differ between the fixed and broken variants. If `helpful` contains the fixed value of
-    some of them, only those are returned.
-    """
+    """Return the names of the settings whose release causes the incident; empty if a fault causes it."""
     if not baseline_uses_fixed_variant(spec):
         return []
     released = [setting for setting in spec.settings if setting.fixed != setting.broken]
+    # Narrow these down to the settings whose rollback was measured to help, if there are any.
     causal = [setting for setting in released if f"{setting.name}={setting.fixed}" in helpful]
     return [setting.name for setting in causal or released]
 
@@ -220,11 +218,8 @@ def _trigger_settings(spec: IncidentSpec, helpful: Sequence[str]) -> list[str]:
 def _plan_decoy_releases(
     spec: IncidentSpec, harmless: Sequence[str], baseline_batch_count: int, count: int, rng: random.Random
 ) -> Iterator[Release]:
-    """Yield up to `count` decoys: releases of harmless settings, which appear in the change log.
-
-    Each decoy changes a different setting. It starts at a random batch, from batch 2 to the first affected batch. If a
-    release causes the incident, all decoys start in the same batch as that release.
-    """
+    """Yield up to `count` decoys from `harmless`, each for a different setting and no later than the incident."""
+    # If a release causes the incident, all decoys start in the same batch as that release.
     first = baseline_batch_count + 1 if baseline_uses_fixed_variant(spec) else 2
     chosen: dict[str, str] = {}
     for setting in rng.sample(sorted(harmless), len(harmless)):
@@ -235,7 +230,7 @@ def _plan_decoy_releases(
 
 
 def are_compatible(spec: IncidentSpec, settings: Iterable[str]) -> bool:
-    """Return whether the settings can be combined on top of the broken variant."""
+    """Return whether the spec allows these changes to its broken settings at the same time."""
     try:
         resolve_settings(spec, "broken", settings)
     except UsageError:

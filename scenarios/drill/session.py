@@ -1,12 +1,15 @@
-"""`DrillSession`: runs an on-call drill batch by batch, and is the object through which user interfaces control it.
+"""Runs an on-call drill from start to end. User interfaces observe and control the drill through `DrillSession`.
 
-A batch is one run of the service's workload. It is clean if it had no violations and served enough requests. The
-scoring clock is the drill's elapsed time, excluding pauses.
+The session runs the service's workload repeatedly, and each run is a batch. Meanwhile, it accepts the trainee's
+actions, such as `mitigate fencing on`, from a user interface or a script. It delegates to three objects, which
+`scenarios.drill.factory.create_session` assembles:
 
-`scenarios.drill.factory.create_session` assembles the session's three collaborators:
 - A `Driver` runs the service.
 - A `Console` performs the trainee's actions.
 - A `Journal` records what happened.
+
+Scoring needs the impact of a batch without any mitigation. If the trainee changed a setting too early for that, the
+session runs one extra comparison batch at the end.
 """
 
 from __future__ import annotations
@@ -42,12 +45,13 @@ class DrillSession:
     """Runs the planned batches and the scripted actions until the incident is resolved or the plan ends.
 
     Attributes:
-        interactive: Whether a trainee is present. If so, the drill ends early only after a `resolve` command. If not,
-            it also ends once the service has recovered and the script has finished.
-        required_scale: Returns the time scale that the host needs at its current load. May block briefly.
+        interactive: Whether a trainee is present, whose `resolve` command the drill waits for. Otherwise the drill also
+            ends once the service has recovered and the script has finished.
+        required_scale: Returns the factor by which durations must be stretched at the host's present load. May block
+            briefly.
         core_share: Returns the share of a core that a CPU-bound process gets at present. May block briefly.
         is_measured_fix: Returns whether the given settings are known to fix the incident on an idle host.
-        is_comparing: Whether the comparison batch has started. That extra batch runs last, without mitigations.
+        is_comparing: Whether the comparison batch has started.
         team: The participants of a team drill; empty in a solo drill.
         instructors: The `Instructor` objects that control the drill at present. They add and remove themselves.
     """
@@ -178,12 +182,7 @@ class DrillSession:
                 return
 
     async def _run_batch_and_sample_load(self, batch: Batch) -> BatchResult:
-        """Run a batch while sampling the load on the host. Mark the result invalid in either of these cases:
-
-        - In most samples, the load was high enough to delay timers (`required_scale`).
-        - In most samples, the host was busy (`core_share`), and the batch was not clean although its settings are known
-          to fix the incident and nothing disturbed it. The service may have lacked CPU time.
-        """
+        """Run a batch while sampling the load on the host. Mark the result invalid if the host was overloaded."""
         samples: list[float] = []
         core_shares: list[float] = []
         has_fix = batch.affected and self.is_measured_fix(self._driver.settings)
@@ -202,7 +201,10 @@ class DrillSession:
                 result = await self._driver.run_batch(batch)
             finally:
                 sampler.cancel()
+        # The host was overloaded if, in most samples, the load was high enough to delay timers.
         overloaded = sum(scale > max(1.0, self._scale) for scale in samples)
+        # If an undisturbed batch failed despite a known fix while the host was busy in most samples, the service may
+        # have lacked CPU time. That counts as overload too.
         was_busy = 2 * sum(share < BUSY_CORE_SHARE for share in core_shares) > len(core_shares)
         was_starved = was_busy and not result.clean and self._count_interventions() == interventions
         return replace(result, host_overloaded=was_starved or 2 * overloaded > len(samples))
@@ -229,11 +231,7 @@ class DrillSession:
         return self._console.perform(action, member.name)
 
     def _enforce_member_limits(self, member: Member, action: DrillAction) -> None:
-        """Raise `UsageError` if a team member's action exceeds a limit.
-
-        The drill must still be running, except for a note. The length of a note and the number of actions per member
-        are limited. Pinning by phrase is rejected, because the search would block the other members.
-        """
+        """Raise `UsageError` if a team member's action comes too late or exceeds a resource limit."""
         command = command_name(action.verb)
         if self._has_ended and action.verb != Verb.NOTE:  # the summary is written while the comparison batch runs
             raise UsageError(f"{command}: the drill has ended")
@@ -256,7 +254,7 @@ class DrillSession:
     def set_hold(self, hold: bool, actor: str = "") -> None:
         """Pause (True) or resume (False) the drill on behalf of the instructor `actor`.
 
-        During a pause, the scoring clock stops and no new batch starts.
+        No batch starts during a pause, and the pause does not count towards the trainee's response times.
         """
         self._journal.set_paused(hold, actor)
         if hold:
@@ -294,7 +292,7 @@ class DrillSession:
 
     @property
     def now_s(self) -> float:
-        """The seconds since the drill started, including pauses. `DrillLog.elapsed_s` gives the scoring clock."""
+        """The seconds since the drill started, including pauses."""
         return self._journal.now_s()
 
     @property
@@ -393,10 +391,10 @@ class DrillSession:
 
     @property
     def resolve_requested(self) -> bool:
-        """Whether the trainee's last `resolve` came after a clean batch."""
+        """Whether the trainee's last `resolve` was accepted, which requires that the batch before it was healthy."""
         return self._console.resolve_requested
 
     @property
     def needs_comparison(self) -> bool:
-        """Whether an extra, unmitigated batch will run at the end."""
+        """Whether a comparison batch will run at the end."""
         return self._driver.needs_comparison

@@ -1,10 +1,11 @@
-"""Compares the metrics of a drill's batches with the baseline, for the console and the text prompt.
+"""Finds the metrics that have left their normal range during a drill, such as a p99 latency that has tripled.
 
-A batch is one run of the service's workload. A signal is one service-level metric of a batch, such as its p99 latency.
+A drill runs the service's workload repeatedly, and each run is a batch. Two kinds of metric are followed from batch to
+batch: signals, such as traffic or latency, and event counts, such as how often a process logged "charged".
 
-The baseline consists of the clean batches before the first one with customer impact. A metric's normal range is its
-range in the baseline, widened by a margin. A value outside the normal range may be the cause of the incident, a symptom
-or noise; this module does not distinguish between these.
+The baseline consists of the healthy batches at the start of the drill. A metric's normal range runs from its lowest to
+its highest baseline value, plus a margin on each side. A value outside that range may be the cause of the incident, a
+symptom or noise; this module does not distinguish between these.
 """
 
 from __future__ import annotations
@@ -22,11 +23,11 @@ BASELINE_BATCHES_MIN = 2  # fewer batches give no estimate of the normal range
 # Measured rates and latencies are noisy, so a tolerance is added to their margin. Each tolerance is a pair: a share of
 # the baseline value, and a constant in the signal's unit.
 _TOLERANCES = {TRAFFIC: (0.25, 0.0), ERRORS: (0.25, 1.0), LATENCY: (1.0, 20.0)}
-_BUSINESS_TOLERANCE = (0.05, 0.0)
+_BUSINESS_TOLERANCE = (0.05, 0.0)  # for the incident's own signal, which has no entry in `_TOLERANCES`
 
 
 class BatchState(StrEnum):
-    """The state of a batch. An impacted batch had violations or served too few requests."""
+    """The state of a batch. It is impacted if it had violations or served too few requests, and otherwise clean."""
 
     RUNNING = "running"
     CLEAN = "clean"
@@ -43,7 +44,7 @@ class ObservedBatch(NamedTuple):
 
 
 class SignalTrend(NamedTuple):
-    """A service-level metric over all batches.
+    """The values of one signal across all batches.
 
     Attributes:
         signals: One per batch; None where the batch has no measurement.
@@ -68,7 +69,8 @@ class EventTrend(NamedTuple):
 
     Attributes:
         name: Process and event, such as "payd charged".
-        deviation: Relative deviation of the latest count from the normal range; negative if below it.
+        deviation: How far the latest count is above (positive) or below (negative) the normal range, as a multiple
+            of the highest baseline count.
         baseline: The mean count in the baseline batches; None until there is one.
     """
 
@@ -79,7 +81,7 @@ class EventTrend(NamedTuple):
 
 
 def baseline_observations(batches: Sequence[ObservedBatch]) -> list[BatchObservation]:
-    """Return the clean batches before the first one with customer impact."""
+    """Return the baseline: the clean batches before the first impacted one."""
     before = takewhile(lambda batch: batch.state != BatchState.IMPACTED, batches)
     return [batch.observation for batch in before if batch.state == BatchState.CLEAN]
 
@@ -153,15 +155,12 @@ def _natural_sort_key(name: str) -> list[tuple[int, str]]:
 
 
 def _event_count_deviation(event: str, baseline: Sequence[BatchObservation], batch: BatchObservation | None) -> float:
-    """Return how far an event's count in `batch` is outside its normal range, divided by the highest baseline count.
-
-    The normal range is the baseline's minimum to maximum, widened on each side by the difference between the two.
-    """
+    """Return the `EventTrend.deviation` of an event's count in `batch`."""
     if batch is None or len(baseline) < BASELINE_BATCHES_MIN:
         return 0.0
     baseline_counts = [observation.counts.get(event, 0) for observation in baseline]
     count = batch.counts.get(event, 0)
     highest = max(baseline_counts)
     lowest = min(baseline_counts)
-    spread = highest - lowest
+    spread = highest - lowest  # the margin of the normal range
     return (max(0, count - highest - spread) - max(0, lowest - spread - count)) / max(1, highest)

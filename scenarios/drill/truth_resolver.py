@@ -1,9 +1,12 @@
-"""Computes a batch's `GroundTruth` from a finished run and the `[drill]` tables of its spec.
+"""Works out the correct answers for one batch of a drill, that is, for one finished run of the service's workload.
 
-A batch is one run of the service's workload in a drill. Its ground truth includes:
+The incident spec describes the answers in general terms, such as "the lines around the fault" or "the process that was
+paused". This module evaluates these descriptions against the run's logs and the violations that its oracle found. The
+result is a `GroundTruth` with:
+
 - Evidence: the log lines that show the root cause or the impact.
-- Details: the correct answers to the follow-up question in `[drill.detail]`, such as the affected node or key.
-- Impact: the customer impact in business units, such as orders charged twice.
+- Details: the correct answers to a follow-up question, such as "w1" for the affected node.
+- Impact: the customer impact in the incident's own unit, such as orders charged twice.
 
 Invariant: only log lines that the trainee can see count as evidence, or are used to find a detail.
 """
@@ -44,7 +47,7 @@ def find_ground_truth(spec: IncidentSpec, outcome: Outcome) -> GroundTruth:
 
 
 class TruthResolver:
-    """Evaluates the evidence, detail and impact tables of a spec against one run."""
+    """Computes the ground truth of one run."""
 
     def __init__(self, spec: IncidentSpec, outcome: Outcome) -> None:
         self._spec = spec
@@ -97,7 +100,7 @@ class TruthResolver:
     # ---- evidence
 
     def select_evidence(self, rule: EvidenceRule) -> list[LineId]:
-        """Return the lines that one `[[drill.evidence]]` table selects."""
+        """Return the log lines that one evidence rule of the spec selects."""
         if rule.gap == FAULTED:
             return list(self._find_lines_around_faults())
         if rule.gap:
@@ -105,32 +108,24 @@ class TruthResolver:
         return self._select_lines(rule)
 
     def _choose_example(self, rule: EvidenceRule, lines: list[LineId]) -> EvidenceExample:
-        """Return the first of `lines` as the example for an evidence table.
-
-        If the table selects the lines around a gap in a log, return the line after the gap: the lines before it look
-        normal.
-        """
+        """Pick one of the lines that an evidence rule selected, normally the first, to show as an example."""
         if not rule.gap or len(lines) == 1:
             return EvidenceExample(*lines[0], rule.shows)
+        # The rule selects the lines around a gap in a log. Use the line after the gap: the lines before it look normal.
         timed = sorted((self._lines[line].at_ns, line) for line in lines)
         _, (_, after_gap) = max(pairwise(timed), key=lambda pair: pair[1][0] - pair[0][0])
         return EvidenceExample(*after_gap, rule.shows)
 
     def _find_default_evidence(self) -> Iterator[LineId]:
-        """Yield the default evidence for a spec without evidence tables, besides the lines that the oracle cites.
-
-        The default evidence consists of:
-
-        - The lines just before and after each fault on a process.
-        - The lines in the spec's `evidence_logs` that mention the subject of a violation, such as an order ID.
-        - If the oracle's violations cite no visible line, the records that the alert rules measure.
-        """
+        """Yield the evidence for a spec without evidence rules: the lines around faults, and those about violations."""
         drill = self._spec.drill
         yield from self._find_lines_around_faults()
         if not self._violations:
             return
         sources = [term.of for alert in drill.alert_rules for term in parse_terms(alert.expression)]
         for (file, number), record in self._lines.items():
+            # A line in the spec's `evidence_logs` counts if it mentions the subject of a violation, such as an order
+            # ID. If the violations cite no visible line, the lines that the alert rules measure count too.
             is_about_violation = file.startswith(drill.evidence_logs) and self._mentions_subject(record)
             if is_about_violation or (not self._cited and any(matches_source(source, record) for source in sources)):
                 yield file, number
@@ -218,10 +213,8 @@ class TruthResolver:
         return ()  # the drill's plan has the release ids
 
     def _add_raft_names(self, details: Iterable[str]) -> tuple[str, ...]:
-        """Remove duplicates from the details, and add the node ID of each Raft server, such as "n4" for "kv4".
-
-        Peers and clients use the node ID in their logs, so the trainee may answer with it.
-        """
+        """Return the distinct details, with both names of each Raft server, such as "kv4" and "n4"."""
+        # Peers and clients use the node ID in their logs, so the trainee may answer with it.
         raft_names = {
             server: f"n{number}"
             for name, backend in self._spec.backends.items()
@@ -231,15 +224,12 @@ class TruthResolver:
         return tuple(dict.fromkeys(name for detail in details for name in (detail, raft_names.get(detail, detail))))
 
     def _violations_for_rule(self, rule: str) -> list[Evidence]:
-        """Return the violations of an oracle rule, or all violations if `rule` is empty."""
+        """Return the violations of the type `rule`, or all violations if `rule` is empty."""
         return [violation for violation in self._violations if rule in ("", violation.rule)]
 
     def _count_impact(self, unit: ImpactUnit) -> int | None:
-        """Count the run's customer impact in `unit`.
-
-        If `unit` takes its count from a metric, even a run without violations can have an impact. Return None if the
-        run has violations but the oracle did not report that metric.
-        """
+        """Count the run's customer impact in `unit`. Return None if the count is unknown."""
+        # If the count comes from a metric, even a run without violations can have an impact.
         if unit.expression:
             return max(0, round(evaluate_metric(unit.expression, self._records)))
         if unit.oracle_metric:

@@ -1,15 +1,11 @@
 """Starts and ends the network faults of an incident run, such as partitions, latency and message loss.
 
-A link is the network path from one process to another, identified by a `Pair` of process names. Its rule (`LinkRule`)
-describes its current faults.
+A link is the network path from one process to another, written as a `Pair` such as ("w1", "payd"). Each link has one
+rule (`LinkRule`), which combines all of its current faults. An injector enforces the rules. It is either a proxy, or a
+built-in cluster whose servers do so themselves.
 
-A step (`FaultStep`) is one fault of the run. When a step starts or ends, `LinkFaults` sends a new version of the link
-rules to the affected injectors and waits for their acknowledgements. An injector (`LinkInjector`) is a proxy, or a
-built-in cluster whose servers apply link faults themselves.
-
-Invariant: a step has started when every affected injector has applied it, and has ended when all have removed it. A
-step that affects no injector needs no acknowledgement and is still logged. The fault log is therefore the same when a
-run's settings leave a link unused.
+When a fault (`FaultStep`) starts or ends, `LinkFaults` sends a new version of the rules to the affected injectors. It
+logs the start or end once all of them have acknowledged that version.
 """
 
 from __future__ import annotations
@@ -83,6 +79,8 @@ class LinkFaults:
         self._version += 1
         affected = [injector for injector in self._injectors if injector.pairs & pairs]
         if not affected:
+            # No acknowledgement is needed. Log the step anyway, so that the fault log is the same when a run's settings
+            # leave a link unused.
             self._record_confirmation(step, "", now_ns() // 1_000, is_start=is_start)
         for injector in affected:
             self._unconfirmed.setdefault(injector.name, []).append((self._version, step, is_start))
@@ -113,10 +111,9 @@ class LinkFaults:
 
 
 def selected_field_values(fault: Fault) -> tuple[str, ...]:
-    """Return the values that select the RPC requests whose responses a fault drops or delays.
+    """Return the values, such as order IDs, that identify the requests whose responses a fault drops or delays.
 
-    For example, a fault with `where = { order = ["o1", "o2"] }` in the incident spec selects the requests for these two
-    orders, and the result is ("o1", "o2"). A fault without `where` selects any request, and the result is ("",).
+    A fault with `where = { order = ["o1", "o2"] }` gives ("o1", "o2"). A fault that applies to any request gives ("",).
     """
     return next(iter(fault.where.values()), ("",))
 

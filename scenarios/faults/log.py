@@ -1,17 +1,16 @@
-"""Defines `FaultStep`, and writes `faults.jsonl`, the log of the faults that took effect in an incident run.
+"""Writes `faults.jsonl`, the log of the faults that took effect in an incident run.
 
-A step is one fault of an incident run. It comes from the incident spec, or is manual: entered by the user. Each line of
-the log has one of these phases:
-- "chosen": the user approved a step of the spec. This occurs only in a run that prompts before each fault.
-- "landed": all targets have confirmed that the step is in effect.
+Each fault of a run is a step (`FaultStep`), such as "pause w1 for 3 s". A step either comes from the incident spec or
+is manual, which means that the user entered it. Its targets are the processes or proxies that it acts on. The log has a
+line for each phase that a step reaches:
+
+- "chosen": the user approved the step, in a run that prompts before each fault.
+- "landed": all targets have confirmed that the step is in effect. A step that never took effect has no such line.
 - "hit": the step affected one operation, for example by dropping one RPC response. A step can have many hits.
-- "ended": all targets have confirmed that the step is no longer in effect.
+- "ended": all targets have confirmed that the step is no longer in effect, or the run has ended.
 
-Invariants:
-- The log records what happened, not what was requested: a step that never took effect has no "landed" line.
-- The file is in time order, which can vary between runs for overlapping steps. To check that two runs had the same
-  faults, compare their `comparable_log`, which sorts by step and omits timestamps.
-- Steps that are still active when the run ends are logged as ended, so the run's length does not affect comparison.
+The lines are in time order, which can vary between runs. To check that two runs had the same faults, compare their
+`comparable_log`.
 """
 
 from __future__ import annotations
@@ -28,7 +27,7 @@ from scenarios.spec.model import condition_holds
 from scenarios.spec.parts import Trigger, duration_ms, parse_trigger
 
 CallLater = Callable[[float, Callable[[], None]], None]  # calls back after a delay in ms, unless the run has ended
-# The log shows this index for every manual step. Their `FaultStep.index` values are unique and lower than this.
+# The step number that the log shows for all manual steps. In memory, they have the indexes -2, -3 and so on.
 MANUAL_INDEX = -1
 _PHASES = ("chosen", "landed", "hit", "ended")
 _FIELDS_VARYING_BETWEEN_RUNS = ("mono_ns", "who")
@@ -74,10 +73,8 @@ class FaultStep(msgspec.Struct, frozen=True, eq=False):
 
     @property
     def undone_after_ms(self) -> float | None:
-        """The time from the step's start until it is undone, or None if no timer undoes it.
-
-        This equals `duration_ms`, except that it is always None for a fault that drops or holds back RPC responses.
-        """
+        """The time from the step's start until it is undone, or None if no timer undoes it."""
+        # A fault that drops or holds back RPC responses is limited by its number of hits, not by time.
         return None if self.fault.do in RESPONSE_FAULTS else self.duration_ms
 
 
@@ -137,10 +134,10 @@ class FaultLog:
         return step in self._landed
 
     def log_hit(self, step: FaultStep, value: str, at_us: int) -> None:
-        """Log that a step affected one operation, for example by dropping one response.
+        """Log that a step affected one operation.
 
-        A fault can select operations by one field, such as an order ID. `value` is this operation's value for that
-        field, or "" if the fault selects by no field.
+        If the step applies only to certain operations, `value` identifies this one, for example by its order ID.
+        Otherwise `value` is "".
         """
         self._write_line(step, "hit", at_us, value=value)
 
@@ -153,7 +150,7 @@ class FaultLog:
                 self._write_line(step, "ended", at_us)
 
     def close(self, at_us: int) -> None:
-        """Log the end of every step that is still active."""
+        """Log the end of every step that is still active, so that the run's length does not affect `comparable_log`."""
         for step in self._awaiting_end:
             if step.has_end:
                 self._write_line(step, "ended", at_us)

@@ -1,20 +1,16 @@
 """Decides when each fault of an incident run starts, and passes it to the process, link or clock fault handler.
 
-A step (`FaultStep`) is one fault of the run. It is either planned in the incident spec, or manual: entered by the user
-as a command. A planned step has one of three triggers:
-- A time, counted from the start of the workload.
-- A trace event, which is an event that a process reports about itself.
-- A failpoint, which is a named place in a process's code. The failpoint is armed in advance with an `Arm` message, and
-  the process then injects the fault itself. A hit is one pass through the failpoint.
+Each fault of a run is a step (`FaultStep`). The user can enter a manual step at any time. The other steps are planned
+in the incident spec, and start in one of three ways:
 
-If `Timeline.prompt_operator` is set, the user must approve each planned step before it starts (see
-`scenarios.run.freeze`). Manual steps never need approval.
+- At a time, such as 2 s after the workload starts. A step at time 0 is in effect before the workload starts.
+- After a trace event, in which a process reports something about itself, such as acquiring a lock.
+- At a failpoint, a named place in a process's code. Before the workload starts, the process is sent an `Arm` message.
+  When the process then hits (reaches) the failpoint, it pauses, kills or delays itself.
 
-Invariants:
-- The failpoints of planned steps are armed before the workload starts.
-- A step at time 0 is in effect before the workload starts.
-- No step starts or is undone after `close`; active steps end then.
-- A step may target a role, such as `kv.leader`. If no server has that role, the step starts as soon as one does.
+A step may target a role, such as `kv.leader`. If no server has that role, the step starts as soon as one does.
+
+A run can also prompt the user to approve each planned step before it starts (see `scenarios.run.freeze`).
 """
 
 from __future__ import annotations
@@ -52,12 +48,10 @@ def _do_nothing(process: str, message: object) -> None:
 
 
 def _start_group_key(step: FaultStep) -> tuple[object, ...]:
-    """Return a key that is equal for steps that start together, so that the user is asked about them in one prompt.
-
-    A `delay` step makes a task sleep at a failpoint. The user must approve it before the workload starts, so it has the
-    same key as the steps at time 0.
-    """
+    """Return a key that is equal for steps that start together, so that the user is asked about them in one prompt."""
     if step.fault.do == "delay":
+        # A `delay` step makes a task sleep at a failpoint. The user must approve it before the workload starts, so it
+        # has the same key as the steps at time 0.
         return (0.0, None, 1, 0.0)
     return (step.at_ms, step.trigger, step.fault.nth, step.after_ms)
 
@@ -95,7 +89,7 @@ class Timeline:
         processes, links, clocks: The handlers of process, link and clock faults.
         prompt_operator: The callback that asks the user to approve steps, or None if no approval is needed. Its
             arguments are the steps that are due and the process that is waiting at their failpoint ("" if there is
-            none). When the user answers, the owner of the callback must call `approve` or `skip_steps`.
+            none). Once the user answers, call `approve` or `skip_steps`.
     """
 
     def __init__(
@@ -138,8 +132,7 @@ class Timeline:
     def arm_manually(self, event: str, process: str, fault_type: FaultType, duration_ms: float | None) -> Arm:
         """Create a manual step for the next hit of the failpoint `event`, and return its `Arm` message.
 
-        If `process` restarts before that hit, the failpoint is armed again. `duration_ms` is None for a fault that is
-        never undone.
+        `duration_ms` is None for a fault that is never undone.
         """
         nth = self._event_counts[event, process] + 1
         step = self.create_manual_step(
@@ -147,6 +140,7 @@ class Timeline:
             trigger=Trigger("failpoint", event, process),
             duration_ms=duration_ms,
         )
+        # Keep the step, so that the failpoint is armed again if the process restarts before the hit.
         self._steps = (*self._steps, step)
         arm = self._build_arm_message(step)
         assert arm is not None
@@ -155,7 +149,7 @@ class Timeline:
     # ---- starting steps
 
     def start_initial_steps(self) -> None:
-        """Start the steps at time 0. If approval is needed, first prompt for them and for all `delay` steps."""
+        """Start the steps at time 0, or prompt for the steps that need approval before the workload starts."""
         for step in self._steps:
             if step.at_ms == 0 or (step.fault.do == "delay" and self._needs_approval(step)):
                 self._start_or_prompt(step)
@@ -217,10 +211,10 @@ class Timeline:
                 self._schedule_step(step, step.after_ms)
 
     def on_failpoint(self, process: str, index: int, value: str) -> None:
-        """Handle a process's report that it has reached the armed failpoint of step `index`.
+        """Handle a process's report that it has hit the armed failpoint of step `index`.
 
-        A fault can select hits by one field, such as an order ID. `value` is this hit's value for that field, or "" if
-        the fault selects by no field.
+        If the step applies only to certain operations, `value` identifies this one, for example by its order ID.
+        Otherwise `value` is "".
         """
         step = self._by_index[index]
         self._hits[index, value] += 1
@@ -297,8 +291,7 @@ class Timeline:
     def on_response_fault(self, index: int, value: str) -> None:
         """Log that a proxy dropped or held a response for step `index`. End a manual step after its last response.
 
-        `value` is the request's value for the field by which the fault selects requests, or "" if there is no such
-        field.
+        `value` identifies the operation, as in `on_failpoint`.
         """
         step = self._by_index[index]
         self.log.log_hit(step, value, now_ns() // 1_000)
@@ -311,7 +304,7 @@ class Timeline:
     # ---- timers and shutdown
 
     def close(self) -> None:
-        """Cancel all timers, and log the end of the steps that are still active."""
+        """Cancel all timers so that no step starts or is undone later, and log the end of the active steps."""
         self._closed = True
         for timer in self._timers:
             timer.cancel()

@@ -1,10 +1,11 @@
 """Failpoints: named places in the code under test where a process pauses, kills or delays itself.
 
-The runner, the process that orchestrates the run, arms a failpoint by sending an `Arm` message. The message names the
-action to perform and selects the hits that trigger it. A hit is one pass through the failpoint.
+For example, a payment worker can have a failpoint just before it charges an order. Each pass through that place is a
+hit. Hits do nothing until the runner, the process that orchestrates the run, sends an `Arm` message. The message names
+an action and the hit that triggers it, such as "pause at the 10th hit".
 
-If the message sets `Arm.hold`, the tasks that make the earlier hits wait at the failpoint until a later hit triggers
-the action. One pause or crash then affects all of those tasks.
+With `Arm.hold`, the tasks that make the first nine hits wait at the failpoint for the 10th. One pause then affects all
+ten tasks.
 
 Invariants:
 - A signal (SIGSTOP, SIGKILL) is raised synchronously at the failpoint. No `except`, `finally` or other task runs first,
@@ -26,7 +27,8 @@ from scenarios.process_messages import Arm
 NO_FIELDS: Mapping[str, Any] = MappingProxyType({})  # the default for a hit that has no fields
 HOLD_MAX_S = 20.0  # the longest time that `Arm.hold` makes a task wait; a timeout is traced as `failpoint.gave_up`
 _SIGNAL_BY_ACTION = {"pause": signal.SIGSTOP, "kill": signal.SIGKILL, "term": signal.SIGTERM}
-# Arguments: the index of the fault, and the hit's value for the field that selects hits ("" if no field does).
+# Reports an action to the runner. The arguments are the fault's index and, if the `Arm` message selects hits by a field
+# such as the order ID, that field's value ("" otherwise).
 NotifyRunner = Callable[[int, str], None]
 
 
@@ -58,8 +60,7 @@ class Failpoints:
     async def hit(self, name: str, fields: Mapping[str, Any] = NO_FIELDS) -> None:
         """Record a hit of the failpoint `name`, and perform any action that is due.
 
-        `fields` describes the hit, for example with an order ID. An `Arm` request can select hits by the value of one
-        field.
+        `fields` describes the hit, such as `{"order": "o1"}`, so that an `Arm` message can select particular hits.
         """
         for armed in self._armed.get(name, ()):
             await armed.hit(fields)

@@ -1,12 +1,13 @@
-"""The action items of a post-mortem, from the incident spec and the settings in effect when the drill ended.
+"""Builds the action items of a drill's post-mortem, such as "Revert ttl_ms=2000: the change was needless".
 
-The responder is the drill's trainee. A release is a setting change that the trainee did not make. A decoy is a release
-that is unrelated to the incident.
+The items come from two sources:
 
-Invariants:
-- An item that recommends setting changes is done if and only if all of them were in effect at the end.
-- If an item from the spec recommends a setting change, no additional item is generated for that change.
-- A recommended setting that was measured to worsen the impact on its own comes with an explanation.
+- The incident spec recommends items. One that recommends setting changes is done if and only if all of those changes
+  were in effect when the drill ended.
+- Further items are generated from what happened. There is one for each change by the responder (the trainee) that no
+  recommended item covers. Others ask for a missing fix, a missing alert or the remediation of customer impact.
+
+If a recommended setting was measured to worsen the impact on its own, its item explains that.
 """
 
 from __future__ import annotations
@@ -56,10 +57,11 @@ def list_follow_ups(facts: IncidentFacts) -> list[FollowUp]:
 
 
 def list_untracked_remedies(facts: IncidentFacts) -> list[str]:
-    """Return the fixes that a spec without action items gives only as text, so that their status is unknown."""
+    """Return the spec's suggested fixes that name no setting, so that it is unknown whether they were applied."""
     drill = facts.spec.drill
     if drill.action_items:
         return []
+    # Only a spec without action items falls back on these suggestions.
     return [text for text in drill.fixing_actions if not _find_settings_in_text(facts, text)]
 
 
@@ -75,18 +77,12 @@ def _recommended_items(facts: IncidentFacts) -> list[ActionItem]:
 def _accept_equivalent_values(
     facts: IncidentFacts, items: list[ActionItem], responder_settings: list[str]
 ) -> list[ActionItem]:
-    """Let the responder complete an item with a different setting value than the item recommends.
-
-    The responder's value replaces the recommended value if all of these conditions hold:
-
-    - The responder's value was measured to fix the incident.
-    - No item already recommends the responder's value.
-    - The recommended value is part of a fix. An item with another purpose therefore stays open.
-    """
+    """Replace a recommended setting value with the responder's value if that was measured to fix the incident."""
     fixing = {
         setting for fix in build_rubric(facts.spec, facts.log.plan.level, facts.drill.effects).fixes for setting in fix
     }
     named = {setting for item in items for setting in item.settings}
+    # Skip the values that an item already recommends.
     equivalents = {
         setting.partition("=")[0]: setting
         for setting in responder_settings
@@ -94,6 +90,7 @@ def _accept_equivalent_values(
     }
     substituted = []
     for item in items:
+        # Replace only values that are part of a fix, so that an item with another purpose stays open.
         settings = tuple(
             equivalents.pop(setting.partition("=")[0], setting) if setting in fixing else setting
             for setting in item.settings
@@ -175,14 +172,12 @@ def _explain_harm(facts: IncidentFacts, setting: str, in_effect: set[str]) -> st
 
 
 def _find_assessment(facts: IncidentFacts, setting: str) -> Assessment | None:
-    """Return the score's assessment of a setting change by the responder.
-
-    If the score has none, derive one from the change's measured effect. Return None if that is unknown too.
-    """
+    """Return whether a setting change was helpful, needless, harmful and so on, or None if that is unknown."""
     for change in facts.drill.score.changes:
         action = facts.log.actions[change.action].action
         if action.argument == setting and change.assessment is not Assessment.REPEATED:
             return change.assessment
+    # The score did not assess the change, so derive an assessment from its measured effect.
     rating, _ = rate_setting(facts.drill.effects, setting)
     if rating is None:
         return None
@@ -209,7 +204,7 @@ def _follow_ups_for_changes(facts: IncidentFacts, settings: Iterable[str], in_ef
 
 
 def _find_rolled_back_decoy(facts: IncidentFacts, setting: str) -> str:
-    """Return the unrelated release that a change of the responder rolled back, or ""."""
+    """Return the decoy that `setting` rolled back, or "". A decoy is a deployed change unrelated to the incident."""
     if _find_assessment(facts, setting) is not Assessment.ROLLBACK:
         return ""
     released = _unmitigated_setting(facts, setting.partition("=")[0])

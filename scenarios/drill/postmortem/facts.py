@@ -1,7 +1,13 @@
-"""Computes the times and quantities of a drill that several sections of its post-mortem use.
+"""Computes the facts that several sections of a drill's post-mortem use, such as when the incident was mitigated.
 
-A batch is one run of the service's workload. It is clean if it had no violations and served enough requests. The
-responder is the drill's trainee.
+A drill runs the service's workload repeatedly, and each run is a batch. Each batch during the incident is one of these:
+
+- Clean: it passed the correctness checks and served enough requests.
+- Impacted: it was not clean because of the incident.
+- Degraded: it served too few requests although a fix was in place, probably because the host was overloaded.
+- Unmeasured: it has no valid result.
+
+The post-mortem calls the drill's trainee the responder.
 """
 
 from __future__ import annotations
@@ -33,12 +39,10 @@ REPAIR = "repair=yes"  # the lab drill's operation that sends a repair crew
 
 
 class IncidentFacts:
-    """A saved drill, read as the history of an incident. Times are seconds since the drill started.
+    """The facts of one saved drill. Times are seconds since the drill started.
 
     Attributes:
-        impacted_batches: The batches that were not clean, except for `degraded_batches`.
-        degraded_batches: The batches that served too few requests for an unrelated reason, such as host load.
-        unmeasured_batches: The batches of the incident that have no valid result.
+        impacted_batches, degraded_batches, unmeasured_batches: The batches of each kind.
         page_s: When the first alert fired, if one did.
         responder_noun: How a sentence refers to those who responded: "responder" or "team".
         recovery_batches: The final streak of clean batches, if it is long enough to count as recovery.
@@ -61,14 +65,7 @@ class IncidentFacts:
         ]
 
     def _is_degraded_despite_fix(self, batch: BatchResult) -> bool:
-        """Return whether a batch that served too few requests did so for a reason unrelated to the incident.
-
-        All of these conditions must hold:
-
-        - The batch had no violations.
-        - The batch ran with settings that were measured to fix the incident.
-        - No restart, immediate setting change or instructor's fault disturbed the batch.
-        """
+        """Return whether a batch passed the correctness checks and ran undisturbed with a known fix."""
         effects = self.drill.effects
         if effects is None or not batch.has_no_impact or not is_measured_fix(self.spec, effects, batch.settings):
             return False
@@ -116,7 +113,7 @@ class IncidentFacts:
 
     @property
     def faulted_batches(self) -> list[BatchResult]:
-        """The batches in which the incident's own faults were recorded."""
+        """The batches with faults that the incident spec injected, such as a paused process."""
         return [batch for batch in self.log.batches if batch.affected and batch.truth.faults]
 
     @property
@@ -134,7 +131,7 @@ class IncidentFacts:
 
     @property
     def resolved_s(self) -> float | None:
-        """When the responder had resolved the incident and the recovery was confirmed."""
+        """When the incident was closed: the responder had entered `resolve`, and the recovery was confirmed."""
         request = last_action(self.log.actions, Verb.RESOLVE)
         if request is None or self.recovery_confirmed_s is None or not self.is_resolve_accepted(request):
             return None

@@ -1,16 +1,14 @@
-"""Assesses a trainee's setting changes, restarts and repairs under version 2 of the scoring rules.
+"""Assesses each change by a drill's trainee, for example as helpful or needless, under version 2 of the scoring rules.
 
-A change is written `SETTING=VALUE` or `restart=PROCESS`. The drill's `Rubric` lists the changes that are known to be
-helpful, harmful or neutral. The batches before and after a change serve as further evidence. A change that may have
-contributed to the recovery is never assessed as needless.
+A change is a new setting value (`fencing=on`) or a restart (`restart=w1`). In a lab drill, it can also be a repair,
+which takes time and succeeds only after a correct diagnosis. An assessment draws on two sources:
 
-Terms:
+- The drill's `Rubric` lists the changes that are known to be helpful, harmful or neutral. It also lists the known
+  fixes, each a set of changes that together end the incident.
+- The batches (runs of the service's workload) before and after the change show whether the impact fell or rose.
 
-- A batch is one run of the service's workload. It is clean if it had no violations and served enough requests.
-- The service has recovered if the drill ends with a streak of clean batches. The first batch of that streak is the
-  recovery batch.
-- A known fix is a set of changes that together fix the incident (`Rubric.fixes`).
-- A repair is a change in the lab drill. It takes some time, and succeeds only if the trainee's diagnosis is right.
+The service has recovered if the drill ends with a streak of clean batches, which have no violations and serve enough
+requests. A change that may have contributed to the recovery is never assessed as needless.
 """
 
 from __future__ import annotations
@@ -50,14 +48,9 @@ def assess_changes(log: DrillLog) -> tuple[AssessedChange, ...]:
 
 
 def mitigated_at(log: DrillLog) -> float | None:
-    """Return the time of the mitigation, in seconds since the drill started. Return None if there was no recovery.
+    """Return when the change that ended the incident took effect, in seconds since the drill started.
 
-    Only changes with an assessment in `_USEFUL_ASSESSMENTS` are considered. The result is the first of these times that
-    exists:
-
-    1. The last time that a change took effect during the batch before the recovery batch, or between the two batches.
-    2. The first time that a change took effect during the recovery batch. Some settings apply immediately.
-    3. The time at which the recovery batch started.
+    Return None if the service did not recover.
     """
     since_s = clean_streak_start_s(log.valid_affected)
     if since_s is None:
@@ -70,6 +63,8 @@ def mitigated_at(log: DrillLog) -> float | None:
     ]
     before = [at_s for at_s in useful if last_impact_s <= at_s <= since_s]
     during = [at_s for at_s in useful if since_s < at_s <= _batch_end_s(log, since_s)]
+    # Prefer the last useful change since the start of the last batch with impact. Next, try the first one during the
+    # first clean batch, because some settings apply immediately. Otherwise use the start of that clean batch.
     return max(before) if before else min(during, default=since_s)
 
 
@@ -146,12 +141,9 @@ def _has_known_fix(log: DrillLog, at_s: float) -> bool:
 
 
 def _surrounding_batches(log: DrillLog, record: ActionRecord) -> tuple[BatchResult, BatchResult] | None:
-    """Return the last batch before a change and the first batch after it, or None if either is missing.
-
-    Batches that ran before the incident started are ignored. If the change was made during the incident's first batch,
-    that batch counts as the one before the change.
-    """
+    """Return the incident's last batch before a change and its first batch after it, or None if either is missing."""
     affected = log.valid_affected
+    # If the change was made during the incident's first batch, that batch counts as the one before the change.
     before = [batch for batch in affected if batch.ended_s <= record.at_s] or affected[:1]
     after = [batch for batch in affected if batch.began_s >= record.effective_s]
     return (before[-1], after[0]) if before and after else None
@@ -186,19 +178,14 @@ def _did_increase_impact(log: DrillLog, record: ActionRecord) -> bool:
 
 
 def _may_belong_to_fix(log: DrillLog, change: str) -> bool:
-    """Return whether a setting change may be part of a fix that the rubric does not list.
-
-    All of these conditions must hold:
-
-    - The change was in force at the end of the recovery batch.
-    - No known fix was in force at that time.
-    - Either the change is neutral on its own, or a known fix changes the same setting.
-    """
+    """Return whether a setting change may be part of a fix that the rubric does not list."""
     since_s = clean_streak_start_s(log.valid_affected)
     if since_s is None or change.startswith("restart="):
         return False
     confirmed_s = _batch_end_s(log, since_s)
+    # The change must have been in force at the end of the first clean batch, and no known fix may explain that batch.
     if change not in _changes_in_force(log, confirmed_s) or _has_known_fix(log, confirmed_s):
         return False
     fix_names = {other.partition("=")[0] for fix in log.rubric.fixes for other in fix}
+    # A neutral change may help in combination with others. So may another value of a setting that a known fix changes.
     return change in log.rubric.neutral or change.partition("=")[0] in fix_names

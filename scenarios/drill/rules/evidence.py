@@ -1,8 +1,8 @@
-"""Scores the evidence of a drill under version 2 of the scoring rules.
+"""Scores the evidence that the trainee collected in a drill, under version 2 of the scoring rules.
 
-A pin is a log line or log file that the trainee marked as evidence. It is relevant if it shows the incident's root
-cause or impact. Precision is the number of relevant pins divided by the number of all pins. A batch is one run of the
-service's workload.
+The trainee marks a log line or a whole log file as evidence by pinning it. A pin is relevant if it shows the incident's
+root cause or impact. The score is based on precision, the share of the pins that are relevant. For example, three
+relevant lines and one irrelevant line earn 75% of the evidence points.
 """
 
 from __future__ import annotations
@@ -20,7 +20,8 @@ FILE_PIN_WEIGHT = 0.25  # the weight of a relevant file pin; a relevant line pin
 
 
 def assess_pins(log: DrillLog) -> tuple[AssessedPin, ...]:
-    """Assess each pin that was not removed. Skip pinned lines of a batch whose verdict is ERROR."""
+    """Decide for each current pin whether it is relevant."""
+    # Skip pinned lines of a batch (one run of the service's workload) that has no result.
     with_result = {batch.number for batch in log.batches if batch.verdict != "ERROR"}
     return tuple(
         AssessedPin(target, record.result, _is_relevant(log, target))
@@ -41,15 +42,9 @@ def evidence_share(log: DrillLog, pins: Sequence[AssessedPin]) -> float:
 
 
 def supports_diagnosis(log: DrillLog, pins: Sequence[AssessedPin]) -> bool:
-    """Return whether the pins support the trainee's diagnosis.
-
-    At least one pin must be a relevant log line. To discourage guessing, the number of irrelevant pins must be below
-    `RELEVANT_LINES_COUNTED_MAX`.
-
-    A script in the first drill format (see `actions.is_basic_script`) can pin only files. It needs one relevant file,
-    and fewer than `RELEVANT_LINES_COUNTED_MAX` pins in total.
-    """
+    """Return whether the pins include a relevant line and few irrelevant ones. The limit discourages guessing."""
     if log.is_basic_script:
+        # Such a script can pin only files, so a relevant file is enough.
         return any(pin.relevant for pin in pins) and len(pins) < RELEVANT_LINES_COUNTED_MAX
     has_relevant_line = any(pin.relevant and LineId.parse(pin.target) for pin in pins)
     return has_relevant_line and sum(not pin.relevant for pin in pins) < RELEVANT_LINES_COUNTED_MAX
@@ -60,13 +55,11 @@ def _relevant_line_count(log: DrillLog) -> int:
 
 
 def _is_relevant(log: DrillLog, pin: str) -> bool:
-    """Return whether a pin is relevant.
-
-    If the drill recorded no individual lines as evidence, every line of a relevant file is relevant.
-    """
+    """Return whether a pinned line or file shows the incident's root cause or impact."""
     line = LineId.parse(pin)
     batches = [batch for batch in log.batches if batch.affected and (line is None or batch.number == line.batch)]
     if line is not None and _relevant_line_count(log):
         return any(line.number in batch.truth.evidence.get(line.file, ()) for batch in batches)
+    # If the drill recorded no individual lines as evidence, every line of a relevant file is relevant.
     file = pin if line is None else line.file
     return any(file.startswith(batch.evidence_files) or file in batch.truth.evidence for batch in batches)

@@ -1,11 +1,11 @@
-"""Measures the customer impact of a drill under version 2 of the scoring rules.
+"""Measures how much customer impact the trainee could have prevented, under version 2 of the scoring rules.
 
-A batch is one run of the service's workload. It is affected if it ran after the incident started, and clean if it had
-no violations and served enough requests.
+A drill runs the service's workload repeatedly, and each run is a batch. A batch's impact is measured against an
+unmitigated batch, one that ran during the incident without any of the trainee's changes. For example, 5 violations
+instead of 10 are a relative impact of 0.5.
 
-The trainee has a target time to mitigate the incident (`Targets.recovery_s`). Batches that start after the target time
-are called preventable, and their impact costs points. An unmitigated batch is an affected batch that ran without any of
-the trainee's changes.
+The trainee has a target time to mitigate the incident. Batches that start later are called preventable, and their
+impact costs points. More points are lost if the service has not recovered when the drill ends.
 """
 
 from __future__ import annotations
@@ -15,12 +15,11 @@ from itertools import pairwise
 from scenarios.drill.log import BatchResult, DrillLog, clean_streak_start_s
 from scenarios.drill.targets import target_times
 
-# Bounds on the impact of a batch that is not clean, relative to an unmitigated batch. The lower bound keeps a
+# Bounds on the relative impact of a batch that had violations or served too few requests. The lower bound keeps a
 # partial mitigation from counting as a fix: one double payment per batch is still an incident.
 RELATIVE_IMPACT_MIN = 0.25
 RELATIVE_IMPACT_MAX = 2.0
-# The impact budget is this multiple of the target time. All impact points are lost once the preventable batches have
-# run unmitigated for the whole budget.
+# All impact points are lost once preventable batches have run unmitigated for this multiple of the target time.
 IMPACT_BUDGET_FACTOR = 2
 
 
@@ -32,16 +31,12 @@ def response_start_s(log: DrillLog) -> float:
 
 
 def relative_impact(log: DrillLog, batch: BatchResult) -> float:
-    """Return a batch's impact as the larger of two ratios.
-
-    One is its violation count relative to an unmitigated batch. The other is the share of its expected work that it did
-    not complete.
-    """
+    """Return a batch's violations relative to an unmitigated batch, or its share of unserved work if that is larger."""
     return max(min(RELATIVE_IMPACT_MAX, batch.violations / max(1, log.unmitigated_violations)), batch.unserved)
 
 
 def preventable_batches(log: DrillLog) -> list[BatchResult]:
-    """Return the affected batches that started after the target time to mitigate."""
+    """Return the incident's batches that started after the target time to mitigate."""
     start_s = response_start_s(log)
     allowed_s = target_times(log).recovery_s
     return [batch for batch in log.valid_affected if log.elapsed_s(start_s, batch.began_s) >= allowed_s]

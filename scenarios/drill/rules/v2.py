@@ -1,12 +1,16 @@
-"""Version 2 of the drill scoring rules, which rewards investigating an incident before changing the service.
+"""Scores a drill under version 2 of the scoring rules, which rewards investigating before changing the service.
 
-A drill starts with 100 points, and every loss is a `Deduction`. A shortfall reduces one part of the score, and a
-penalty reduces the total. `docs/drill-scoring.md` states the rules for trainees.
+The 100 points are divided into the parts in `MAX_POINTS`. Each loss of points is a `Deduction` of one of two kinds. A
+shortfall reduces one part: a late acknowledgement costs some of the 5 acknowledgement points, for example. A penalty,
+such as the cost of a hint, reduces the total.
 
-Terms:
-- A batch is one run of the service's workload.
-- A pin is a log line or log file that the trainee marked as evidence.
-- The detail is the answer to a question about a fact that only the logs show, such as the affected node or order.
+The trainee shows an understanding of the incident in three ways:
+
+- By choosing the correct root cause.
+- By giving the detail, a fact that only the logs show, such as the affected node.
+- By pinning (marking as evidence) log lines that support the diagnosis.
+
+`docs/drill-scoring.md` states the rules for trainees.
 
 Invariant: the score depends only on the log. Once released, these rules do not change; a change needs a new version.
 """
@@ -70,8 +74,8 @@ MAX_POINTS = {
     ACK_PART: 5,
     COMMUNICATION_PART: 5,
 }
-# A basic script (see `actions.is_basic_script`) sets no severity and posts no updates, so the communication points
-# move to the diagnosis.
+# The parts for a drill run by a script with only the commands of version 1. Such a script sets no severity and posts no
+# status updates, so the communication points move to the diagnosis.
 BASIC_SCRIPT_MAX_POINTS = {IMPACT_PART: 25, RECOVERY_PART: 20, DIAGNOSIS_PART: 35, EVIDENCE_PART: 15, ACK_PART: 5}
 DETAIL_POINTS = 10  # of the diagnosis points
 # The share of the diagnosis points that is lost if no evidence supports the correct root cause.
@@ -204,13 +208,7 @@ def _recovery_shortfalls(log: DrillLog, times: ResponseTimes) -> Iterator[Deduct
 def _unexplained_fix_penalty(
     log: DrillLog, points_by_part: dict[str, float], pins: Sequence[AssessedPin]
 ) -> Iterator[Deduction]:
-    """Yield a penalty if the trainee has not shown that they understood the incident.
-
-    The penalty applies in two cases:
-
-    - The trainee chose no root cause, or a wrong one.
-    - The root cause is right, but the detail is missing or wrong, and the pins do not support the diagnosis.
-    """
+    """Yield a penalty if the trainee missed the root cause, or both missed the detail and lacks supporting pins."""
     if not _is_root_cause_correct(log):
         missing = "the correct root cause"
     elif _is_detail_correct(log) is False and not supports_diagnosis(log, pins):
@@ -236,17 +234,12 @@ def _last_detail_answer(log: DrillLog) -> str:
 
 
 def _correct_details(log: DrillLog) -> tuple[str, ...]:
-    """Return the accepted answers to the detail question; none if the drill does not score a detail.
-
-    The correct answer can differ between batches. Accepting the answers of all batches would let almost any guess pass,
-    so only these batches count:
-
-    - The first batch that has an answer.
-    - The running batch and the last completed batch at the time when the trainee answered.
-    - The batches of the most recent pins.
-    """
+    """Return the details that are accepted as correct; empty if the drill does not score a detail."""
     if log.is_basic_script or not log.rubric.detail_question:
         return ()
+    # The detail can differ between batches (runs of the service's workload). Accepting those of all batches would let
+    # almost any guess pass. So only these batches count: the first one with a detail, the running and the last
+    # completed one when the trainee answered, and those of the most recent pins.
     batches = [batch for batch in log.batches if batch.affected and batch.truth.details]
     answered_s = max(_action_times(log, Verb.DETAIL), default=0.0)
     latest = [batch for batch in batches if batch.ended_s <= answered_s][-1:]
@@ -259,6 +252,7 @@ def _correct_details(log: DrillLog) -> tuple[str, ...]:
 
 
 def _is_detail_correct(log: DrillLog) -> bool | None:
+    """Return whether the trainee gave a correct detail, or None if the drill does not score one."""
     details = _correct_details(log)
     return matches_detail(_last_detail_answer(log), details, log.rubric.detail_question) if details else None
 
@@ -353,12 +347,10 @@ def _communication_shortfalls(log: DrillLog, times: ResponseTimes) -> Iterator[D
 
 
 def _longest_update_gap_s(log: DrillLog) -> float:
-    """Return the longest time without a status update.
-
-    The period starts at the page. It ends at the mitigation or at the first update, whichever is later.
-    """
+    """Return the longest time without a status update between the page and the mitigation."""
     updates = _action_times(log, Verb.UPDATE)
     recovered_s = mitigated_at(log)
+    # If the first update came after the mitigation, the gap lasts until that update.
     end_s = max(updates[0], log.duration_s if recovered_s is None else recovered_s)
     moments = [response_start_s(log), *(at_s for at_s in updates if at_s < end_s), end_s]
     return max(log.elapsed_s(before, after) for before, after in pairwise(moments))

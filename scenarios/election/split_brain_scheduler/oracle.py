@@ -1,20 +1,13 @@
-"""Oracle: check the mailer's ledger for email that was sent twice, never sent, or not in the workload.
+"""Oracle: check that every scheduled email was sent exactly once, and that no other email was sent.
 
 Part of the split-brain-scheduler incident, in which two schedulers lead during a partition and send the same email.
 
-Five schedulers, s1 to s5, elect a leader that sends email through the mailer. The first leader, s1, is paused and ends
-up on the minority side of the partition. The mailer sends email in batches, and a delivery is its ledger record of one
-batch.
+Five schedulers, s1 to s5, compete for a leader lock, and the leader sends email through the mailer. The first leader,
+s1, is paused and ends up on the minority side of the partition. The oracle reads the mailer's log, which has one
+record, called a delivery, for each batch of email.
 
-Coverage (required for a conclusive run):
-- The network was partitioned, and s1 was paused for longer than the TTL of the leader lock.
-- Another scheduler sent email during that pause. This is not required if the lock is in Redis with synchronous
-  replication.
-- If s1 was paused just before running a job, it sent the mailer a request after resuming.
-- If the lock is in Redis with asynchronous replication, two leaders were active at once.
-
-The fix is a lock in Raft plus fencing tokens. If s1 was paused just before running a job, a run with the fix passes
-only if the mailer rejected a request from s1.
+Coverage (required for a conclusive run): the network was partitioned, and s1 was paused for longer than the lock's TTL.
+Depending on the settings, `judge` also requires signs of the failure itself, such as two leaders being active at once.
 """
 
 from __future__ import annotations
@@ -41,14 +34,17 @@ def judge(records: Records, params: RunParams) -> OracleResult:
             line["do"] == "cut" and line["phase"] == "landed" for line in records.fault_log()
         ),
     }
+    # A takeover is not required if the lock is in Redis with synchronous replication.
     if params.settings["lock"] == "raft" or params.settings["replication"] == "async":
         coverage["another scheduler sent email while s1 was paused"] = bool(
             _deliveries_during_pause(records, delivered)
         )
+    # With this setting, s1 is paused just before it runs a job.
     if params.settings["stop"] == "before_execute":
         coverage["s1 sent a request after it resumed"] = bool(records.sent_after_pause(OLD_LEADER))
     if params.settings["lock"] == "redis" and params.settings["replication"] == "async":
         coverage["two leaders were active at the same time"] = _senders_alternated(delivered)
+    # The fix is a lock in Raft plus fencing tokens. A run with the fix passes only if the fencing was exercised.
     if (params.settings["lock"], params.settings["fencing"], params.settings["stop"]) == (
         "raft",
         "on",
