@@ -241,9 +241,8 @@ class AlertEvaluator:
         self._began_ns = began_ns
         self._scale = scale
         self._baseline = baseline
-        self._metrics = [
-            _METRIC_CLASS_BY_FUNCTION[term.function](term, began_ns) for term in parse_terms(alert.expression)
-        ]
+        terms = [msgspec.structs.replace(term, after_s=term.after_s * scale) for term in parse_terms(alert.expression)]
+        self._metrics = [_METRIC_CLASS_BY_FUNCTION[term.function](term, began_ns) for term in terms]
         self._since_ns = 0
         self.fired: AlertFired | None = None
         self.latest: Value = None  # the value at the last check

@@ -114,9 +114,8 @@ class LiveNode:
 
     def add_peer_messages(self, sender: NodeId, messages: Sequence[Message]) -> None:
         """Queue messages from a peer, and drop those that do not fit. Dropped requests time out at the sender."""
-        self._waiting_inputs.extend(
-            [MessageReceived(sender, message) for message in messages[: INBOX_MAX - len(self._waiting_inputs)]]
-        )
+        capacity = max(0, INBOX_MAX - len(self._waiting_inputs))
+        self._waiting_inputs.extend([MessageReceived(sender, message) for message in messages[:capacity]])
         self.wake()
 
     def add_gossip(self, sender: NodeId, message: GossipMessage) -> None:

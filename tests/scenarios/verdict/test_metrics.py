@@ -93,6 +93,14 @@ def test_durations_are_independent_of_the_time_scale() -> None:
     assert AlertEvaluator(alert("silence history:ok", "> 1"), 0, scale=4).value(8 * NS_PER_S) == 2
 
 
+@pytest.mark.parametrize(("scale", "count"), [(1.5, 1), (2.0, 0)])
+def test_waiting_time_of_lacking_is_scaled(scale: float, count: int) -> None:
+    watch = AlertEvaluator(alert("lacking ledger:prepared by txn in ledger:committed after 5s"), 0, scale)
+    for record in HELD:  # one transaction has been outstanding for 8 s
+        watch.add(record)
+    assert watch.value(10 * NS_PER_S) == count
+
+
 def test_alert_fires_after_its_condition_has_lasted() -> None:
     watch = AlertEvaluator(alert("silence history:ok", "> 1", lasting_s=2), 0)
     for look in range(100):

@@ -236,7 +236,7 @@ def _faults_by_lane(run: RunView) -> list[list[ObservedFault]]:
     # Use spec order, which is the same on both sides.
     faults = sorted(merge_typed_words(run.faults), key=lambda fault: (fault.step < 0, max(0, fault.step)))
     lanes: dict[tuple[bool, str], list[ObservedFault]] = {}
-    for kind in (partial(format_as_command, run), attrgetter("do")):
+    for kind in (partial(format_as_command, run), attrgetter("fault_type")):
         lanes = {}
         for fault in faults:
             lanes.setdefault((fault.step < 0, kind(fault)), []).append(fault)

@@ -54,6 +54,17 @@ def test_typed_words_share_a_lane_and_hide_no_fault() -> None:
     assert any("latency all links" in line for line in shown)
 
 
+def test_faults_on_many_targets_share_one_lane_per_fault_type() -> None:
+    names = ["w1", "w2", "w3", "w4", "w5"]
+    pauses = [
+        ("faults", {"ms": 3_000 + step, "phase": "landed", "step": step, "do": "pause", "target": name, "who": [name]})
+        for step, name in enumerate(names)
+    ]
+    view = view_of("stale-lock-holder", run_of("stale-lock-holder", [*started(names), *pauses], 5_000))
+    shown = lines(rows(view, ui_state(screen="run", slug="stale-lock-holder"), 78, 16))
+    assert sum(line.strip().startswith("pause") for line in shown) == 1
+
+
 def lane(shown: list[str], name: str) -> str:
     return next(line for line in shown if line[1:].startswith(f"{name} "))[21:]
 
