@@ -3,8 +3,9 @@
 *UI state* is what the user has selected, never a fact about the cluster. `UiState` holds the selections that apply
 everywhere, such as the focused pane.
 
-Each feature of the dashboard (a *mode*, such as the lab or the debugger) keeps its further selections in a *record*, an
-instance of its own `ModeState` subclass. For example, `ui.of(LabState).cursor` is the lab's selected node.
+A *mode* is a feature of the dashboard, such as the lab or the debugger. Each mode keeps its own selections in a
+subclass of `ModeState`, and `UiState` holds at most one instance of each. For example, `ui.of(LabState).cursor` is the
+lab's selected node.
 """
 
 from __future__ import annotations
@@ -27,12 +28,10 @@ RECENT_KEYS_MAX = 3
 
 
 class PreviewLine(NamedTuple):
-    """One line of the preview below a prompt. Every tone except "hint" is highlighted.
-
-    A preview that starts with a "warning" shows that line in full, even if later lines must be dropped.
-    """
+    """One line of the preview below a prompt. `tone` is "hint" for plain text; the other tones are highlighted."""
 
     text: str
+    # If a preview's first line is a "warning", it is shown in full, even if later lines must be dropped to make room.
     tone: Literal["hint", "caution", "warning"] = "hint"
 
 
@@ -67,7 +66,8 @@ class Prompt(msgspec.Struct, frozen=True):
     """An input prompt at the bottom of the screen, such as the command line or the duration of a pause.
 
     Attributes:
-        kind: The key of the prompt's handler in `Controller.prompts`. It also determines `is_line`.
+        kind: The key of the prompt's handler in `Controller.prompts`. The kind "/", and any kind that ends in ":",
+            takes a line of text. Other kinds take a single key.
         value: The text entered so far.
         preview: The effect of the current input, or its possible completions.
         caret_index: The caret's index in `value`, or -1 for the end.
@@ -84,7 +84,7 @@ class Prompt(msgspec.Struct, frozen=True):
 
     @property
     def is_line(self) -> bool:
-        """Whether the prompt takes a line of text instead of a single key: its kind is "/" or ends in ":"."""
+        """Whether the prompt takes a line of text instead of a single key."""
         return self.kind == "/" or self.kind.endswith(":")
 
     @property
@@ -116,7 +116,7 @@ class Tab(NamedTuple):
 
 
 class UiState(msgspec.Struct, frozen=True):
-    """The selections that apply to the whole dashboard, and each mode's record.
+    """The selections that apply to the whole dashboard, and each mode's `ModeState`.
 
     Attributes:
         screen: The name of the current screen, which also determines the current mode.
@@ -129,7 +129,7 @@ class UiState(msgspec.Struct, frozen=True):
         observer: Whether this client is read-only.
         presenting: Whether the dashboard is laid out for showing to an audience.
         pressed: The most recent keys with their labels, which are shown while `presenting` is set.
-        mode: The kind of session, "LIVE" or "REPLAY". It does not name a feature of the dashboard.
+        mode: The session's label, "LIVE" or "REPLAY". Despite its name, it is unrelated to the dashboard's modes.
         speed: The speed of a replay.
         paused: Whether a replay is paused.
         status: The last command and its response.
@@ -137,7 +137,7 @@ class UiState(msgspec.Struct, frozen=True):
         waiting: A short label for background work that waits for the user, or "". Title bars show it as a badge.
         is_new_user: Whether the user has never sent a command.
         history: The command history, oldest first.
-        records: The modes' records. Use `of`, `updated` and `changed` to access them.
+        records: The `ModeState` instances. Read one with `of`, and replace it with `updated` or `changed`.
     """
 
     screen: str = HOME_SCREEN
@@ -165,14 +165,14 @@ class UiState(msgspec.Struct, frozen=True):
     records: tuple[ModeState, ...] = ()
 
     def of(self, kind: type[_S]) -> _S:
-        """Return a mode's record, with its defaults if it was never set."""
+        """Return the `ModeState` of type `kind`, with default values if it was never set."""
         for record in self.records:
             if isinstance(record, kind):
                 return record
         return kind()
 
     def updated(self, record: ModeState) -> UiState:
-        """Return a copy in which `record` replaces the record of the same type. Return `self` if they are equal."""
+        """Return a copy in which `record` replaces the whole `ModeState` of its type, or `self` if they are equal."""
         kind = type(record)
         if record == self.of(kind):
             return self
@@ -183,5 +183,5 @@ class UiState(msgspec.Struct, frozen=True):
         return replace(self, records=tuple(sorted(records, key=lambda each: type(each).__name__)))
 
     def changed(self, kind: type[ModeState], **fields: object) -> UiState:
-        """Return a copy in which only the given `fields` of the record of type `kind` are replaced."""
+        """Return a copy in which only the given `fields` of the `ModeState` of type `kind` are replaced."""
         return self.updated(replace(self.of(kind), **fields))

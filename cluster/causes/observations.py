@@ -1,7 +1,10 @@
-"""Converts single trace records (turns, messages, losses, faults and gaps) to claims.
+"""Describes the individual items of a debugger trace: turns, messages, losses, faults and gaps.
 
-A claim is one checkable statement of a `why` answer (see `claims`). A turn is one node's handling of one input.
-A gap is a period that is missing from a node's trace.
+A trace is a sequence of numbered *steps*. A *turn* is one node's handling of one input, and a *gap* is a period that is
+missing from a node's trace. Each description is a *claim*, one checkable statement of a `why` answer (see `claims`), or
+a part of a claim.
+
+The parameter `protocols` supplies the descriptions that are specific to a protocol, such as Raft or gossip.
 """
 
 from __future__ import annotations
@@ -50,11 +53,9 @@ def sent_claims(protocols: ProtocolSet, turn: Turn) -> list[claims.MessagesSent]
 
 
 def responsible_fault_id(trace: RunTrace, lost: LostMessage) -> int:
-    """Return the id of the fault that caused a loss, or 0 if the trace does not identify it.
-
-    This is normally `lost.fault`. On a link with several faults, however, `lost.fault` is merely the fault that is most
-    likely to drop messages. If throttling dropped the message and `lost.fault` is another kind of fault, return 0.
-    """
+    """Return the id of the fault that caused a loss, or 0 if the trace does not identify it."""
+    # On a link with several faults, `lost.fault` is merely the fault that is most likely to drop messages. If
+    # throttling dropped the message, `lost.fault` is therefore responsible only if it is a throttle fault.
     if lost.cause != "throttle":
         return lost.fault
     throttles = (
@@ -99,7 +100,7 @@ def _input_of(protocols: ProtocolSet, turn: Turn, message_id: int) -> claims.Inp
 
 
 def describe_input_and_effects(protocols: ProtocolSet, turn: Turn, message_id: int = 0) -> Handled:
-    """Describe a turn without consulting the trace. `message_id` is that of the message that it received, if known."""
+    """Describe a turn without consulting the trace. `message_id` identifies the received message (0: unknown)."""
     handled = Handled(turn.step, turn.node, _input_of(protocols, turn, message_id), Effects())
     for explainer in protocols.explainers:
         handled = explainer.refine_description(handled, turn)
@@ -131,18 +132,15 @@ def _earlier_copy(trace: RunTrace, turn: Turn, sent: SentMessage) -> int:
 
 
 def claim_of_turn(trace: RunTrace, turn: Turn) -> Claim:
-    """Return the claim for a turn.
-
-    A turn whose `input_kind` is `RECORD` only marks the point at which tracing started or resumed. Its claim reports
-    the gap before that point.
-    """
+    """Return the claim for a turn: the input that it handled or, if tracing began there, the preceding gap."""
+    # A `RECORD` turn handles no input. It only marks the point at which tracing started or resumed.
     if turn.input_kind != RECORD:
         return describe_handled(trace, turn)
     return gap_claim(trace.gap_before(turn), turn.step)
 
 
 def gap_claim(gap: Gap, step: int) -> TraceIncomplete:
-    """Return the claim that reports `gap`. The claim's step is `step` or the end of the gap, whichever is earlier."""
+    """Return the claim that reports `gap`, for an answer about `step`. The claim's own step is never after the gap."""
     return TraceIncomplete(
         step if gap.until_step is None else min(step, gap.until_step),
         gap.node,

@@ -1,7 +1,10 @@
-"""Builds the causal chains of `why`: from a node's action back to a timer, client, operator, fault or trace gap.
+"""Builds the causal chains with which the debugger's `why` command explains a node's action.
 
-A turn is one node's handling of one input, and a claim is one line of the answer.
-A chain always ends, because each cause is older than its effect.
+A trace is a sequence of numbered *steps*. It records *turns*, in each of which one node handles one input. A *gap* is a
+period that is missing from a node's trace.
+
+A chain is a list of *claims*, each of which is one line of the answer. It leads from a turn back to a timer, client,
+operator, fault or gap. A chain always ends, because each cause is older than its effect.
 """
 
 from __future__ import annotations
@@ -45,8 +48,8 @@ def direct_cause(trace: RunTrace, turn: Turn) -> Claim | None:
 def follow_causes(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
     """Yield the claim for `turn`, then follow its causes backwards in time.
 
-    At each turn, the explainer of a protocol such as Raft may supply the causes. If none does, the cause is the turn
-    that produced the input.
+    Each protocol, such as Raft, may supply its own causes for a turn. If none does, the cause is the turn that produced
+    the input.
     """
     current: Turn | Gap | None = turn
     turns = 0
@@ -74,14 +77,14 @@ def follow_causes(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
 
 
 def find_causing_turn(trace: RunTrace, turn: Turn) -> Turn | None:
-    """Find the turn that caused the input of `turn`: it decided to send the message, or submitted the disk write."""
+    """Find the earlier turn that decided to send the message, or submitted the disk write, that `turn` handles."""
     delivery = trace.find_message(turn.trigger)
     origin = trace.cause_of(turn)
     return origin if delivery is None or origin is None else find_deciding_turn(trace, delivery.sent, origin)
 
 
 def _gap_that_hides_cause(trace: RunTrace, turn: Turn) -> Gap | None:
-    """Find the trace gap that hides the cause of the turn's input. Only messages and disk writes have such a cause."""
+    """Find a gap that may hide the origin of the message or disk write that `turn` handles. Other inputs give None."""
     if turn.sender:
         return trace.find_gap(turn.sender, 0, turn.step) or trace.find_gap(turn.node, 0, turn.step)
     return trace.find_gap(turn.node, 0, turn.step) if turn.input_kind == DISK else None

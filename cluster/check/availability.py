@@ -1,10 +1,12 @@
 """Measures unavailability from a client history.
 
-A *gap* is a period in which clients send requests but no operation completes with `ok`:
-- It starts at the first invocation after an `ok`. If another operation is pending at that `ok`, it starts immediately.
-- It ends at the next `ok`. A `fail` or `info` completion does not end it.
-- If no operation is pending for `IDLE_US`, it ends at the start of that idle period, because a stopped workload is not
-  an outage.
+The history records each operation's invocation and its completion: `ok` (success), `fail` or `info` (unknown outcome).
+
+A *gap* is a period in which clients send requests but no operation succeeds:
+- A gap starts at an `ok` if other operations are still pending, and otherwise at the next invocation.
+- A gap ends at the next `ok`, never at a `fail` or `info`.
+- A gap also ends where the workload stops, because a stopped workload is not an outage. The workload counts as stopped
+  from the start of any period of `IDLE_US` without a pending operation.
 
 Gaps never overlap. A healthy run has one short gap per operation, so only gaps of at least `OUTAGE_MIN_US` are outages.
 """
@@ -18,8 +20,8 @@ import msgspec
 from cluster.core.types import MS, Micros
 from cluster.telemetry.control import HistoryLine
 
-# The shortest gap that counts as an outage: two heartbeats of the demo timing profile. A healthy operation takes a
-# tenth of this, and the fastest election takes longer.
+# The shortest gap that counts as an outage. It is ten times as long as a healthy operation, but shorter than the
+# fastest election. It equals two heartbeat intervals in the "demo" timing profile.
 OUTAGE_MIN_US: Micros = 100 * MS
 # A workload that is idle for this long counts as stopped. A client whose request is rejected retries much sooner.
 IDLE_US: Micros = 2_000 * MS

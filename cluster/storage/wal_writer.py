@@ -1,6 +1,8 @@
 """Encodes Raft's write requests (`Persist`) as write-ahead log records. `cluster.storage.wal` describes the format.
 
-The *hard state* is Raft's term and vote. An `Origin` holds the hard state and the position of the log's last entry.
+A *record* is one change to Raft's state, such as a batch of log entries or a new *hard state* (term and vote). Records
+are stored in a series of files called *segments*. Every segment after the first starts with an `Origin` record, which
+summarizes the earlier segments: it holds the hard state, and the index and term of the last entry.
 """
 
 from __future__ import annotations
@@ -37,7 +39,13 @@ _EMPTY: Final = Origin(0, 0, HardState())
 
 
 class WalWriter:
-    """The encoder of one log. It tracks the sequence number, the last synced record and the last entry."""
+    """Encodes the records of one log. The caller writes the returned bytes to disk.
+
+    Attributes:
+        salt: The log's seed for the CRC of each record.
+        sequence: The sequence number of the last encoded record.
+        origin: The summary of all records encoded so far, with which the next segment would start.
+    """
 
     def __init__(self, salt: int, sequence: int = 0, origin: Origin = _EMPTY) -> None:
         # All segments of a log share one salt, because a batch is encoded before its segment is chosen.
@@ -65,7 +73,7 @@ class WalWriter:
         )
 
     def encode_reset(self, index: int, term: int) -> bytes:
-        """Encode the record that restarts the log after a snapshot's last entry."""
+        """Encode the record that discards all entries. The log continues after a snapshot at `index` and `term`."""
         data = self._encode_record(Reset(index, term))
         self.origin = Origin(index, term, self.origin.hard)
         return data
@@ -75,7 +83,7 @@ class WalWriter:
         return self._encode_record(self.origin)
 
     def mark_synced(self) -> None:
-        """Mark all records encoded so far as durable."""
+        """Note that all records encoded so far are durable. The headers of later records store this position."""
         self._synced = self.sequence
 
     def rewind(self, sequence: int, origin: Origin) -> None:
@@ -96,6 +104,7 @@ class WalWriter:
         self.origin = Origin(index, term, hard)
 
     def _encode_record(self, body: Body, commit_lag: int = 0) -> bytes:
+        """Encode the next record. `commit_lag` stores the commit index as `last_index + 1 - commit`; 0 is unknown."""
         data = _encode(body)
         assert len(data) <= RECORD_BODY_BYTES_MAX, f"a record of {len(data)} bytes could not be read back"
         self.sequence += 1

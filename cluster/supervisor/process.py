@@ -1,9 +1,11 @@
-"""The supervisor process: sets up one lab, serves it and shuts it down.
+"""The supervisor process: sets up one lab, runs it and shuts it down.
+
+The *UI process* starts the supervisor. Dashboards and scripts then attach to the lab; one that can run commands is an
+*operator*. Before the first operator attaches, the lab ends if the UI process exits. Afterwards, it ends when the last
+operator detaches, unless the lab is *kept* (`--keep`).
 
 Invariants:
 - The zygote, which forks the nodes and workload clients, is forked before this process has an event loop or a thread.
-- Until an operator (an attached client that can run commands) attaches, the lab ends if the UI process exits. After
-  that, it ends when the last operator leaves, unless it is kept (`--keep`).
 - The lab is shut down in one place, `_serve`. Other code only requests the shutdown.
 - On any exit, the run directory is removed and no child process remains.
 """
@@ -104,10 +106,8 @@ def run(spec: LabSpec, ui_pipe: int, response_pipe: BinaryIO) -> int:
 
 
 def _check_resource_limits(spec: LabSpec) -> None:
-    """Check the limits on open files and processes.
-
-    The supervisor has one connection per node. A voter has two per other voter, plus those of its clients.
-    """
+    """Check that the limits on open files and processes are high enough for the lab."""
+    # The supervisor has one connection per node. A voter has two per other voter, plus those of its workload clients.
     files = 24 + max(spec.nodes, 2 * len(voters_of(spec)))
     threads = THREADS_PER_NODE * spec.nodes + spec.clients
     if spec.own is not None:  # the router has four pipe ends and a log per node
@@ -234,7 +234,7 @@ async def _serve(
     ui_pipe: int,
     response_pipe: BinaryIO,
 ) -> bool:
-    """Assemble the lab, serve it until it is asked to end, and return whether it shut down cleanly."""
+    """Assemble the lab, run it until it is asked to end, and return whether it shut down cleanly."""
     loop = asyncio.get_running_loop()
     ending: asyncio.Future[str] = loop.create_future()
 
@@ -308,7 +308,7 @@ async def _serve(
 
 
 def _import_own_lab_classes(options: OwnSpec) -> tuple[type[OwnLab], type[OwnExecutor]]:
-    """Import the lab and executor for message nodes or servers, which a built-in lab does not need."""
+    """Import the lab and executor classes for user-supplied nodes or servers. A built-in lab does not need them."""
     if options.servers is None:
         from cluster.supervisor.own.executor import OwnExecutor
         from cluster.supervisor.own.lab import OwnLab
@@ -330,7 +330,11 @@ class _LabEnded(Exception):
 
 
 def _end_unless_kept(lab: Lab, request_shutdown: Callable[[str], None], is_requested: bool) -> bool:
-    """End the lab on an operator's request, or when the last one leaves without `--keep`. Return whether it ends."""
+    """Handle an operator's departure, and return whether the lab ends as a result.
+
+    If `is_requested`, the operator asked to end the lab, and it always ends. Otherwise the last operator has detached,
+    and the lab ends unless it is kept.
+    """
     if not is_requested and lab.kept:
         return False
     request_shutdown("the operator ended the lab" if is_requested else "the last operator detached")

@@ -1,7 +1,12 @@
-"""Upgrades events from older releases, by deriving the codes and fields that they lack from their message text.
+"""Adds structured fields to events from older releases, by parsing their message text.
 
-Recording readers call `upgrade_event`. The debugger's trace decoder (`turn_reports`) calls `upgrade_report`, for live
-and recorded traces. An event that already has the fields is returned unchanged.
+For example, an older release recorded the reason for a role change only as text, such as "votes of n1 n2". The upgraded
+event also has a `cause`, which holds the code `ELECTION_WON` and the two nodes. An event that already has the fields is
+returned unchanged.
+
+There are two entry points:
+- `upgrade_event`, for the lab events in a recording.
+- `upgrade_report`, for the Raft events in a live or recorded debugger trace (see `turn_reports`).
 
 This is the only module that parses message text. Its patterns are the wording of the older releases, and must not
 follow later changes to the messages. If no pattern matches:
@@ -30,13 +35,13 @@ from cluster.telemetry.violations import ViolationDetail
 
 
 def upgrade_event(event: e.Event) -> e.Event:
-    """Return the event with the structured fields that its release did not record."""
+    """Return a lab event with the structured fields that its release did not record."""
     upgrade = _UPGRADES.get(type(event))
     return event if upgrade is None else upgrade(event)
 
 
 def upgrade_report(report: RaftEvent) -> RaftEvent:
-    """Return a report from a debugger trace with the structured fields that its release did not record."""
+    """Return a Raft event from a debugger trace with the structured fields that its release did not record."""
     if isinstance(report, RoleChanged) and report.cause is None:
         return replace(report, cause=_parse_role_reason(report.why, report.role, report.term))
     if isinstance(report, VoteDecided) and report.cause is None:
@@ -140,7 +145,7 @@ _LOST_WRITES: Final = re.compile(
 
 
 def _upgrade_check(event: e.CheckStatusChanged) -> e.CheckStatusChanged:
-    """Add the violation details to the status of a violated check, which is stored as `CheckStatusChanged`."""
+    """If the event reports a violation, add the details that its `evidence` text contains."""
     if event.detail is not None or event.state != "violated":
         return event
     return replace(event, detail=_parse_violation(event.evidence))

@@ -4,10 +4,11 @@ The run's processes write records, which are JSON lines, and the run streams the
 into snapshots. For example, a `charged` record adds 1 to a cell of the table, and a record that the worker w1 stopped
 changes that process's state to "paused".
 
-The incident spec defines the table and its counters and curves (`scenarios.spec.view`). It may also define a vulnerable
-window: the period in which a fault causes violations, such as the time for which w1 holds a lock.
+The `[view]` section of the incident spec (`scenarios.spec.view`) defines the table, counters and curves, and which of
+their values are colored as good or bad. The spec may also define a vulnerable window: the period in which a fault
+causes violations, such as the time for which w1 holds a lock.
 
-A planned fault comes from the spec. A manual fault comes from a command of the user, called the operator.
+A planned fault comes from the spec. A manual fault comes from a command of the operator (the user).
 
 Invariants:
 - The same records produce the same snapshot, however their files are interleaved.
@@ -44,19 +45,19 @@ class Cell(msgspec.Struct, frozen=True):
     Attributes:
         value: The value to display, such as a count, a sum or the newest record's value.
         at_ns: The time of the newest record.
-        seen_values: The values seen so far, for a cell that counts repeats.
-        code: If not None, the value to use instead of `value` when choosing the cell's color.
+        seen_values: For a cell that counts duplicates, the values that earlier records had.
+        code: A hidden value that is tested for good or bad instead of `value`, or None to test `value` itself.
     """
 
     value: Any
     at_ns: int
     seen_values: frozenset[str] = frozenset()
-    # Set in a column with stages, from `ColumnStage.value`.
+    # Set from the spec's `ColumnStage.value`, in a column that shows each row's latest state, such as "waiting".
     code: str | None = None
 
     @property
     def compared(self) -> Any:
-        """The value that decides the cell's color: `code` if it is set, and otherwise `value`."""
+        """The value that is tested for good or bad: `code` if it is set, and otherwise `value`."""
         return self.value if self.code is None else self.code
 
 
@@ -120,7 +121,7 @@ class TraceEvent(msgspec.Struct, frozen=True):
 
 
 class PendingFault(msgspec.Struct, frozen=True):
-    """A planned fault that is due, in a run that freezes to let the operator decide on each planned fault."""
+    """A planned fault that is due and awaits the operator's approval. The run is frozen until the operator answers."""
 
     fault_type: str = msgspec.field(name="do")
     target: str
@@ -155,14 +156,16 @@ class RunView(msgspec.Struct, frozen=True):
         window_opens_ns, window_closes_ns: The times at which the vulnerable window opened and closed.
         last_response: The response to the latest command.
         lost_reason: Why the run ended without a verdict.
-        pending_faults: The faults on which the operator must decide now.
-        answers: The operator's earlier decisions on pending faults.
+        pending_faults: The planned faults that await the operator's approval.
+        answers: The operator's answers to earlier pending faults.
         frozen_ns: How long the run has been frozen; 0 if it is running.
-        bad_in_both: The values that are bad in both the broken and the fixed run (`differences.bad_in_both_runs`).
+        bad_in_both: When a broken and a fixed run are compared, the cells and counters that are bad in both. A cell is
+            given as (row name, column index), and a counter as ("", counter index).
     """
 
     description: RunDescription | None = None
-    phase: str = ""  # "servers" | "processes" | "waiting" (for `GO`) | "running" | "ending"
+    # "servers" | "processes" | "waiting" (for the UI's command to start the workload) | "running" | "ending"
+    phase: str = ""
     workload_start_ns: int = 0  # when the workload began; 0 before that
     ended_ns: int = 0
     now_ns: int = 0
@@ -191,7 +194,7 @@ class RunView(msgspec.Struct, frozen=True):
     pending_faults: tuple[PendingFault, ...] = ()
     answers: tuple[str, ...] = ()
     frozen_ns: int = 0
-    bad_in_both: frozenset[tuple[str, int]] = frozenset()
+    bad_in_both: frozenset[tuple[str, int]] = frozenset()  # from `differences.bad_in_both_runs`
 
     @property
     def is_over(self) -> bool:
@@ -219,7 +222,7 @@ class RunView(msgspec.Struct, frozen=True):
 
     @property
     def view(self) -> View:
-        """The incident spec's `[view]`, which defines the table, counters and curves."""
+        """The `[view]` section of the incident spec, which defines the table, counters and curves."""
         return self.description.view if self.description is not None else View()
 
 

@@ -1,8 +1,9 @@
 """Follows an incident run's growing record files for display, and returns each complete line once, in file order.
 
 Invariants:
-- The files are the only queue, so a slow reader uses no extra memory.
-- Records are not validated here. A line that is not a JSON object becomes `{}`, and the verdict's reader reports it.
+- Lines are read from disk only on request and are never buffered, so a slow caller uses no extra memory.
+- Records are not validated here. A line that is not a JSON object is returned as `{}`. The error is reported later,
+  when the files are read again to compute the verdict.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ class Tail:
         self._positions: dict[str, tuple[int, int]] = {}  # the bytes and lines already returned from each file
 
     def read_new(self) -> list[RecordLines]:
-        """Return the new lines, as at most one message per file."""
+        """Return the next batch of lines from each file that has new complete lines."""
         return [batch for file in self._list_record_files() if (batch := self._read_new_lines(file)) is not None]
 
     def unread_bytes(self) -> int:

@@ -1,11 +1,15 @@
 """Reconstructs a node's gossip state at any step of a trace, for the debugger's `why` and `show` commands.
 
-For example, it can look up which heartbeat and keys of n3 the node n1 knew at step 500. Such a copy of one node's state
-is called an *endpoint*.
+A trace is a sequence of numbered *steps*. It records each *turn*, in which one node handles one input, together with
+the *reports* that the node's protocols emitted in that turn.
 
-The trace records each *turn*, in which a node handles one input. A turn can carry *reports* from the protocols. Gossip
-and the failure detector report their state as *updates*, each of which is a complete snapshot or a set of changes. The
-state at a step is the last snapshot with the later changes applied.
+Gossip and the failure detector emit reports called *updates*. An update is either a complete snapshot of their state or
+a set of changes. The state at a step is the last snapshot with the later changes applied.
+
+A node's gossip state has one *endpoint* per known node: a copy of that node's heartbeat and keys. For example,
+`endpoints_at(trace, "n1", 500)["n3"]` is what n1 knew about n3 after step 500.
+
+A *claim* is one statement in the debugger's output.
 """
 
 from __future__ import annotations
@@ -50,7 +54,7 @@ def reports_of(turn: Turn, kind: type[ReportT]) -> list[ReportT]:
 
 
 def turns_back_to_start(turns: Iterable[Turn]) -> Iterator[Turn]:
-    """Yield a node's `turns`, given newest first, back to the one in which its process or its tracing started."""
+    """Yield one node's `turns` (newest first), and stop after the turn in which the process or the tracing started."""
     for turn in turns:
         yield turn
         if turn.input_kind in (START, RECORD):
@@ -90,7 +94,7 @@ def endpoints_at(trace: RunTrace, node: NodeId, step: int) -> dict[NodeId, Endpo
 
 
 def endpoint_claim(step: int, node: NodeId, endpoint: EndpointSnapshot) -> EndpointView:
-    """Build the statement, for the debugger's output, that `node` holds `endpoint` after `step`."""
+    """Build the claim that `endpoint` is part of the gossip state of `node` after `step`."""
     keys = tuple([(entry.key, entry.value) for entry in endpoint.keys if not entry.deleted])
     tombstones = tuple([entry.key for entry in endpoint.keys if entry.deleted])
     return EndpointView(
@@ -104,7 +108,7 @@ def received_message_id(trace: RunTrace, turn: Turn) -> int:
 
 
 def settings_change_claims(turns: Iterable[Turn]) -> list[Claim]:
-    """Describe the first change of settings among `turns`, if there is one."""
+    """Return a claim for the first of `turns` that changes the gossip or failure detector settings, or []."""
     for turn in turns:
         if isinstance(turn.input, Retune):
             detect = turn.input.detect

@@ -27,7 +27,10 @@ _RESPONSE_CHARS_MAX = 300  # how much of a probe's response a warning quotes
 
 
 class ServerMonitor:
-    """Reports a server's readiness and problems to `outbox`, and its role to `roles`."""
+    """Monitors one server across its restarts.
+
+    It sends readiness and problems to the supervisor through `outbox`, and passes each probed role to `roles`.
+    """
 
     def __init__(self, server: Server, options: OwnSpec, clock: LiveClock, outbox: Outbox, roles: RoleTracker) -> None:
         self._server = server
@@ -39,7 +42,11 @@ class ServerMonitor:
         self._last_role: probes.RoleResult | str = "no response yet"  # or the reason why the probe failed
 
     async def run(self, epoch: int, pid: int, on_ready: Callable[[], None]) -> None:
-        """Monitor one process. Cancel the call when the process exits."""
+        """Monitor the server from one start until its process `pid` exits, at which point the caller must cancel this.
+
+        `epoch` is the number of this start. `on_ready` is called once the server is ready and has passed
+        `check_listeners`.
+        """
         await self._wait_until_ready()
         if not await self.check_listeners(pid):
             return
@@ -53,8 +60,7 @@ class ServerMonitor:
     async def check_listeners(self, pid: int) -> bool:
         """Return whether the server listens only on loopback. If it does not, report a usage error.
 
-        `pid` is the server's first process, which leads its process group. With `--allow-external`, skip the check and
-        return True.
+        The check covers the process group that `pid` leads. With `--allow-external`, skip the check and return True.
         """
         address = "" if self._options.allows_external else await asyncio.to_thread(find_external_listener, pid)
         self._clock.update()

@@ -1,10 +1,12 @@
 """Collects the outcome of every line of a lab script, for the report and the exit code.
 
 A line may be executed many times: the script command `every` repeats a command, and `faultline sim` runs the script
-once per seed. The line's overall outcome is:
-- missed, if it is an `expect` and the condition was not met in at least one execution;
-- otherwise successful, if at least one execution succeeded. Other executions may have been rejected because of their
-  timing, for example `crash leader` at a moment without a leader.
+once per seed. Each execution has a *result*, which includes its *outcome*, such as done or rejected. The line's overall
+outcome is the first of these that applies:
+1. Missed, if the line is an `expect` whose condition was not met in some execution.
+2. Successful, if any execution succeeded. Other executions may have been rejected because of their timing, for example
+   `crash leader` at a moment without a leader.
+3. The unsuccessful outcome that comes first in `_OUTCOME_PRECEDENCE`.
 """
 
 from __future__ import annotations
@@ -163,5 +165,8 @@ class ScriptTracker:
 
 
 def repetition_client_name(fault: int) -> str:
-    """Return the client name under which an `every` command submits its repetitions. `fault` is that command's ID."""
+    """Return the client name under which an `every` command submits its repetitions.
+
+    The lab tracks a running `every` command like a fault. `fault` is the fault ID that it assigned to the command.
+    """
     return f"#{fault}"

@@ -7,8 +7,8 @@ combines the sketches. They are compatible if they have the same hash seed and t
 
 Violation: the published count is off by more than three standard errors of the smallest sketch in use.
 
-The merge job may reject the sketches and publish nothing, which is never a violation. However, a run counts as fixed
-only if the job published a count or the sketches were incompatible.
+The merge job may reject the sketches and publish nothing. If they were incompatible, that is the correct behaviour. If
+they were compatible, it is not a violation, but the run is inconclusive.
 
 Coverage (required for a conclusive run): each of the 10 shards counted at least 5,000 users, and the merge included all
 of them.

@@ -46,11 +46,9 @@ class RaftInventory:
         return True
 
     async def read_stock(self) -> dict[str, Any]:
-        """Return the stock, in the format of `shop.Inventory.read_stock`.
-
-        There is no replica to sync, so every read is current and counts as one completed sync in `exchanges`.
-        """
+        """Return the current stock, in the format of `shop.Inventory.read_stock`."""
         entry = await self._kv.get(self._stock_key)
         assert entry is not None
+        # `exchanges` counts syncs between the shops. With a shared count, every read is current and counts as a sync.
         self._reads += 1
         return {"stock": int(entry.value), "may_sell": int(entry.value), "exchanges": self._reads}

@@ -1,7 +1,9 @@
 """The keys and footer of the debugger mode.
 
-A *branch* is an alternative continuation of a simulated run. Action names call it a "future", and call resuming a live
-cluster "go-on". A *scope* is a set of keys that are active together.
+The debugger appears in two places: as the timeline tab of a lab's dashboard, and on its own in `faultline debug`.
+
+A *branch* is an alternative continuation of a simulated run; action names use the word "future" for it. A *scope* is a
+set of keys that are active together.
 """
 
 from __future__ import annotations
@@ -15,7 +17,8 @@ from tui.state import UiState
 TOPICS = {"debugger": "Timeline"}
 
 # Each group maps action names to priorities. A narrow footer drops the highest numbers first.
-# The lab's keys appear only on the timeline tab, where freezing the lab matters more than injecting faults.
+# "cut", "undo", "heal-all" and "freeze" control the lab, and appear only in the timeline tab. Of these, "freeze" is
+# dropped last, because it is more useful on a timeline than the fault keys.
 _FOOTER_GROUPS = (
     {"cut": 3},
     {"time-back": 3, "open-row": 3, "to-cause": 1, "to-effect": 2, "why-this": 1, "next-hit": 2},
@@ -24,7 +27,7 @@ _FOOTER_GROUPS = (
     GENERAL_KEYS,
 )
 # The actions that do not apply to each kind of run (`DebuggerState.source`): "" is a simulation, "living" is a live
-# cluster, and "recorded" is a recording. Only a live cluster can resume, and only a simulation has branches.
+# cluster, and "recorded" is a recording. Only a live cluster can resume ("go-on"), and only a simulation has branches.
 _UNAVAILABLE_ACTIONS = {
     "": ("go-on",),
     "living": ("compare-futures",),
@@ -239,7 +242,7 @@ ACTIONS: tuple[Action, ...] = (
 def scopes(ui: UiState) -> frozenset[str]:
     """Return the active key scopes.
 
-    The lab's keys are active only in the dashboard's timeline tab, and the branch keys only in `faultline debug`.
+    The keys that control the lab are active only in the timeline tab, and the branch keys only in `faultline debug`.
     """
     if ui.of(DebuggerState).is_timeline_tab:
         return SHELL_SCOPES | {"debugger", "cluster"}

@@ -1,7 +1,8 @@
 """The keys, fault menu and footer for a lab of real servers, such as etcd.
 
-They are the keys for user-supplied nodes that also apply to TCP connections. One more key, `reject`, creates a
-partition that resets connections.
+This lab reuses the keys of a lab of user-supplied nodes (`tui.modes.own.keys`), with some help texts replaced. Servers
+communicate over TCP, so the fault menu is shorter, and there is one additional action: `reject`, a partition that
+resets connections.
 """
 
 from __future__ import annotations
