@@ -1,4 +1,8 @@
-"""Converts claims (the checkable statements of a `why` answer) to the lines that the debugger prints."""
+"""Converts the answer to the debugger's `why` command into printable lines.
+
+An answer is a *chain* of *claims*: checkable statements about the run, such as "n2 voted for n1", that together explain
+an event. Each claim becomes one line, which is a `Reason`.
+"""
 
 from __future__ import annotations
 
@@ -10,14 +14,16 @@ import msgspec
 from cluster.causes.claims import Claim, Omitted, TraceIncomplete
 from cluster.causes.rendering import render
 
-REASONS_MAX: Final = 16  # the most lines of a causal chain that are printed in full
+REASONS_MAX: Final = 16  # a chain with more claims than this is shortened
 
 
 class Reason(msgspec.Struct, frozen=True):
-    """One line that the debugger prints.
+    """One line of the debugger's output.
 
-    `claim` is the claim that `text` states. It is None for other lines, such as the results of searching the trace.
-    `message` is the id of the network message that the line is about, or 0.
+    Attributes:
+        step: The step of the run that the line is about.
+        message: The id of the network message that the line is about, or 0.
+        claim: The claim that `text` states. None if the line is not part of a chain, for example a search result.
     """
 
     step: int
@@ -32,15 +38,13 @@ def render_reasons(claims: Iterable[Claim]) -> tuple[Reason, ...]:
 
 
 def shorten_chain(claims: Iterable[Claim]) -> list[Claim]:
-    """Remove repeated claims. If more than `REASONS_MAX` remain, replace the middle ones with one `Omitted` claim.
-
-    Claims that report a gap in the trace are never omitted.
-    """
+    """Remove repeated claims. If more than `REASONS_MAX` remain, replace the middle ones with one `Omitted` claim."""
     chain = list(dict.fromkeys(claims))
     if len(chain) <= REASONS_MAX:
         return chain
     head = REASONS_MAX // 2
     tail = len(chain) - (REASONS_MAX - head - 1)
+    # Claims that report a missing part of the trace are never omitted.
     gaps = [claim for claim in chain[head:tail] if isinstance(claim, TraceIncomplete)]
     folded = tuple([claim for claim in chain[head:tail] if not isinstance(claim, TraceIncomplete)])
     omitted = [Omitted(folded[0].step, folded)] if folded else []

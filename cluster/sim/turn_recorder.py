@@ -56,8 +56,11 @@ class _RecordedNode:
 class TurnRecorder:
     """Assembles records from the simulator's calls, and passes each completed record to `on_record`.
 
-    The simulator's main loop calls `begin_step` and `flush`. The simulated machines (hosts) and network links call the
-    other methods as they handle inputs and messages.
+    The simulator's main loop calls `begin_step` and `flush`. Network links and *hosts* (the simulated machines, one per
+    node) call the other methods as they handle messages and inputs.
+
+    Attributes:
+        times: The simulation time of each step in microseconds, indexed by step number.
     """
 
     def __init__(self, on_record: Callable[[Record], None]) -> None:
@@ -81,9 +84,10 @@ class TurnRecorder:
         self._records_after_turn: list[LostMessage | ExternalEvent] = []  # emitted by the next `flush`
 
     def begin_step(self, step: int, event_id: int, now: Micros) -> None:
-        """Start step number `step` at time `now`. `event_id` is the id of the callback that the step runs.
+        """Start step number `step` at time `now`.
 
-        Pass an `event_id` of 0 to record work that is done just before the step, such as a debugger action.
+        `event_id` identifies the scheduled callback that the step runs, and is unrelated to `ExternalEvent`. Pass 0 to
+        record work that no callback does and that precedes the step, such as a debugger action.
         """
         self.flush()
         if event_id:
@@ -99,7 +103,7 @@ class TurnRecorder:
             self.times.append(self._now)
 
     def flush(self) -> None:
-        """Emit the current turn, if any, and then the other records that were added since it began."""
+        """Pass the pending records to `on_record`: first the current turn, if any, then the other types of record."""
         host = self._host
         if host is not None:
             self._host = None
@@ -163,7 +167,7 @@ class TurnRecorder:
         self._gossip_reports = tracer.trace_turn(self._input, effects, self._now + self._ahead_us)
 
     def note_input_queued(self, host: Host) -> None:
-        """Note that the arriving input is queued until `host` resumes."""
+        """Note that the input of the current step is queued, because `host` is paused."""
         self._nodes[host.node].queued.append(self._event_id)
 
     def note_input_dequeued(self, host: Host) -> None:
@@ -199,7 +203,7 @@ class TurnRecorder:
         )
 
     def message_lost_on_arrival(self, link: Link, *, dropped_by_user: bool) -> None:
-        """Record the loss of the arriving message. `dropped_by_user` is set for the debugger's `drop` command."""
+        """Record the loss of the current step's message. `dropped_by_user` means the debugger's `drop` command."""
         if dropped_by_user:
             why = "dropped"
         elif link.cut:
@@ -211,6 +215,10 @@ class TurnRecorder:
         )
 
     def message_lost(self, message_id: int, location: str, cause: str, fault: int) -> None:
-        """Record the loss of a message. The other arguments are the `LostMessage` fields of the same names."""
+        """Record the loss of a message.
+
+        `location` is "sender" or "receiver", `cause` is a code such as "down" (see `LostMessage`), and `fault` is the
+        id of the responsible fault, or 0.
+        """
         del self._in_flight[message_id]
         self._records_after_turn.append(LostMessage(message_id, self._step, self._now, location, cause, fault))

@@ -1,11 +1,13 @@
 """Represents the activity of user-supplied nodes in the debugger's trace.
 
-The trace consists of *turns*, each with one input to a node and the messages that the node sent. Built-in nodes report
-their own turns. User-supplied nodes do not, so their turns are built from what the *router* sees as it carries their
-messages. This module defines the inputs of those turns.
+The trace consists of *turns*. Each turn records a trigger (its *input*) and the messages that the node then sent.
+Built-in nodes report their own turns, but user-supplied nodes do not. Their turns are built from the observations of
+the *router*, the process that carries their messages.
 
-For example, a request to n1 and its response become two turns: a `Delivered` turn when the router delivers the request,
-and an `Emitted` turn when n1 sends the response. The response's `MessageRecord.cause` links the two.
+The router cannot see the real trigger, so an observation takes its place as the turn's input. There are three kinds
+(`ObservedInput`): `Delivered`, `Emitted` and `RoleInferred`. For example, a request to n1 and its response become two
+turns: `Delivered` when the router delivers the request, and `Emitted` when n1 sends the response. The response's
+`MessageRecord.cause` links the two.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ from cluster.core.errors import UNDECODABLE
 from cluster.telemetry.traffic import MessageRecord
 
 _HEADER_FIELDS = ("type", "msg_id", "in_reply_to")
-# Message IDs are small integers, so a search for a value would match them by accident.
+# Matches message IDs, to exclude them from searches. They are small integers, which would match by accident.
 _ID_FIELD = re.compile(r'"(?:msg_id|in_reply_to)"\s*:\s*-?\d+')
 _NUMERIC_FIELD = re.compile(r'"([^"\\]+)"\s*:\s*(-?\d{1,18}|true|false)\s*[,}]')
 _NUMBER = re.compile(r"-?\d+")
@@ -42,7 +44,7 @@ class ObservedMessage(msgspec.Struct, frozen=True, gc=False):
         return _ID_FIELD.sub("", self.record.body)
 
     def contains(self, term: str) -> bool:
-        """Check whether the body contains `term`, ignoring case. A number must match as a whole."""
+        """Return whether the body contains the search text `term`, ignoring case. A number must match as a whole."""
         if _NUMBER.fullmatch(term):
             return term in self.record.body and _compile_number_pattern(term).search(self.body_without_ids) is not None
         return term.lower() in self.record.body.lower()
@@ -92,7 +94,7 @@ class Emitted(msgspec.Struct, frozen=True, gc=False):
     """The node sent one or more messages.
 
     Attributes:
-        message: The first of the messages. `Turn.sent` has them all.
+        message: The first of the messages. The turn lists all of them, in `Turn.sent`.
         is_edit: Whether the user changed the body of the message.
     """
 

@@ -1,7 +1,7 @@
-"""The `tunings` section of a headless report, which compares gossip and failure detector settings within one run.
+"""Compares the gossip and failure detector settings of one run, for the `tunings` section of a headless report.
 
-Every change of the settings, for example by `tune`, starts a *period*. The section gives the false suspicions and
-detection times of each period. A suspicion counts in the period in which the observer raised it.
+Every change of the settings, for example by the `tune` command, starts a *period*. For each period, the section counts
+two kinds of suspicion: *false suspicions* of healthy nodes, and *detections* of real failures, with their latency.
 """
 
 from __future__ import annotations
@@ -20,7 +20,11 @@ PERIODS_REPORTED_MAX = 200
 
 
 class _PeriodCounts(msgspec.Struct):
-    """The suspicions of one period. `ended_us` is None while it lasts; the `lab_us` fields are in lab time."""
+    """The suspicions of one period.
+
+    `ended_us` is in machine time, and is None while the period lasts. `began_lab_us` and `ended_lab_us` are in *lab
+    time*, which stops while the lab is frozen and slows down in slow motion.
+    """
 
     period: TuningPeriod
     began_lab_us: Micros
@@ -33,13 +37,13 @@ class _PeriodCounts(msgspec.Struct):
 
 
 class TuningReport:
-    """Accumulates the periods. Call each method with the view after the event that it records."""
+    """Collects the periods of a run and counts their suspicions."""
 
     def __init__(self) -> None:
         self.periods = CappedList[_PeriodCounts](PERIODS_REPORTED_MAX)
 
     def begin_period(self, view: ClusterView, period: TuningPeriod) -> None:
-        """End the current period, if there is one, and start `period`."""
+        """End the current period, if any, and start `period`. `view` must already include the change of settings."""
         began_lab_us = lab_us(view, period.since_us)
         if self.periods.items and (last := self.periods.items[-1]).ended_us is None:
             last.ended_us = period.since_us
@@ -47,7 +51,8 @@ class TuningReport:
         self.periods.append(_PeriodCounts(period, began_lab_us))
 
     def record_suspicion(self, verdict: VerdictView) -> None:
-        """Count a suspicion. Its report may arrive after the next period has started."""
+        """Count a suspicion, which `verdict` classifies as false or correct, in the period in which it was raised."""
+        # The suspicion may arrive here after the next period has started.
         counts = next((item for item in reversed(self.periods.items) if item.period.since_us <= verdict.at_us), None)
         if counts is None or (counts.ended_us is not None and counts.ended_us <= verdict.at_us):
             return  # in a period beyond the limit
@@ -69,6 +74,7 @@ class TuningReport:
 
 
 def _build_period_entry(view: ClusterView, counts: _PeriodCounts, previous: Tuning | None) -> dict[str, Any]:
+    """Build a period's JSON entry. `previous` holds the settings of the preceding period, to show what changed."""
     tuning = counts.period.tuning
     opened_us = view.lab.at_us if view.lab else 0
     ended_lab_us = lab_us(view, view.now_us) if counts.ended_us is None else counts.ended_lab_us

@@ -1,11 +1,13 @@
 """Builds the text and JSON that the command line prints about incidents: run results, the incident list and specs.
 
 It also checks whether runs had the expected verdicts:
-- `compare_pair`, for `faultline pair`. A pair is one run each of the broken and fixed variants, with the same seed.
-- `check_case`, for `faultline meta`. A metamorphic case reruns an incident with other settings and predicts the verdict
-  (`scenarios.metamorphic`).
+- `compare_pair`, for `faultline pair`. A *pair* is one run each of the broken and fixed variants, with the same seed.
+- `check_case`, for `faultline meta`. A *metamorphic case* reruns an incident with other settings and predicts the
+  verdict (`scenarios.metamorphic`).
 
-An incident's original report is the written account on which the incident is based.
+In the names below, "report" always means an incident's *original report*: the written account of the failure on which
+the incident is based. A *report row* (`ReportRow`) is that report with the incident's number, name and family
+(category). An incident that is not implemented has a report row but no spec.
 """
 
 from __future__ import annotations
@@ -33,7 +35,7 @@ from scenarios.spec.view import View, rule_display_name
 from scenarios.verdict.verdicts import LatestVerdict
 
 _VIOLATIONS_SHOWN_MAX = 3
-_VARIANTS = ("broken", "canonical")
+_VARIANTS = ("broken", "canonical")  # "canonical" is the stored name of the fixed variant
 _CHECK_MARKS = {True: "✓", False: "✗"}
 
 
@@ -104,7 +106,7 @@ def _format_violation_count(count: int) -> str:
 
 
 def violations_by_rule(outcome: Outcome) -> list[tuple[str, int]]:
-    """Return each violated rule's display name and count, the most frequent first."""
+    """Return the display name and violation count of each correctness rule that the run broke, most frequent first."""
     try:
         spec = catalog.find_entry(outcome.slug).spec
     except UsageError:  # the run may be of an incident that this version does not have
@@ -114,7 +116,7 @@ def violations_by_rule(outcome: Outcome) -> list[tuple[str, int]]:
 
 
 def format_run(outcome: Outcome) -> str:
-    """Format one run's verdict, settings, violations, conditions and metrics for the command line."""
+    """Format one run for the command line: its verdict, settings, violations, required conditions and metrics."""
     variant = variant_name(outcome.variant)
     violations = _format_violation_count(outcome.violations.count)
     lines = [f"{outcome.slug} · {variant} · {outcome.verdict} · {violations}   ({outcome.duration_s:.1f} s)"]
@@ -201,7 +203,7 @@ def _format_verdict(latest: LatestVerdict | None) -> str:
 
 
 def format_report_row(row: ReportRow) -> str:
-    """Describe an incident that has an original report but is not implemented."""
+    """Describe an incident that is not implemented, from its report row."""
     lines = [
         f"{row.n:02} {row.report.issue}",
         f"   {row.family} · {row.mechanism} · not implemented (description only)",
@@ -287,7 +289,7 @@ Sections = tuple[Section, ...]
 
 
 def report_row_sections(row: ReportRow) -> Sections:
-    """Return the sections of an incident that only has its original report."""
+    """Return the sections of an incident that is not implemented, from its report row."""
     return (*_report_sections(row.report), Section("real_world", "RELATED INCIDENTS", row.report.real_world))
 
 
@@ -324,11 +326,8 @@ def _report_sections(report: OriginalReport) -> Sections:
 
 
 def _describe_faults(faults: Iterable[Fault]) -> tuple[str, ...]:
-    """Return one line for each series of faults.
-
-    A series is usually a single fault. However, the spec parser expands a fault with `in_turn` into one fault per
-    process, and those faults form one series.
-    """
+    """Return one line for each *series*: a single fault, or the same fault applied to several processes in turn."""
+    # The spec parser expands a fault with `in_turn` into one fault per process. Group these again.
     all_series: list[list[Fault]] = []
     for fault in faults:
         if all_series and _continues_series(all_series[-1][-1], fault):

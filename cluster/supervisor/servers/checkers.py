@@ -1,13 +1,12 @@
-"""The checks of a server file, which extend those of other user-supplied nodes (`OwnCheckers`).
+"""Checks a lab that runs real servers, such as etcd, which the user describes in a TOML *server file*.
 
-- `acked` is violated if an acknowledged lin-kv write is lost (see `durability`).
-- `NO_CRASHES` is violated if a server exits by itself.
-- `ELECTION_SAFETY` is violated if two servers keep reporting that they lead the same term. If the servers report no
-  terms, simultaneous leaders are reported but are not a violation, because some systems allow them.
-- `PROTOCOL` is violated if an *adapter* breaks the Maelstrom protocol. An adapter is a user's program that translates
-  the workload's requests for a server.
-
-A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run.
+Besides the client history, these properties are checked:
+- Durability (the check named "acked"): the key-value workload `lin-kv` loses no acknowledged write.
+- `NO_CRASHES`: no server exits by itself.
+- `ELECTION_SAFETY`: no two servers keep reporting that they lead the same term. If the servers report no terms,
+  simultaneous leaders cause only a warning, because some systems allow them.
+- `PROTOCOL`: every *adapter* follows the Maelstrom protocol. An adapter is a user's program that translates the
+  workload's requests for a server.
 """
 
 from __future__ import annotations
@@ -28,6 +27,11 @@ from cluster.telemetry.traffic import TrafficCounted
 
 
 class ServerCheckers(OwnCheckers):
+    """Adapts `OwnCheckers`, the checks for any user-supplied nodes, to real servers.
+
+    `publish` receives the events that the checks emit, and `record_line` receives the lines of the client history.
+    """
+
     def __init__(
         self, options: OwnSpec, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock
     ) -> None:
@@ -41,6 +45,7 @@ class ServerCheckers(OwnCheckers):
         self._first_bypass = ""
 
     def _feed_check(self, line: HistoryLine) -> None:
+        """Pass a history line to the durability check or to the workload's check, depending on its key."""
         if line.key.startswith(SLOT_PREFIX):
             self._durability.feed(line)
         else:
@@ -54,6 +59,7 @@ class ServerCheckers(OwnCheckers):
                 self.report_problem(Problem(overlap.nodes[-1], severity, self._describe_leaders(overlap)))
 
     def report_problem(self, problem: Problem) -> None:
+        """Log a server's misbehavior, and fail the matching check if it is a violation."""
         super().report_problem(problem)
         if problem.severity is Severity.BYPASS:
             self._first_bypass = self._first_bypass or problem.text
@@ -64,6 +70,7 @@ class ServerCheckers(OwnCheckers):
         return f"{count} leaders{term}: {' and '.join(self._names[node] for node in overlap.nodes)}"
 
     def _count_checked(self) -> dict[str, int]:
+        """Return how many items (servers, requests or terms) each check has examined."""
         checked = {NO_CRASHES: len(self._names)}
         if self._has_adapters:
             checked[PROTOCOL] = self._counts["invoke"]
@@ -77,11 +84,13 @@ class ServerCheckers(OwnCheckers):
             self._emit_status(self._durability.name, self._durability.finish(), now)
 
     def _explain_vacuity(self, checker_reason: str) -> str:
+        """Return why the run proves nothing, or "". `checker_reason` is the reason from the workload's check."""
         return (
             super()._explain_vacuity(checker_reason) if self._options.workload else self._find_ineffective_partition()
         )
 
     def _find_ineffective_partition(self) -> str:
+        """Describe why an injected partition did not separate the servers, or return "" if all took effect."""
         if self._first_bypass:
             return self._first_bypass
         if self._partitions and not self._traffic.node_messages:
@@ -93,6 +102,7 @@ class ServerCheckers(OwnCheckers):
         return "" if number is None else f"partition #{number} blocked no traffic between servers"
 
     def _build_notes(self, result: FinalResult) -> tuple[str, ...]:
+        """Return the remarks for the run's final report, such as the periods with two leaders."""
         notes = [
             f"{self._describe_leaders(overlap)} "
             f"from {overlap.began_us / SECOND:.1f} to {overlap.last_seen_us / SECOND:.1f} s"

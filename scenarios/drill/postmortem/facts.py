@@ -7,7 +7,8 @@ A drill runs the service's workload repeatedly, and each run is a batch. Each ba
 - Degraded: it served too few requests although a fix was in place, probably because the host was overloaded.
 - Unmeasured: it has no valid result.
 
-The post-mortem calls the drill's trainee the responder.
+The *responder* is the drill's trainee, and the *page* is the first alert. The *lab drill* is a special drill whose
+incident is a fault in a Raft cluster. There, the responder can send a simulated repair crew to remove the fault.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ from scenarios.drill.log import (
 from scenarios.drill.rules.assessment import mitigated_at
 from scenarios.spec.model import IncidentSpec
 
-REPAIR = "repair=yes"  # the lab drill's operation that sends a repair crew
+REPAIR = "repair=yes"  # the argument of `mitigate` that sends the repair crew
 
 
 class IncidentFacts:
@@ -65,7 +66,9 @@ class IncidentFacts:
         ]
 
     def _is_degraded_despite_fix(self, batch: BatchResult) -> bool:
-        """Return whether a batch passed the correctness checks and ran undisturbed with a known fix."""
+        """Return whether a batch that is not clean counts as degraded instead of impacted."""
+        # The batch must have passed the correctness checks with a known fix. A restart, a live change or an injected
+        # fault during the batch could also explain its low throughput, so there must have been none.
         effects = self.drill.effects
         if effects is None or not batch.has_no_impact or not is_measured_fix(self.spec, effects, batch.settings):
             return False
@@ -85,6 +88,7 @@ class IncidentFacts:
         return f"T{'−' if offset_s < 0 else '+'}{minutes}:{seconds:02}"
 
     def describe_degraded(self, batches: Iterable[BatchResult]) -> str:
+        """Describe the lowest share of work that the degraded `batches` served, and the probable cause."""
         share = min(batch.served for batch in batches)
         return (
             f"only {share:.0%} of {self.meter.work_noun} despite a verified fix, "
@@ -108,7 +112,7 @@ class IncidentFacts:
 
     @property
     def is_impact_unknown(self) -> bool:
-        """Whether the impact is unknown: no valid batch shows any, but some batches have no valid result."""
+        """Whether the impact is unknown: no batch is impacted, but some are unmeasured."""
         return bool(self.unmeasured_batches) and not self.impacted_batches
 
     @property
@@ -143,11 +147,12 @@ class IncidentFacts:
         return next(running, request.at_s)
 
     def is_resolve_accepted(self, request: ActionRecord) -> bool:
+        """Return whether a `resolve` command was accepted, which requires the last completed batch to be clean."""
         return is_resolve_accepted(self.log.valid_affected, request.at_s)
 
     @property
     def is_repaired(self) -> bool:
-        """Whether a repair crew finished its work on the right fault, in a lab drill."""
+        """Whether, in the lab drill, a repair crew was sent with the correct diagnosis and finished its work."""
         if self.log.rules > 1:
             return any(record.outcome is ActionOutcome.REPAIRED for record in self.log.actions)
         return any(

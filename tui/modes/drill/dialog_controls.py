@@ -1,7 +1,7 @@
-"""Handles the keys of the console's dialogs and of its prompts for free text.
+"""Handles the keys of the dialogs and text prompts on the *console*, the trainee's screen during a drill.
 
-The *detail* is the part of a diagnosis that only the logs show, such as the affected order.
-A *pin* is a log line that the trainee has attached as evidence. A *page* is an alert sent to the trainee.
+In a dialog, the trainee selects or confirms something, such as a root cause, a mitigation or a severity. In a prompt,
+the trainee types free text, such as a status update. Submitting either normally executes a drill command.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from tui.modes.drill.state import NO_SELECTION, Dialog
 from tui.shell import reducer as r
 from tui.state import Prompt, hints
 
+# The help text of each prompt.
 RESOLVE_SUMMARY_HINT = "Optional: state the root cause. Press enter to resolve or esc to go back."
 SUMMARY_HINT = "Summarize the incident in one sentence. Press enter to save or esc to cancel."
 UPDATE_HINT = "State the impact and what you are doing about it. Press enter to post or esc to cancel."
@@ -45,13 +46,13 @@ class DialogControls:
             self.select_option(index)
 
     def _require_page(self) -> bool:
-        """Return whether the trainee has been paged, and show a notice if not."""
+        """Return whether an alert has paged the trainee yet, and show a notice if not."""
         if not self._console.view.pages:
             self._dashboard.show_toast("you have not been paged yet")
         return bool(self._console.view.pages)
 
     def select_option(self, index: int) -> None:
-        """Select a line of the open dialog. For a setting, preselect its current value."""
+        """Select option number `index` of the open dialog. If the option is a setting, preselect its current value."""
         view = self._console.view
         dialog = self._console.state.dialog
         count = {
@@ -65,6 +66,7 @@ class DialogControls:
         self._console.update_state(dialog_index=index, dialog_value="")
 
     def select_root_cause(self, letter: str) -> None:
+        """In the diagnose dialog, select the candidate root cause that is labelled `letter`."""
         offered = CHOICE_LETTERS[: len(self._console.view.root_causes)]
         if letter in offered:
             self.select_option(offered.index(letter))
@@ -124,11 +126,12 @@ class DialogControls:
                 self.prompt_for_detail()
 
     def _selected_pin(self) -> str:
-        """Return the pin that is selected in the list of pins, or "" if there are none."""
+        """Return the ID of the selected pin (a log line attached as evidence), or "" if there are no pins."""
         targets = list(self._console.view.pins)
         return targets[min(self._console.state.dialog_index, len(targets) - 1)] if targets else ""
 
     def unpin_selected(self) -> None:
+        """In the pins dialog, remove the selected log line from the evidence."""
         if self._console.state.dialog == "pins" and (target := self._selected_pin()):
             self._console.execute(f"unpin {target}")
             self.select_option(self._console.state.dialog_index)
@@ -139,14 +142,17 @@ class DialogControls:
         self._store.dispatch(r.PaneChosen(1, to=pane))
 
     def prompt_for_summary(self) -> None:
+        """Ask for a one-sentence summary of the incident."""
         summary = self._console.view.summary
         self._store.dispatch(r.PromptOpened(Prompt("summary:", "Summary:", summary, hints(SUMMARY_HINT))))
 
     def prompt_for_update(self) -> None:
+        """Ask for a status update, if the trainee has been paged."""
         if self._require_page():
             self._store.dispatch(r.PromptOpened(Prompt("update:", "Status update:", "", hints(UPDATE_HINT))))
 
     def prompt_for_detail(self) -> None:
+        """Ask for the *detail* of the diagnosis: a fact that only the logs show, such as the affected order."""
         view = self._console.view
         if not view.detail_question:
             self._dashboard.show_toast("this drill has no detail question")
@@ -164,7 +170,10 @@ class DialogControls:
             self._console.execute(f"{command} {prompt.value.strip()}")
 
     def on_resolve_summary_key(self, prompt: Prompt, key: str, character: str) -> None:
-        """Handle a key in the summary prompt that precedes resolving. An empty summary also resolves."""
+        """Handle a key in the prompt that asks for a missing summary when the trainee resolves the incident.
+
+        Enter resolves the incident, even if the summary is empty.
+        """
         self.on_text_key("note", prompt, key, character)
         if key == "enter" and self._console.execute("resolve"):
             self.close_dialog()

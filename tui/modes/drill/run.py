@@ -1,10 +1,11 @@
-"""Runs drills for the dashboard and publishes their state as `DrillView`s.
+"""Runs on-call drills for the full-screen UI, and publishes their state as `DrillView`s.
 
-The drill logic is in `scenarios.drill`, which the plain-text `faultline drill --lines` also uses. A drill runs the
-service's workload repeatedly, and each run is a batch.
+A drill executes a service's workload repeatedly, and each execution is a *batch*. The trainee responds to the incident
+on a screen called the *console*, and sees the results afterwards in the *debrief*. The drill logic itself is in a
+*session* (`scenarios.drill`), which the plain-text `faultline drill --lines` also uses.
 
-The logs and metrics in a view come from what the batches actually recorded. They never come from the `Plan`, which is
-the drill's hidden schedule of batches and faults.
+Invariant: the logs and metrics in a view come from what the batches actually recorded. They never come from the `Plan`,
+which is the drill's hidden schedule of batches and faults.
 """
 
 from __future__ import annotations
@@ -57,13 +58,13 @@ class DrillOptions(msgspec.Struct, frozen=True):
         batches: The maximum number of batches; 0 uses the level's default.
         scale: The time scale, which multiplies all durations.
         backends: The URLs of external servers, by backend name.
-        runs_dir: Where the runs of the batches are recorded.
+        runs_dir: Where the batches write their records.
         history_dir: Where drills are saved; None disables saving.
-        effects_dir: Where the measured effects of mitigations are stored, if anywhere.
+        effects_dir: Where `faultline matrix` saved how each setting affects the incident; used for the debrief.
         blind: Whether the incident's name is hidden until the debrief.
         checkpoint: The interrupted drill to resume.
         trainee: The name that is stored in the result.
-        result_file: The file that `--out` names.
+        result_file: The path to which the result will be written (`--out`). Here it is only saved in checkpoints.
         on_finished: Called with each drill as soon as it is scored. It must not raise.
         theme: The console's color theme; "" for the configured one.
         around_session: Returns a context manager in which the given session runs, for example to export its metrics.
@@ -93,10 +94,11 @@ class DrillOptions(msgspec.Struct, frozen=True):
 class DrillRun:
     """Runs one drill at a time and executes the trainee's commands. Calls `on_change(view)` after every change.
 
-    It holds no state of any console. Each console uses it through its own `tui.modes.drill.handle.DrillHandle`.
+    Several consoles can share it. Each keeps its own state in a `tui.modes.drill.handle.DrillHandle`.
 
     Attributes:
-        archive_lock: The lock that a console holds during `search` or `read_batch`, so that one call runs at a time.
+        archive_lock: Serializes access to the stored logs of completed batches. Hold it when calling `search` or
+            `read_batch`.
     """
 
     def __init__(self, options: DrillOptions) -> None:
@@ -116,7 +118,7 @@ class DrillRun:
 
     @property
     def session(self) -> DrillSession:
-        """The session of the current drill. `run` replaces it."""
+        """The session of the current drill. Each call of `run` creates a new one."""
         return self._session
 
     @property
@@ -266,7 +268,7 @@ class DrillRun:
         return replace(_build_batch_view(result), observation=await asyncio.to_thread(self._archive.read, result))
 
     async def search(self, result: SearchResult, batches: Sequence[BatchResult]) -> SearchResult:
-        """Search the completed `batches` in a thread, and return `result` with their matches added."""
+        """Continue the log search `result` in more completed `batches`, and return it with their matches added."""
         return await asyncio.to_thread(self._archive.extend_search, result, batches)
 
     def write_post_mortem(self) -> str:
@@ -284,7 +286,7 @@ class DrillRun:
     # ---- view -------------------------------------------------------------------------------------------------------
 
     def update_view(self) -> None:
-        """Build the view from the session's current state, and report it."""
+        """Build the view from the session's current state, and pass it to `on_change`."""
         if self.view.debrief is None:
             self.view = self._current_view()
         self.on_change(self.view)

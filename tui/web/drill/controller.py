@@ -1,8 +1,10 @@
-"""Handles the keys of one member of a team drill, who takes part in a browser.
+"""Handles the key presses of one member of a team drill, who takes part in a browser.
 
-The classes extend those of the single-user drill, whose working screen is the *console*. They add two things:
+A member is, for example, a responder, who works on the incident, or the instructor, who supervises the drill. The
+classes extend those of the single-user drill, whose working screen is the *console*. They add two things:
 - The instructor's keys, for example to send a hint or to pause the drill.
-- *Pages*, which cover the whole console, such as the help or the list of team members.
+- *Pages*: full-screen views that cover the console, such as the help or the list of team members. They are unrelated to
+  paging an on-call engineer.
 """
 
 from __future__ import annotations
@@ -98,7 +100,7 @@ class TeamController(DrillController):
             self.open_page("watch", responders[number - 1].member.name)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
-        """Correct the UI state after a change, and copy into it whether the drill has started or is paused."""
+        """Return `ui` made consistent with the drill, such as whether it is paused. `before` is the previous state."""
         ui = super().reconcile(before, ui)
         has_started = self._store.get(TeamView).has_started
         state = replace(ui.of(TeamState), has_started=has_started, is_paused=self._console.view.is_held)
@@ -110,12 +112,13 @@ class TeamController(DrillController):
     # ---- pages ------------------------------------------------------------------------------------------------------
 
     def open_page(self, page: Page, watched: str = "") -> None:
+        """Show `page`, or the console for "". On the "watch" page, `watched` names the responder to observe."""
         state = self._state
         opened = replace(state, page=page, previous_page=state.page, top=0, watched=watched or state.watched)
         self._store.dispatch(r.StateChanged(opened))
 
     def leave_waiting_room(self) -> None:
-        """Show the role's first screen, because the drill has started."""
+        """Switch to the overview page (for the instructor) or the console (for others) when the drill starts."""
         self.open_page(self._home)
 
     def _close_page(self) -> None:
@@ -128,7 +131,10 @@ class TeamController(DrillController):
             self.open_page(state.previous_page)
 
     def dismiss_dialog(self) -> bool:
-        """Close the open dialog or page after a key without a binding. Return whether to look up that key again."""
+        """Close the open dialog or page, because the user pressed a key that has no binding there.
+
+        Return True if the caller should then handle the key on the screen underneath.
+        """
         if self._state.page in _TEXT_PAGES and self._state.has_started:
             self._close_page()
             return True
@@ -145,7 +151,7 @@ class TeamController(DrillController):
     # ---- commands ---------------------------------------------------------------------------------------------------
 
     def _execute_typed_line(self, line: str) -> None:
-        """Execute a typed command if the member may use it. Otherwise the drill rejects it."""
+        """Execute a typed command, or show an error if the member's role does not permit it."""
         verb, _ = split_command(line)
         if verb in ALLOWED_QUERIES or self._member.may_perform(verb):
             super()._execute_typed_line(line)
@@ -154,6 +160,7 @@ class TeamController(DrillController):
             self._console.execute(line)
 
     def _prompt_instructor(self, command: str) -> None:
+        """Open the prompt in which the instructor types the text for `command`: "hint", "note" or "inject"."""
         label, advice = _INSTRUCTOR_PROMPTS[command]
         names = [process.name for batch in self._console.view.batches[-2:] for process in batch.observation.processes]
         preview = hints(advice.format(names[-1] if names else "PROCESS"))
@@ -162,6 +169,7 @@ class TeamController(DrillController):
         self._store.dispatch(r.PromptOpened(Prompt(f"{command}:", label, "", preview)))
 
     def _on_instructor_key(self, command: str, prompt: Prompt, key: str, character: str) -> None:
+        """Handle a key in an instructor's prompt. Enter submits the text as the argument of `command`."""
         if key != "enter":
             self._store.dispatch(r.PromptKeyTyped(key, character))
             return
@@ -170,6 +178,8 @@ class TeamController(DrillController):
             self._instruct(f"{command} {prompt.value}")
 
     def _instruct(self, line: str) -> None:
+        """Send an instructor's command, such as `pause`, to the drill, and show the response."""
+
         def send() -> None:
             response = self._shared.instruct(self._member, line, self._dashboard.show_toast)
             if line == "pause":  # the response names a command of the text prompt
@@ -179,7 +189,7 @@ class TeamController(DrillController):
         self._attempt(send)
 
     def _attempt(self, command: Callable[[], None]) -> None:
-        """Run a command, and show the error if it is rejected."""
+        """Call `command`, and show the error if it raises `UsageError`."""
         try:
             command()
         except UsageError as error:

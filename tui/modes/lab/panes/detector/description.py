@@ -1,11 +1,12 @@
-"""Describes the φ chart in sentences: the narration of the Phi screen, and the chart's text for screen readers.
+"""Describes the φ (failure detector) chart in sentences, for the Phi screen and for screen readers.
 
 Terms:
-- A pair is an observer node and the peer that it monitors.
-- A silence is the time between two of the peer's heartbeats (see `silences`). It counts as long if it includes a
-  conviction or an outage of the peer, such as a pause.
-- To convict a peer is to mark it down. The chart compares four failure detectors, but only the deciding detector
-  determines whether the observer convicts the peer.
+- A *pair* is an observer node and the peer that it monitors.
+- To *convict* a peer is to mark it down. The chart compares four failure detectors, but only the conviction of the
+  *deciding* detector takes effect.
+- A *silence* is the time between two of the peer's heartbeats (see `silences`). It is *long* if any detector convicted
+  the peer during it, or if it is longer than usual and overlaps an outage of the peer, such as a pause.
+- The *narration* is the text with which a screen explains what is happening.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ DETECTOR_ORDER = ("akka", "normal", "timeout", "cassandra")
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return the narration, which describes the pair's latest long silence.
+    """Return the Phi screen's narration, which describes the selected pair's latest long silence.
 
     Return the lab's general narration instead if there is no recent long silence, or if the lab has something more
     important to report (see `narrator.overrides_screen_narration`).
@@ -44,7 +45,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def is_long_silence(history: PairHistory, silence: Silence) -> bool:
-    """Return whether a silence is worth showing: a detector convicted the peer, or the peer had an outage."""
+    """Return whether `silence` is long, as defined above. `history` supplies the peer's outages."""
     if silence.convictions:
         return True
     # Relayed heartbeats still arrive just after an outage begins, so ignore silences of the usual length.
@@ -59,7 +60,7 @@ def latest_long_silence(history: PairHistory, since_us: Micros = 0) -> Silence |
 
 
 def describe_silence(history: PairHistory, pair: NodePair, silence: Silence) -> str:
-    """Describe a silence, its cause, the deciding detector's verdict, and when the others would convict the peer."""
+    """Describe a silence, its cause, and after how long each detector convicted the peer, the deciding one first."""
     is_ongoing = silence is history.silences[-1]
     outage = find_overlapping_outage(history.peer_outages, silence.start_us, silence.end_us)
     state = outage.kind if outage is not None else "running"

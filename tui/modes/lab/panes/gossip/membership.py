@@ -1,7 +1,8 @@
-"""The MEMBERSHIP pane: groups the nodes by their live set, which is the set of nodes that they consider alive.
+"""The MEMBERSHIP pane, which shows whether the nodes agree on which nodes are alive.
 
-The nodes with the same live set are called a band, and share a letter. The largest band is "a", the next is "b", and so
-on, so a band's letter does not depend on the contents of its live set. Nodes that cannot report have no letter.
+A node's *live set* is the set of nodes that it considers alive, including itself. A *band* is a group of nodes with the
+same live set, so a healthy cluster has one band. Bands are lettered by size: the largest is "a", the next is "b", and
+so on. A node that is not running, or has not reported its state recently, belongs to no band.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ LABEL_WIDTH = 7  # the row label
 
 
 class Band(NamedTuple):
-    """The nodes that share one live set, and that set (themselves included)."""
+    """A group of nodes (`members`) and the live set that they share."""
 
     members: tuple[NodeId, ...]
     live_set: tuple[NodeId, ...]
@@ -75,7 +76,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 def _render_band_letters(
     view: ClusterView, ui: UiState, letter_by_node: dict[NodeId, str], width: int
 ) -> list[list[Span]]:
-    """Return the node headings and a row with each node's band letter. `%` marks a column of mixed bands."""
+    """Return the column headings, which identify the nodes, and a row with each node's band letter."""
     layout = lay_out_columns(view, sorted_by_side(view, view.nodes), max(4, width - LABEL_WIDTH))
     states = display_states(view)
     cells: list[Span] = []
@@ -84,6 +85,7 @@ def _render_band_letters(
             cells.append((SIDE_SEPARATOR, "warn"))
         for nodes in side:
             letters = {letter_by_node.get(node, "") for node in nodes}
+            # In a narrow pane several nodes share a column. "%" shows that their bands differ.
             only = next(iter(letters)) if len(letters) == 1 else "%"
             style = (
                 f"term.{BAND_LETTERS.index(only) % TERM_STYLE_COUNT}" if only in letter_by_node.values() else "faint"
@@ -94,7 +96,7 @@ def _render_band_letters(
 
 
 def _describe_band(letter: str, index: int, band: Band, all_nodes: set[NodeId], width: int) -> list[Row]:
-    """Describe a band: its members, and the nodes that are missing from its live set."""
+    """Describe a band's members and the nodes missing from its live set. `index`, its rank, selects the colour."""
     max_names = max(3, (width - 20) // 10)
     missing = sorted_by_number(all_nodes - set(band.live_set))
     verb = "sees" if len(band.members) == 1 else "see"
