@@ -4,7 +4,9 @@ For example, Raft's `Explainer` lets the user search for `role leader` and ask `
 
 The debugger reads a *trace*, the record of a run, which is divided into numbered *steps*. A *turn* is one node's
 handling of one input, such as a message or a timer. A *pattern* is a search expression, such as `role leader`. A
-*claim* is one line of the answer to a `why` command.
+*claim* is one line of the answer to a `why` command. A *causal chain* is an answer that follows a turn's causes back
+through earlier turns. The *diagram* is the debugger's sequence diagram of the trace, and an *export* is a file, such as
+a Mermaid diagram, that is generated from the trace.
 
 To add a protocol, subclass `Explainer`, register the text of its claims with `rendering.render`, and include the
 explainer in the trace's `ProtocolSet`.
@@ -70,10 +72,11 @@ class EventType(msgspec.Struct, frozen=True):
 
     Attributes:
         matches: Checks whether the event occurred in a turn. None if it occurs outside turns, as a crash does.
-        is_input: Whether the event is a node's input. The `to` command stops before inputs, and after other events.
+        is_input: Whether the event is a node's input. The command `to PATTERN`, which runs to the next match, stops
+            before an input, and after any other event.
         argument: The type of VALUE, if it is a number or a key.
         choices: The valid words for VALUE, if it is one of a fixed set.
-        shorthands: Pairs of (word, value). The word alone stands for NAME followed by that value.
+        shorthands: Pairs of (word, value). In a pattern, the word alone means `NAME value`.
         parse_arguments: Replaces the default syntax. It parses the words after NAME and returns the completed pattern.
         check_trace: Raises `UsageError` if a trace cannot contain the event, as when an older release recorded it.
     """
@@ -135,6 +138,7 @@ class Explainer:
     and the exports. When a method returns None, the debugger uses its default behaviour.
 
     Attributes:
+        events: The protocol's events that a pattern can search for.
         message_fields: The parts of a message's payload that a pattern can compare, as in `with term > 1`.
         fields: The node's state variables that the trace records, such as "role", with their initial values.
         notable_fields: Those of `fields` whose change is important. The diagram always draws a message that changes
@@ -142,13 +146,14 @@ class Explainer:
         durable_fields: Those of `fields` that survive a restart.
         state_parts: The listings that `show` offers for a node, such as "log" in `show n1 log`.
         invariants: The invariants that `explain_violation` handles.
+        indexes: The `TraceIndex` classes that the trace keeps up to date for this protocol.
     """
 
     message_kinds: ClassVar[Sequence[MessageKind]] = ()
     message_fields: ClassVar[Sequence[str]] = ()
     events: ClassVar[Sequence[EventType]] = ()
-    # The debugger itself uses three of these, if present. "role" and "term" determine which nodes `leader` and
-    # `followers` select. A pattern that is only a node name matches any change of its "role" or "leader".
+    # Three field names have a special meaning. The fields "role" and "term" determine which nodes the words `leader`
+    # and `followers` select. A pattern that is only a node name matches any change of the fields "role" and "leader".
     fields: ClassVar[Mapping[str, Value]] = {}
     notable_fields: ClassVar[Sequence[str]] = ()
     # If a process starts with a non-initial value in one of these, the node must have run before.
@@ -201,10 +206,13 @@ class Explainer:
     def subject_finder(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> Callable[[], tuple[int, str] | None] | None:
-        """Return a function that finds a step to suggest when `why PATTERN` has no answer yet at `step`.
+        """Return a function that finds the step at which the subject of `why PATTERN` first appears in the trace.
 
-        For `why commit 21`, that function finds the step that appends entry 21. Its result is (step, description), or
-        None if the trace does not reach that step yet. Without a function, the pattern's next match is suggested.
+        The subject of `why commit 21` is entry 21, which appears when it is appended. If the question has no answer yet
+        at `step`, the debugger suggests going to the step that the function finds. If there is no function, it suggests
+        the pattern's next match.
+
+        The function returns (step, description), or None if the trace does not contain the subject yet.
         """
         return None
 
@@ -229,7 +237,7 @@ class Explainer:
         raise NotImplementedError(part)
 
     def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
-        """Return a snapshot of a node's state at `step`, so that the earlier steps can be removed from the trace."""
+        """Return records of a node's whole state at `step`. They replace the earlier steps when a trace is trimmed."""
         return ()
 
 
@@ -237,8 +245,8 @@ class ProtocolSet:
     """The explainers of all protocols in a run. If several can answer a question, the first one is used.
 
     Attributes:
-        is_observed: Whether the nodes are a user's programs, whose messages are arbitrary JSON and whose state is
-            mostly unknown.
+        is_observed: Whether the nodes are a user's programs, which can only be observed from outside. Their messages
+            are arbitrary JSON, and their state is mostly unknown.
         chain_turns_max: The maximum number of turns in a causal chain, or 0 for no limit.
     """
 
@@ -266,7 +274,7 @@ class ProtocolSet:
         self._owners[kind.name] = owner
 
     def is_routine(self, sent: SentMessage, lost: LostMessage | None = None) -> bool:
-        """Return whether the diagram may collapse the message's delivery, or its loss."""
+        """Return whether the diagram may collapse a message. `lost` is the record of its loss, if it was lost."""
         return self.message_kinds[sent.kind].prominence is not Prominence.NOTABLE
 
     def explainer_of_invariant(self, invariant: str) -> Explainer:

@@ -6,7 +6,8 @@ pending, the register still has its old value in one configuration, and has the 
 A configuration is the tuple `(state, done, maybe_hidden)`. The last two are masks with one bit per pending operation.
 - `state` is the register's value.
 - `done` has the operations that are already linearized.
-- `maybe_hidden` has the operations that may have taken effect unnoticed, just before the latest write.
+- `maybe_hidden` has the reads and writes that can still be linearized just before the latest write. That write hides
+  their effect, so linearizing them there leaves `state` unchanged.
 
 Configuration A *dominates* B if A allows every continuation of the history that B allows. B is then redundant.
 """
@@ -16,13 +17,14 @@ from __future__ import annotations
 Value = str | None  # the register's value, or None if it is absent
 Config = tuple[Value, int, int]  # a configuration: (state, done, maybe_hidden)
 Configs = dict[Config, None]  # an ordered set, so that the search is deterministic
-# Precomputed for a configuration A, to test quickly whether it dominates a configuration B with the same state:
-# (bits required in B's `done`, bits forbidden in B's `done`, bits forbidden in B's `maybe_hidden`).
+# Three masks that are precomputed for a configuration A. A dominates a configuration B with the same state if:
+# - B's `done` has all bits of the first mask and no bit of the second, and
+# - B's `maybe_hidden` has no bit of the third.
 DominanceMasks = tuple[int, int, int]
 
 
 def is_dominated(config: Config, other_masks: list[DominanceMasks]) -> bool:
-    """Return whether another configuration with the same state dominates `config`, given the masks of each."""
+    """Return whether `config` is dominated. `other_masks` describes the other configurations with the same state."""
     _, done, maybe_hidden = config
     undone = ~done
     for required_done, forbidden_done, forbidden_hidden in other_masks:  # `any` with a generator is 10 % slower
@@ -37,9 +39,10 @@ def without_operation(config: Config, bit: int) -> Config:
 
 
 def canonicalize(config: Config, identical_mask: int) -> Config:
-    """Reorder the bits of identical operations, so that configurations that differ only in their order become equal.
+    """Return a normal form of `config` that does not depend on which of several identical operations took effect.
 
-    `identical_mask` has the bits of those operations, such as two pending writes of the same value.
+    For example, if two writes of the same value are pending, it does not matter which one is in `done`.
+    `identical_mask` has the bits of the identical operations.
     """
     state, done, maybe_hidden = config
     # Linearized operations get the lowest bits, followed by the possibly hidden ones.

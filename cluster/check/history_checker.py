@@ -3,14 +3,16 @@
 For example, if a read of key "x" returned a stale value, the result has a violation for "x" that names that read.
 
 Each key is passed to up to three algorithms, until one of them decides it:
-1. `distinct_values`, a single pass that can accept a key if no value is written twice.
+1. `distinct_values`, a single pass that can prove a key linearizable if no value is written twice.
 2. `register_checker`, which tracks all possible linearizations and is fast at moderate concurrency.
 3. `linearizations`, a depth-first search. It is the only one that handles append operations.
 
-Work is counted in *steps*, and a key that is undecided at the step limit is reported as unknown. The keys are advanced
-round-robin, one *slice* of steps at a time, so that a hard key cannot hide an easy violation on another key.
+Work is counted in *steps*. The keys are checked round-robin, one *slice* of steps at a time, so that a hard key cannot
+hide an easy violation on another key. The *step limit* applies only to the depth-first search: a key that the search
+has not decided at that limit is reported as unknown.
 
-A *position* is the index of an invocation or a completion in the history.
+A *position* is the index of an invocation or a completion in the history. A *prefix* is the history up to a position,
+and an *excerpt* is the last few operations of a prefix. The type `State` is a key's value.
 """
 
 from __future__ import annotations
@@ -40,7 +42,7 @@ SLICE_STEPS = 500  # the steps in one slice
 # 300 bytes.
 STEPS_MAX = 200_000
 _PREFIX_STEPS_MAX = 2_000  # a violation is located by checking prefixes of the history, each with this step limit
-# If a key has more operations than this, only an *excerpt* of each prefix is checked: its last few operations.
+# If a key has more operations than this, only an excerpt of each prefix is checked.
 _FULL_SEARCH_OPERATIONS_MAX = 1_000
 _EXCERPT_OPERATIONS = 25  # the length of an excerpt
 _EXCERPT_PREFIXES_MAX = 100  # the most prefixes whose excerpts are checked
@@ -90,13 +92,16 @@ class HistoryResult(msgspec.Struct, frozen=True):
 
 
 class KeyChecker:
-    """The resumable check of one key. Call `advance` until `state` is set.
+    """The resumable check of one key. Call `advance` until `state` holds a result.
 
     Attributes:
-        state: "" while undecided, then "ok", "violated" (which sets `position`) or "unknown" (which sets `reason`).
+        state: The result: "ok", "violated" or "unknown". It is "" while the key is undecided.
+        position: The position at which the non-linearizable prefix ends, if the result is "violated".
+        reason: Why the check gave up, if the result is "unknown".
         initial_values: The values that the key may have had initially. A violation must hold for all of them.
-        valid_initial_values: Those from which the history was found linearizable.
-        inconclusive_reason: Why `initial_values` is incomplete, or "". If it is set, a violation counts as unknown.
+        valid_initial_values: The initial values from which the history was found linearizable.
+        inconclusive_reason: Why the initial values could not be inferred, or "". If it is set, `check_history` reports
+            a violation as unknown.
         uses_search: Whether the key needs the depth-first search, whose steps count towards the step limit.
     """
 
@@ -219,13 +224,14 @@ class KeyChecker:
                 self._graph = self._search = None
 
     def _build_graph(self) -> LinearizationGraph:
-        """Build the state graph. If an unwritten value was read, cover only the prefix before that read."""
+        """Build the graph that the depth-first search explores."""
+        # A read of a value that was never written is a violation, so only the prefix before it needs to be searched.
         found = find_unwritten_read(self.operations, self.initial_values)
         self._unwritten_read_at = found.returned_at if found else NEVER
         return LinearizationGraph(history_prefix(self.operations, self._unwritten_read_at - 1))
 
     def _find_first_violation(self, reached_position: int) -> int:
-        """Return the end of the shortest non-linearizable prefix, after the search failed at `reached_position`."""
+        """Return the end of the shortest non-linearizable prefix, given the furthest position the search reached."""
         # The prefix that ends at `reached_position` may still be linearizable, because operations that complete later
         # count as pending in it. Longer prefixes are therefore tried too.
         ends = {o.returned_at for o in self.operations if o.outcome in ("ok", "fail")}
@@ -281,10 +287,12 @@ def check_history(
 
     Args:
         steps_max: The step limit, not counting a small allowance per operation.
-        initial: The initial value of every key as EDN text, None for absent, or `UNSTATED` to infer the possibilities.
+        initial: The initial value of every key as text in EDN (Jepsen's data format), None for absent, or `UNSTATED` to
+            infer the possibilities.
 
     Raises:
-        Malformed: A value has the wrong type for its operation, or is spelled in two ways.
+        Malformed: A value has the wrong type for its operation, or the history spells one key or value in two ways,
+            such as 1 and "1".
     """
     reject_mixed_spellings(operations.by_key)
     key_checks = [
@@ -331,7 +339,10 @@ def check_history(
 
 
 def _build_key_checker(key: str, operations: Sequence[Operation], model: str, initial: State) -> KeyChecker:
-    """Create the checker of one key, with the stated initial value or else the inferred candidates."""
+    """Create the checker of one key, with the stated initial value or else the inferred candidates.
+
+    `model` names the data type that the history tests (`Operations.model`).
+    """
     has_appends = normalize_values(operations, model)
     if initial != UNSTATED:
         return KeyChecker(key, operations, has_appends, (normalize_initial_value(initial, operations, model),))
@@ -346,7 +357,10 @@ def _build_key_checker(key: str, operations: Sequence[Operation], model: str, in
 def _run_round_robin(
     checkers: list[KeyChecker], steps_max: int, has_violation: Callable[[], bool], on_progress: Progress | None = None
 ) -> int:
-    """Advance the keys round-robin until all are decided or the step limit is reached. Return the total steps."""
+    """Advance the keys round-robin until all are decided or the step limit is reached. Return the total steps.
+
+    Once `has_violation` reports a violation on any key, the depth-first searches that have started are given up.
+    """
     waiting = deque(key_check for key_check in checkers if not key_check.state)
     spent = 0
     operations_checked = sum(key_check.operations_checked for key_check in checkers if key_check.state)

@@ -6,9 +6,11 @@ The node receives faults and commands over this connection, and sends two kinds 
 - The node's *state* is reported periodically. Only the newest unsent state is kept.
 
 Events about commit and apply progress are frequent, and only the lab's correctness checkers read them. These *checker
-events* are buffered briefly and sent in batches.
+events* are buffered briefly, so that several share one message.
 
-Invariant: EOF ends the process immediately, so no node outlives its supervisor.
+While the debugger traces the lab, the node also sends *turn reports*, which record how it handled each input.
+
+Invariant: EOF on this connection ends the process immediately, so no node outlives its supervisor.
 """
 
 from __future__ import annotations
@@ -51,7 +53,7 @@ CHECKER_EVENT_DELAY_US: Final[Micros] = 20 * MS
 # The high-water mark of the socket's write buffer. Above it, events and the state stay queued.
 BUFFER_BYTES_HIGH: Final = 128 * 1024
 
-# The size limit of one batch of the debugger's trace. It leaves room in the frame for the enclosing message.
+# The size limit of the turn reports in one message. It leaves room in the frame for the message's other fields.
 _TURN_REPORTS_BYTES_MAX: Final = FRAME_BYTES_MAX - 1_024
 
 
@@ -101,7 +103,7 @@ class ControlLink(asyncio.Protocol):
         self._state = state
 
     def flush_if_due(self, now_us: Micros) -> None:
-        """Flush, unless the queue holds only checker events that can still wait. Call this after each input batch."""
+        """Flush, unless the queue holds only checker events that can still wait. Call this after handling inputs."""
         if (
             (self._events and (self._has_urgent_event or now_us - self._flushed_us >= CHECKER_EVENT_DELAY_US))
             or self._events_dropped
@@ -117,7 +119,7 @@ class ControlLink(asyncio.Protocol):
             self._write(Batch(tuple(self._next_events())))
 
     def send_turn_reports(self, body: bytes) -> None:
-        """Send one batch of the debugger's trace, which records how the node handled each input.
+        """Send `body`, a batch of encoded turn reports.
 
         The batch is dropped and counted if it is too large or the socket buffer is full.
         """
@@ -133,6 +135,7 @@ class ControlLink(asyncio.Protocol):
         self._write(hit)
 
     def _next_events(self) -> list[NodeEvent]:
+        """Remove and return the queued telemetry for one message: events first, and then the state."""
         events: list[NodeEvent] = []
         while self._events and len(events) < EVENTS_PER_BATCH_MAX:
             events.append(self._events.popleft())
@@ -202,6 +205,7 @@ class ControlLink(asyncio.Protocol):
             self._transport.close()
 
     def _finish(self, reason: str) -> None:
+        """Call `on_close` with `reason`, unless it has already been called."""
         on_close = self._on_close
         self._on_close = _ignore_close
         on_close(reason)

@@ -26,7 +26,10 @@ Level = Literal["DEBUG", "INFO", "WARN", "ERROR"]
 
 
 class ObservedLine(msgspec.Struct, frozen=True, dict=True):
-    """One log line, as displayed. The log file on disk may use other names for the event and its fields.
+    """One log line, as displayed.
+
+    The line is rendered from a *record* in a log file, which has an event type and fields. The displayed `text` may
+    rename them, but a search also matches the record's own names, which `kind` and `stored_text` keep.
 
     Attributes:
         file: The log file without its suffix, such as "history/w1".
@@ -34,9 +37,9 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
         number: The 1-based position of the line in its file.
         service: The component that the process is an instance of; "" if the spec names none.
         request_id: The request that the line belongs to, the same in the client's and the server's log; "" if none.
-        kind: The type of line as named on disk, such as "lock.lost".
+        kind: The record's event type, such as "lock.lost".
         value: The measurement, if the line is a sample of a metric.
-        stored_text: `text` with the field names that are used on disk; "" if they are the same.
+        stored_text: `text` with the record's own field names; "" if no field was renamed.
     """
 
     at_ns: int
@@ -47,7 +50,7 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
     level: Level = "INFO"
     service: str = ""
     request_id: str = ""
-    kind: str = ""  # in a lab drill: an event type such as "SUSPECT", "status", or the name of the sampled metric
+    kind: str = ""  # in a drill on a lab cluster: a type such as "SUSPECT" or "status", or a sampled metric's name
     value: float | None = None
     stored_text: str = ""
 
@@ -68,13 +71,14 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
 
     @cached_property
     def search_text(self) -> str:
-        """The lowercase text that a search covers: the level, origin and message, and the names used on disk."""
+        """The lowercase text that a search covers: the level, origin and message, and the record's own names."""
         message = self.message
         return f"{self.level} {self.origin} {message}\n{self.process} {message}\n{self._stored_names}".lower()
 
     @property
     def _stored_names(self) -> str:
-        """The `kind` and `stored_text`, which drill scripts for earlier versions of faultline may search for."""
+        """The record's own names: `kind` and `stored_text`."""
+        # Drill scripts for earlier versions of faultline may search for these names.
         if not self.stored_text:
             return self.kind
         request = f" req={self.request_id}" if self.request_id else ""
@@ -145,7 +149,7 @@ class ObservedProcess(msgspec.Struct, frozen=True):
 
     Attributes:
         starts: How many times it was started.
-        longest_gap_s: The longest gap in its log; None if it writes no log.
+        longest_gap_s: The longest time between two of its log lines; None if it writes no log.
     """
 
     name: str
@@ -161,7 +165,7 @@ class Change(msgspec.Struct, frozen=True):
     Attributes:
         at_s: When it was made, in seconds since the drill started.
         delayed_until_s: When it took effect, if that was later; otherwise 0.
-        actor: The responder who made it, in a team drill.
+        actor: The name of the trainee who made it, if several trainees share the drill.
     """
 
     at_s: float
@@ -186,7 +190,7 @@ class BatchObservation(msgspec.Struct, frozen=True, dict=True):
 
     Attributes:
         began_ns: When the workload started; 0 if it has not.
-        counts: How often each process logged each event, under keys such as "payd charged".
+        counts: How often each process logged each event type, under keys such as "payd charged".
         files: The log files that are not empty.
         setup_ns: When the batch was set up, on the same clock as the log lines.
         setup_s: The same moment, in seconds since the drill started.

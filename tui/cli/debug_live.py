@@ -37,7 +37,7 @@ def run_live_commands(
     """Start a lab, run the debugger commands in `commands` against it, and return the exit code.
 
     `run_limit_us` limits how long the debugger commands `to` and `continue` let the lab run. `help_text` is the help of
-    the interactive prompt.
+    the interactive prompt. `write_file` saves the files that debugger commands export.
     """
     with _run_lab_in_thread(spec, write_file, run_limit_us) as debugger:
         code = run_and_report(debugger, commands, "live", help_text, as_json=as_json)
@@ -85,13 +85,16 @@ class _BlockingDebugger:
 
     @property
     def run(self) -> RecordedRun:
+        """The trace and results that have been recorded from the lab so far."""
         return self._debugger.run
 
     @property
     def step(self) -> int:
+        """The debugger's current position in the trace, as a step number."""
         return self._debugger.step
 
     def answer(self, text: str) -> Answer:
+        """Run the debugger command `text`, and wait for its output."""
         return self._run_on_lab_thread(self._debugger.execute(text))
 
     def run_final_checks(self) -> None:

@@ -4,8 +4,11 @@ For example, a client that watches `jobs/` receives each put and delete under th
 *batches*, one per reply. For flow control, each watch has a *credit*: the number of batches that may still be sent.
 Sending a batch uses one credit, and the client's acknowledgement returns it.
 
-A watch has no buffer, only a cursor into the store's change history. It is cancelled if the client is too slow, or if
-compaction discards a change that the cursor has not reached.
+The store's *revision* counts its writes. One write can change several keys, so the changes in the store's history have
+their own *change numbers*. A watch has no buffer, only a *cursor*: the number of the next change to scan. The watch is
+cancelled if the client is too slow, or if compaction discards a change that the cursor has not reached.
+
+A client's `Watch` request opens a watch. The replica keeps its state in a `Watcher`, and identifies it by a *token*.
 
 Invariants:
 - Until it is cancelled, a watch delivers each change in its range exactly once, beginning at its start revision.
@@ -31,7 +34,7 @@ BATCH_CHANGES_MAX = 256
 BATCH_CHARS_MAX = 256 * 1024
 # A watch is cancelled as too slow if the store advances by more revisions than this while the watch has no credit.
 LAG_REVISIONS_MAX = 4_096
-# One call of `advance` scans at most this many changes per watcher, so that a long backlog does not block the node.
+# One call of `advance` scans at most this many changes per watch, so that a long backlog does not block the node.
 SCAN_CHANGES_MAX = 4_096
 
 
@@ -41,13 +44,13 @@ class Watcher(msgspec.Struct):
     first: str
     end: str | None
     revision: int  # the start revision
-    next_change_number: int  # the number of the next change to scan
+    next_change_number: int  # the cursor
     credit: int = INITIAL_CREDIT
     out_of_credit_revision: int | None = None  # the store's revision when the credit ran out
 
 
 class WatchReply(msgspec.Struct, frozen=True):
-    """A reply to the client of a watch. `token` identifies the watch, and `more` is False on its last reply."""
+    """A reply to the client of a watch. `more` is False on the watch's last reply."""
 
     token: int
     reply: Reply
@@ -78,6 +81,7 @@ class Watches:
         return WatchReply(token, Reply("ok", None, store.revision, body=Changes(())), True)
 
     def acknowledge(self, token: int, batches: int) -> None:
+        """Return one credit to a watch for each of the `batches` that its client has acknowledged."""
         watcher = self._watchers.get(token)
         if watcher is not None:
             watcher.credit = min(INITIAL_CREDIT, watcher.credit + max(0, batches))
@@ -89,7 +93,7 @@ class Watches:
         return [] if watcher is None else [WatchReply(token, Reply("ok", None, store.revision), False)]
 
     def advance(self, store: Keyspace) -> list[WatchReply]:
-        """Return the new batches and cancellations for all watchers."""
+        """Return the new batches and cancellations for all watches."""
         replies: list[WatchReply] = []
         for token, watcher in list(self._watchers.items()):
             if watcher.credit:
@@ -115,7 +119,7 @@ class Watches:
 
 
 def _next_batch(watcher: Watcher, store: Keyspace, stop: int) -> list[KeyValue]:
-    """Collect the next batch of changes in the watcher's range, and advance its cursor."""
+    """Collect the watch's next batch from the changes numbered below `stop`, and advance its cursor."""
     changes = store.history.changes
     dropped = store.history.discarded_count
     batch: list[KeyValue] = []
@@ -132,7 +136,7 @@ def _next_batch(watcher: Watcher, store: Keyspace, stop: int) -> list[KeyValue]:
 
 
 def _cancel_reason(watcher: Watcher, store: Keyspace) -> str:
-    """Return the reason to cancel a watcher that is too slow or whose next change is compacted, otherwise ""."""
+    """Return the reason to cancel a watch that is too slow or whose next change is compacted, otherwise ""."""
     if (
         watcher.out_of_credit_revision is not None
         and store.revision - watcher.out_of_credit_revision > LAG_REVISIONS_MAX

@@ -1,6 +1,11 @@
-"""The ring store state machine. Every node acts both as a coordinator and as a replica.
+"""The state machine of one node of the ring store, a leaderless replicated store like Cassandra.
 
-`RingStore.step` takes one input and returns effects. `ready` defines both.
+Every node acts both as a *coordinator*, which forwards a client's request to the key's replicas, and as a replica. The
+*ring* is the cluster membership, which assigns key ranges to nodes. A node that is removed from the ring wipes its
+disk, and copies (*streams*) its ranges from its peers when it rejoins.
+
+`RingStore.step` takes one input, such as a message, and returns *effects*, such as messages to send and disk writes.
+The module `cluster.core.ringstore.ready` defines the input and effect types.
 
 Invariants:
 - Timers use only the monotonic time `now`, and timestamps use only the wall clock time `wall_us`.
@@ -66,7 +71,11 @@ PURGE_EVERY_US: Micros = SECOND
 
 
 class RingStore:
-    """One node's store. `rows` and `hints` are recovered from disk, and `generation` increases on every restart."""
+    """One node's store.
+
+    `rows` and `hints` (writes kept for unreachable replicas) are recovered from disk. `generation` increases on every
+    restart.
+    """
 
     def __init__(
         self,
@@ -125,6 +134,7 @@ class RingStore:
 
     @property
     def placement(self) -> Placement:
+        """The mapping of keys to replicas under the current ring."""
         return self._state.placement
 
     # ---- inputs -------------------------------------------------------------------------------------------------
@@ -231,6 +241,7 @@ class RingStore:
         self._topology.on_rejected(message.member)
 
     def _on_shadow_request(self, sender: NodeId, message: ShadowRequest) -> None:
+        """Send the ring to a starting node, which needs it before it can serve (see `shadow`)."""
         self._state.send(sender, ShadowResponse(True, dict(self._state.placement.ring)))
 
     def _purge_tombstones(self) -> None:

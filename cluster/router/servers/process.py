@@ -3,9 +3,13 @@
 The router runs the fault-injecting proxy, the servers' health probes and the workload. It receives commands from the
 *supervisor*, the process that controls the lab, and sends reports back.
 
+The supervisor starts the servers and their *adapters*, the user's programs that translate the workload's requests to a
+server's protocol. Before such a process runs its program, it connects to the router and hands over its standard I/O
+pipes.
+
 Invariants:
-- The router knows a server's process group before the server's program runs, so the proxy never mistakes a server's
-  connection for a client's.
+- The router learns a server's process group from that handover. The proxy identifies connections by process group, so
+  it never mistakes a server's connection for a client's.
 - The router never blocks on a server. Writes to the supervisor do block, so that unsent reports cannot accumulate in
   memory.
 - The router exits when the supervisor disconnects. On SIGTERM it first saves the servers' last output.
@@ -98,6 +102,11 @@ async def _serve(spec: control.RouterSpec, listener: socket.socket, supervisor: 
 
 
 class ServerRouter:
+    """The router's state and main loop.
+
+    `listener` accepts the pipe handovers, and `supervisor` is the socket that `run` connects to the supervisor.
+    """
+
     def __init__(
         self, spec: control.RouterSpec, listener: socket.socket, supervisor: socket.socket, tasks: asyncio.TaskGroup
     ) -> None:
@@ -163,12 +172,14 @@ class ServerRouter:
         self._wakeup.set()
 
     def _timeout_s(self) -> float:
+        """Return how long the main loop may sleep before a tick or a workload operation is due."""
         wait_us = self._tick_due_us - self._clock.machine_us
         if (due_us := self._workload.next_due_us) is not None:
             wait_us = min(wait_us, due_us - self._clock.lab_us)
         return math.ceil(max(0, wait_us) / MS) * MS / SECOND  # uvloop would fire a fraction of a millisecond early
 
     def _advance(self) -> None:
+        """Run one iteration of the main loop: start due operations, call `_tick` if it is due, and send reports."""
         self._clock.update()
         self._workload.advance()
         is_tick = self._clock.machine_us >= self._tick_due_us
@@ -180,6 +191,7 @@ class ServerRouter:
             self._flush_outbox()
 
     def _flush_outbox(self) -> None:
+        """Send the queued reports to the supervisor."""
         try:
             self._supervisor.sendall(b"".join(map(_CODEC.encode, self._outbox.take())))
         except ConnectionError:
@@ -238,9 +250,9 @@ class ServerRouter:
             self._workload.finish()
 
     async def _await_cluster(self, request: int) -> None:
-        """Respond once the workload can start.
+        """Respond to the supervisor's request numbered `request` once the workload can start.
 
-        Wait for its clients to be ready, and at most `_FIRST_LEADER_TIMEOUT_US` for a leader.
+        Wait for the workload's clients to be ready, and at most `_FIRST_LEADER_TIMEOUT_US` for a leader.
         """
         deadline_us = self._clock.lab_us + min(_FIRST_LEADER_TIMEOUT_US, self._spec.own.init_timeout_us)
         has_roles = any(server.role for server in self._spec.servers)
@@ -262,7 +274,7 @@ class ServerRouter:
         self._outbox.send(control.Response(request))
         self._wakeup.set()
 
-    # ---- processes --------------------------------------------------------------------------------------------------
+    # ---- servers and adapters ---------------------------------------------------------------------------------------
 
     async def _accept_processes(self) -> None:
         loop = asyncio.get_running_loop()
@@ -279,6 +291,7 @@ class ServerRouter:
                 self._connect_process(NodePipes(msgspec.msgpack.decode(data, type=Handover), descriptors))
 
     def _connect_process(self, pipes: NodePipes) -> None:
+        """Start using a server or adapter that has just handed over its pipes."""
         process = pipes.node
         self._forget_process(process)
         if process in self._adapter_nodes:
@@ -310,6 +323,7 @@ class ServerRouter:
     # ---- periodic work ----------------------------------------------------------------------------------------------
 
     def _tick(self) -> None:
+        """Do the work that is due every `_TICK_US`: handle timeouts, and report output, problems and traffic."""
         now = self._clock.machine_us
         self._tick_due_us = now + _TICK_US
         self._workload.tick()
@@ -327,6 +341,7 @@ class ServerRouter:
             self._report_traffic()
 
     async def _measure_usage(self) -> None:
+        """Measure the servers' CPU and memory usage periodically, until cancelled."""
         while True:
             await asyncio.to_thread(self._usage.measure, set(self._pids.values()), self._clock.machine_us)
             await asyncio.sleep(USAGE_INTERVAL_US / SECOND)

@@ -28,7 +28,15 @@ SINGLE_LEADER_TIMEOUT_US: Final[Micros] = 20 * SECOND
 
 
 class ServerWorkload:
-    """The clients of one lab. Call `advance` at `next_due_us` and after each response, and `tick` periodically.
+    """The clients of one lab.
+
+    The caller drives them with two methods: `advance` starts operations, and `tick` handles timeouts.
+
+    Args:
+        roles: Tracks which servers claim to be the leader.
+        outbox: The queue of messages to the supervisor, the process that controls the lab.
+        create_rng: Returns a seeded random number generator for the named purpose.
+        on_response: Called when a server responds, so that the caller can call `advance`.
 
     Attributes:
         is_finished: Whether the final reads that `finish` started are complete.
@@ -72,16 +80,20 @@ class ServerWorkload:
 
     @property
     def next_due_us(self) -> Micros | None:
+        """The time at which `advance` must next be called, or None if no operation is scheduled."""
         return None if self._clock.is_frozen else (self._final_reads or self._generator).next_due_us
 
     def set_rate(self, rate: float) -> None:
+        """Set the number of random operations per second."""
         self._generator.set_rate(rate)
 
     def advance(self) -> None:
+        """Start the operations that are due. Call this at `next_due_us` and after each response."""
         if not self._clock.is_frozen:
             (self._final_reads or self._generator).advance()
 
     def tick(self) -> None:
+        """Time out overdue requests, and start the final reads if they are due. Call this periodically."""
         self.gateway.expire(self._options.init_timeout_us)
         if self._finish_deadline_us is None or not self._generator.is_idle:
             return
@@ -131,6 +143,7 @@ class ServerWorkload:
         )
 
     def _route(self, node: NodeId) -> NodeId | None:
+        """Return the server that gets a request for `node`: `node` itself, or a leader (if any) if one is required."""
         if not self._servers[node].is_leader_only:
             return node
         leaders = [leader for leader in self._roles.leaders if leader in self._servers]

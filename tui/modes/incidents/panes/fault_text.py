@@ -61,10 +61,10 @@ _NUMBERED_NAME = re.compile(r"(\D+)(\d+)")
 class FaultTarget(NamedTuple):
     """The target of a fault, classified by how it is described.
 
-    `names` depends on `kind`:
+    The field `kind` is the class of the target, not the fault's kind. It determines what `names` holds:
     - "process": the process or role.
     - "isolated": the nodes on the smaller side of a partition.
-    - "between": the two sides whose links are affected in both directions.
+    - "between": the abbreviated node list of each of the two sides whose links are affected in both directions.
     - "one_way": the sender and the receiver on a link that is affected in one direction.
     - "responses": the caller and the callee of RPCs whose responses are affected.
     - "all_links": empty.
@@ -77,7 +77,8 @@ class FaultTarget(NamedTuple):
 def describe_faults(run: RunView, *, with_position: bool = True, with_duration: bool = True) -> list[str]:
     """Describe the run's faults in injection order. Similar faults share one phrase, which lists their targets.
 
-    `with_position` adds "inside the window" where it applies, and `with_duration` adds how long each fault lasts.
+    `with_position` adds "inside the window" to each fault that was injected in the vulnerable window. `with_duration`
+    adds how long each fault lasts.
     """
     groups: dict[tuple[str, bool, str], list[ObservedFault]] = {}
     for fault in _sort_by_injection(run.faults):
@@ -112,7 +113,7 @@ def _sort_by_injection(faults: Sequence[ObservedFault]) -> list[ObservedFault]:
 
 
 def _is_within(fault: ObservedFault, other: ObservedFault) -> bool:
-    """Return whether a link fault lies within a longer fault of the same kind on the same target."""
+    """Return whether `fault` is a link fault that occurs during `other`, which has the same kind and target."""
     same = (fault.fault_type, fault.target) == (other.fault_type, other.target) and fault.fault_type in LINK_FAULTS
     return same and other.started_ns <= fault.started_ns and 0 < fault.ended_ns < other.ended_ns
 
@@ -146,13 +147,14 @@ def short_fault_name(kind: str) -> str:
 
 
 def _compact_names(names: Sequence[str]) -> str:
+    """Join names with commas. If there are too many, list the first ones and count the rest: "n1,n2 +3"."""
     if len(names) <= TARGET_NAMES_MAX:
         return ",".join(names)
     return f"{','.join(names[: TARGET_NAMES_MAX - 1])} +{len(names) - TARGET_NAMES_MAX + 1}"
 
 
 def join_texts_that_fit(texts: Sequence[str], max_width: int) -> str:
-    """Join as many texts as fit in `max_width` cells, and count the rest."""
+    """Join as many texts as fit in `max_width` cells, followed by "and N more" for the rest."""
     for kept in range(len(texts), 0, -1):
         more = f"; and {len(texts) - kept} more" if kept < len(texts) else ""
         if len(text := "; ".join(texts[:kept]) + more) <= max_width:

@@ -4,9 +4,9 @@ The servers divide the ring into *arcs*. An arc is owned by the server at its cl
 removed, by the next remaining one. The arc is drawn with the last character of its owner's name. For example, if db3 is
 removed, its arc changes from "333" to "444".
 
-The data comes from the run's table, which has one row per server and these columns:
+The data comes from the table in the incident spec's [view] section, which has these values for each server:
 - Column 0 is non-empty while the server is removed from the ring.
-- Column 1 is the number of database rows that the server has received.
+- Column 1 is the number of database records that the server has received.
 - Further columns are shown as status text.
 """
 
@@ -24,7 +24,7 @@ from tui.widgets.drawing.spans import width_of
 
 MIN_WIDTH = 44
 MIN_HEIGHT = 6
-LABEL_WIDTH = 10  # "●db3 +1200"
+LABEL_WIDTH = 10  # fits a server's glyph, name and received records: "●db3 +1200"
 SEPARATOR = " · "
 # The number of points sampled around the circle. It is large enough to hit every terminal cell on the ring.
 ANGLE_STEPS = 720
@@ -57,7 +57,7 @@ def render_ring(run: RunView, ui: UiState, width: int, height: int) -> list[list
 def _thin_outline(points: list[tuple[Point, int]]) -> list[tuple[Point, int]]:
     """Drop repeated points and corner points from the circle's outline, so that it is one character thick.
 
-    Each item of `points` is a screen position and its angle, from 0 to `ANGLE_STEPS`.
+    Each item of `points` is a screen position and its angle, where `ANGLE_STEPS` is a full circle.
     """
     line: list[tuple[Point, int]] = []
     for place, step in points:
@@ -70,7 +70,7 @@ def _thin_outline(points: list[tuple[Point, int]]) -> list[tuple[Point, int]]:
 
 
 def _arc_owner(run: RunView, primary_index: int) -> int:
-    """Return the index of the server that now owns the arc ending at server number `primary_index`."""
+    """Return the index of an arc's current owner. `primary_index` is that of the server at the arc's clockwise end."""
     servers = run.view.ring
     after = [(primary_index + offset) % len(servers) for offset in range(len(servers))]
     # If all servers are removed, the arc keeps its original owner.
@@ -83,7 +83,7 @@ def _is_removed(run: RunView, name: str) -> bool:
 
 
 def _draw_server(run: RunView, ui: UiState, canvas: Canvas, name: str, position: tuple[int, int]) -> None:
-    """Draw a server's glyph on the ring. Beside the ring, write its name and the number of rows that it received."""
+    """Draw a server's glyph on the ring. Beside the ring, write its name and the number of records that it received."""
     x, y = position
     glyph, style = process_glyph(run.processes.get(name, ObservedProcess(name)), run, ascii=ui.ascii)
     received = run.rows.get(name, {}).get(1)

@@ -1,12 +1,16 @@
 """Draws the panel of one incident run: a state line, counters, a table or diagram, and charts.
 
-The [view] section of the incident spec defines the content (see `scenarios.spec.view`). A typical table has one row per
-order and a column such as "charges". A column can have a *condition*, such as `bad = "> 1"`, that marks values as bad
-(red) or good (green). A bad value also has a glyph, for terminals without color. Bad values do not mean that the run
-failed: only the state line shows the verdict.
+The screen has one panel for each *side*: "broken", or "canonical" for the fixed variant. Functions draw one `run`, but
+also take `all_runs`, the runs of both sides, so that they can line up the two panels.
 
-The screen has one panel for each *side*: "broken", or "canonical" for the fixed variant. Corresponding rows are at the
-same height in both panels, so functions take `all_runs`, the runs to line up, as well as the `run` to draw.
+The *state line* shows the run's progress or verdict. The [view] section of the incident spec defines the rest (see
+`scenarios.spec.view`). A typical table has one row per order and a column such as "charges". A *counter* is a single
+value for the whole run.
+
+A column or counter can have a *condition*, such as `bad = "> 1"`, that rates its values as bad (red) or good (green). A
+bad value also has a glyph, for terminals without color. Ratings only highlight values; they do not decide the verdict.
+
+In docstrings, a *row* is a table row and a *line* is a screen line. The type `Row`, however, is a screen line.
 """
 
 from __future__ import annotations
@@ -28,7 +32,7 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import duration, fit, group_digits, pad, width_of, wrap_to_rows
 
 COLUMN_GAP = 2
-CHART_HEIGHT_RESERVED = 3  # rows that the grid diagram (see `node_grid`) leaves for each chart, if possible
+CHART_HEIGHT_RESERVED = 3  # lines that the grid diagram (see `node_grid`) leaves for each chart, if possible
 OMITTED_COUNT_WIDTH = 4  # the width of the count of hidden columns, such as "  +2"
 NAME_WIDTH_MAX = 24
 RACK_WIDTH_MIN = 15  # minimum width of one rack in the server rack diagram; less would truncate the server states
@@ -64,7 +68,7 @@ def render_panel(view: IncidentView, side: str, ui: UiState, width: int, height:
 
 
 def _render_preview(view: IncidentView, side: str, width: int, height: int) -> list[Row]:
-    """Render the placeholder before a run: the incident summary (broken) or the fix's settings (fixed)."""
+    """Render the placeholder before a run: the incident summary on the broken side, else the fix's settings."""
     if view.incident is None or height < 1:
         return []
     if side == "broken":
@@ -329,7 +333,7 @@ def _differs_between_sides(all_runs: list[RunView], row_name: str) -> bool:
 
 
 def _has_style(run: RunView, row_name: str, style: str) -> bool:
-    """Return whether any value in a row has `style`."""
+    """Return whether any value in a row has the rating `style`, such as "bad" or "good"."""
     return any(value_mark(run, row_name, i)[1] == style for i in run.rows.get(row_name, {}))
 
 

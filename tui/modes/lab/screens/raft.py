@@ -1,4 +1,7 @@
-"""The Raft screen: logs, leader terms, replication progress, and what blocks commits."""
+"""The Raft screen: logs, leader terms, replication progress, and what blocks commits.
+
+A small terminal shows only the focused pane, or that pane and one *secondary pane*. The two panes are then *stacked*.
+"""
 
 from __future__ import annotations
 
@@ -12,8 +15,8 @@ from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.state import UiState
 
-LOGS_OVERHEAD_HEIGHT = 5  # the border, axis and legend of the RAFT LOGS pane, which has one row (lane) per voter
-# Heights of the LEADERS pane ("ribbon"): normally, with a second pane on a small terminal, and on a wide terminal.
+LOGS_OVERHEAD_HEIGHT = 5  # the border, axis and legend of the RAFT LOGS pane, which also has one row per voter
+# Heights of the LEADERS pane: normally, when stacked, and on a wide terminal.
 LEADERS_HEIGHT = 6
 LEADERS_HEIGHT_STACKED = 7
 LEADERS_HEIGHT_WIDE = 9
@@ -21,6 +24,7 @@ BOTTOM_PANES_HEIGHT_MIN = 9  # minimum height of the bottom row of panes
 
 
 class RaftScreen(LabScreen):
+    # Each pane has an ID and a title. Docstrings use the titles.
     PANES = (
         Pane("lanes", "RAFT LOGS"),
         Pane("ribbon", "LEADERS"),
@@ -40,14 +44,11 @@ class RaftScreen(LabScreen):
             yield self.framed("events")
 
     def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
-        """Return the IDs of the panes shown with the `focused` pane on a small terminal.
-
-        LEADERS is shown with a focused REPLICATION or WHY pane, and WHY with a focused LEADERS pane.
-        """
+        """Return the ID of the secondary pane: LEADERS for REPLICATION and WHY, WHY for LEADERS, and otherwise none."""
         return ("why",) if focused == "ribbon" else ("ribbon",) if focused in ("progress", "why") else ()
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
-        """Give the LEADERS pane a fixed height if `stacked`, that is, if a small terminal shows two panes."""
+        """Give the LEADERS pane a fixed height if the panes are stacked. `item_count`, the node count, is unused."""
         ribbon = self.query_one("#ribbon").styles
         if stacked:
             ribbon.height = LEADERS_HEIGHT_STACKED
@@ -55,9 +56,10 @@ class RaftScreen(LabScreen):
             ribbon.clear_rule("height")
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
-        """Resize the log pane for the current voters and partition sides, then repaint."""
+        """Resize the RAFT LOGS pane and repaint. Return the number of changed lines."""
         if self.is_mounted and self.size.height:
             assert isinstance(view, ClusterView)
+            # One row per voter, and one between each two sides of a partition.
             self._fit_logs_pane(len(view.lab.voters) + max(0, len(view.sides) - 1) if view.lab is not None else 0)
         return super().repaint(view, ui, position)
 
