@@ -1,15 +1,17 @@
-"""Defines the graph in which `search` looks for a linearization of one key's history (Wing & Gong 1993).
+"""Checks one key's history for linearizability by searching a graph (Wing & Gong 1993).
 
-A node stands for the operations that are linearized so far and the key's resulting value, its *state*. An edge
-linearizes one more *mutation*: a write, an append or a compare-and-set (CAS). For example, two concurrent writes give
-the start node two successors, one for each write that can go first. The history is linearizable if some path linearizes
-every successful operation.
+To *linearize* an operation is to put it next in a sequential order that could explain the history. A node of the graph
+stands for the operations that are linearized so far and the key's resulting value, its *state*. An edge linearizes one
+more *mutation*: a write, an append or a compare-and-set (CAS). For example, two concurrent writes give the start node
+two successors, one for each write that can go first. Reads need no edges: a read is linearized as soon as the state
+matches its result. The history is linearizable if some path linearizes every successful operation.
 
 Two more terms are used below:
 - An *observer* is a read or a CAS. It can be linearized only in the state that it returned or expected.
 - An *indeterminate* operation has an unknown outcome. It may take effect at any time after its invocation, or never.
 
-`history_checker` uses this graph for keys with appends, and for registers that `register_checker` cannot decide.
+The generic search algorithm is in the module `search`. The module `history_checker` uses this graph for keys with
+appends, and for other keys if `register_checker` cannot decide them.
 """
 
 from __future__ import annotations
@@ -42,7 +44,7 @@ OVERLAPS_MAX = 12_000_000
 # For a key with appends, the search *looks ahead*: it discards a node if an upcoming observer can no longer get the
 # state that it needs. This is the most observers that are tested per node.
 LOOK_AHEAD_MAX = 64
-# Work is measured in *steps*. One step is a visit to a node, or the examination of this many mutations in look-ahead.
+# Work is measured in *steps*. A visit to a node costs one step. Look-ahead costs one step for this many mutations.
 LOOK_AHEAD_CANDIDATES_PER_STEP = 50
 # How many nodes `LinearizationSearch.advance` visits before it checks its step limit again.
 _SLICE_STEPS = 50
@@ -53,7 +55,7 @@ class LinearizationGraph:
 
     Attributes:
         successful: The successful operations, in completion order.
-        indeterminate: The mutations that are pending or have an unknown outcome.
+        indeterminate: The indeterminate mutations, including those that never completed.
         completions_covered: The length of the longest prefix of `successful` that any node has linearized.
     """
 
@@ -125,7 +127,7 @@ class LinearizationGraph:
         return self._parts_examined // LOOK_AHEAD_CANDIDATES_PER_STEP
 
     def _index_overlaps(self) -> None:
-        """List the reads and mutations that are pending at each completion."""
+        """List, for each successful operation, the reads and mutations that are in progress when it completes."""
         by_invocation = sorted(range(len(self.successful)), key=lambda n: self.successful[n].invoked_at)
         self._reads: list[list[int]] = []
         self._mutations: list[list[int]] = []
@@ -162,7 +164,11 @@ class LinearizationGraph:
     # ---- state graph ------------------------------------------------------------------------------------------------
 
     def normalize(self, node: SearchNode) -> SearchNode:
-        """Return the node after the simplifications that need no choice, so that equivalent nodes become equal."""
+        """Return the canonical form of a node, so that equivalent nodes become equal.
+
+        Linearize the reads that match the state. If no remaining observer needs the state, replace it with the
+        placeholder `UNOBSERVABLE`.
+        """
         state, first, done_ahead, done_indeterminate = node
         while first < len(self.successful):
             # A read changes nothing, so it is linearized as soon as the state matches.
@@ -182,6 +188,7 @@ class LinearizationGraph:
         return state, first, done_ahead, done_indeterminate
 
     def is_complete(self, node: SearchNode) -> bool:
+        """Return whether the node has linearized every successful operation, which ends the search."""
         return node[1] == len(self.successful)
 
     def successors(self, node: SearchNode) -> list[SearchNode]:
@@ -236,7 +243,7 @@ class LinearizationGraph:
         return found
 
     def _group_identical_indeterminate(self) -> list[tuple[int, Operation]]:
-        """Group identical indeterminate operations. Return each group's mask and one representative."""
+        """Group identical indeterminate operations. Return each group's bit mask of indexes and one member."""
         found: dict[tuple[str, State, State], int] = {}
         of_kind: dict[tuple[str, State, State], Operation] = {}
         for number, operation in enumerate(self.indeterminate):
@@ -256,7 +263,7 @@ class LinearizationGraph:
     # ---- heuristics and pruning -------------------------------------------------------------------------------------
 
     def _next_observation(self, first: int, done_ahead: int) -> int:
-        """Return the index of the next read or CAS that is not yet linearized, or -1."""
+        """Return the index of the next observer that is not yet linearized, or -1."""
         for index in range(bisect_left(self._observing_operations, first), len(self._observing_operations)):
             number = self._observing_operations[index]
             if not done_ahead >> (number - first) & 1:
@@ -268,7 +275,7 @@ class LinearizationGraph:
         return operation.value if operation.f == "read" else operation.expect
 
     def _rank_state(self, state: State, observer_index: int) -> int:
-        """Return 0 if `state` is the value that the observer needs, or a prefix of it; otherwise 1."""
+        """Return a sort key: 0 if `state` is the value that the observer needs, or a prefix of it; otherwise 1."""
         if observer_index < 0 or state == self._value_to_observe(observer_index):
             return 0
         return (
@@ -355,7 +362,7 @@ class ReachableStates(LinearizationGraph):
         self.final_states: dict[State, None] = {}
 
     def _is_unobservable(self, state: State, first: int) -> bool:
-        """Never merge states."""
+        """Return False, so that `normalize` never replaces a state with the placeholder."""
         return False
 
     def _find_last_observers(self) -> list[int]:
@@ -371,7 +378,7 @@ class ReachableStates(LinearizationGraph):
 
 
 class LinearizationSearch:
-    """A resumable search for a linearization. The key's initial value is `start` or any of `other_starts`."""
+    """A resumable search for a linearization. The key's initial state is `start` or any of `other_starts`."""
 
     def __init__(self, graph: LinearizationGraph, start: State = None, other_starts: Sequence[State] = ()) -> None:
         self._graph = graph

@@ -1,4 +1,7 @@
-"""The results that checkers report: violations with their evidence, and check statuses."""
+"""The results that checkers report: the status of a check, and the details of a violation.
+
+A *check* tests one property of a run, such as linearizability or a Raft invariant.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ UNKNOWN = "unknown"
 
 
 class Observation(msgspec.Struct, frozen=True):
-    """One thing that a node reported, cited as evidence of a violation."""
+    """A fact that a node reported at one time, and that helps to prove a violation."""
 
     node: NodeId
     at_us: Micros
@@ -26,14 +29,14 @@ class Observation(msgspec.Struct, frozen=True):
 
 
 class Violation(msgspec.Struct, frozen=True):
-    """A violation of one check or invariant.
+    """A failure of one check.
 
     Attributes:
-        check_name: The name of the check.
-        evidence: A one-line description, for display.
-        witness: The records that prove the violation, oldest first, for display.
-        detail: The nodes, key and values involved.
-        observations: For an invariant, the structured form of each `witness` line.
+        evidence: A one-line description of what went wrong, for display.
+        witness: The proof, as lines of text for display, oldest first.
+        key: The affected key of the key-value store, or "".
+        detail: The nodes, key and values involved, in structured form.
+        observations: The lines of `witness` in structured form. Only checks of invariants provide them.
     """
 
     check_name: str = msgspec.field(name="light")
@@ -46,7 +49,13 @@ class Violation(msgspec.Struct, frozen=True):
 
 
 class CheckStatus(NamedTuple):
-    """The current status of one property. `state` is "ok", "violated" or "unknown"; `checked` counts records."""
+    """The current status of one check.
+
+    Attributes:
+        state: `OK`, `VIOLATED` or `UNKNOWN`.
+        checked: How many records, such as operations or events, the check has examined.
+        evidence: A one-line explanation of the state, for display.
+    """
 
     state: str
     checked: int

@@ -1,4 +1,11 @@
-"""The router's clock, and the buffer for everything that the router reports to the lab's supervisor process."""
+"""The router's clock, and the buffer for the reports that the router sends to the lab's supervisor process.
+
+The *router* is the process that carries the messages of user-supplied nodes and runs the workload clients. A *report*
+is any message from the router to the supervisor, for example:
+- A telemetry event.
+- A batch of *history lines*, each of which is the invocation or the result of a client operation.
+- A *problem*: a node's misbehavior, such as output that violates the protocol.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +18,7 @@ from cluster.telemetry.events import Event
 
 _PROBLEM_INTERVAL_US: Micros = SECOND  # the minimum time between two reports of the same problem on a node
 _HISTORY_BATCH_BYTES_MAX = 512 * 1024
-_LINE_OVERHEAD_BYTES = 400
+_LINE_OVERHEAD_BYTES = 400  # the estimated size of a history line without its value
 
 
 class Clock:
@@ -55,7 +62,7 @@ class Outbox:
         self._reports.append(Telemetry(event))
 
     def record_history(self, line: HistoryLine, latency_us: Micros | None = None) -> None:
-        """Queue a line of the client history, and the operation's latency if given."""
+        """Queue a history line, and the operation's latency if given."""
         size_bytes = _LINE_OVERHEAD_BYTES + sum(len(part or "") for part in line.value)
         if self._history_bytes + size_bytes > _HISTORY_BATCH_BYTES_MAX:
             self._end_history_batch()
@@ -65,7 +72,7 @@ class Outbox:
             self._history.latencies_us.append(latency_us)
 
     def report_problem(self, node: str, code: str, text: str, severity: Severity = Severity.VIOLATION) -> None:
-        """Report a node's problem, at most once per second for each node and `code`.
+        """Report a node's problem, at most once per second for each node and kind of problem (`code`).
 
         A problem that comes sooner is suppressed: it is counted, and included in a later report.
         """

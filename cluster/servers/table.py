@@ -1,6 +1,7 @@
 """Typed access to the tables of a server file, with errors that name the file and the key.
 
-A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run.
+A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run. A *word* is a value that
+is passed to a program, such as one command-line argument. The file may give it as a string or as an integer.
 """
 
 from __future__ import annotations
@@ -23,7 +24,13 @@ _TYPE_NAMES: dict[type, str] = {
 
 
 class Table:
-    """A TOML table and its location. Each getter raises `ServerFileError` if the value has the wrong type."""
+    """A TOML table and its location. Each getter raises `ServerFileError` if the value has the wrong type.
+
+    Args:
+        path: The path of the server file.
+        key: The table's own dotted key in the file, or "" for the top-level table.
+        values: The table's contents.
+    """
 
     def __init__(self, path: str, key: str, values: dict[str, Any]) -> None:
         self.path = path
@@ -56,14 +63,14 @@ class Table:
         return choice
 
     def get_words(self, key: str) -> tuple[str, ...]:
-        """Return a list of strings. Integers in it are converted, because arguments are often numbers."""
+        """Return a list of words as strings, or () if the key is missing."""
         words = self.values.get(key, [])
         if not isinstance(words, list):
             raise self.error(key, f'expected a list of strings, such as ["a", "b"], got {_describe_type(words)}')
         return tuple(self._to_word(key, word) for word in words)
 
     def get_word(self, key: str) -> str:
-        """Return a string or an integer as text that can be passed to a program."""
+        """Return one word as a string. The key must exist."""
         return self._to_word(key, self.values[key])
 
     def get_table(self, key: str) -> Table:
@@ -77,6 +84,7 @@ class Table:
         return str(value)
 
     def _qualify(self, key: str) -> str:
+        """Return the full dotted key of one of this table's keys."""
         return ".".join(filter(None, (self.key, key)))
 
 

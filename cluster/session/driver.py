@@ -1,4 +1,7 @@
-"""Drives a live lab without a user: follows its events, waits for conditions, and runs the final checks."""
+"""Drives a live lab without a user: follows its events, waits for conditions, and derives the run's verdict.
+
+A run ends with the *final check*: all faults are healed, and the lab verifies that no acknowledged write was lost.
+"""
 
 from __future__ import annotations
 
@@ -20,12 +23,14 @@ RESUME_TIMEOUT_S = 2.0  # for a frozen lab to resume
 
 
 class LabDriver:
-    """Feeds a session's events to `reporter`, which keeps the lab's current state.
+    """Follows the events of a lab's session, and lets callers wait for a state of the lab.
 
     `receive_events` must run in another task while any method waits. The methods for startup, the final check and the
-    verdict apply only to a lab of faultline's built-in nodes.
+    verdict apply only to a lab of faultline's built-in nodes. `steps` are the lines of the lab's script, whose results
+    are tracked for the verdict.
 
     Attributes:
+        reporter: Receives every event, and keeps the lab's current state.
         failure: Why the cluster did not start or the lab ended early, or "".
         connection_error: The error if the supervisor connection was lost before the lab closed, or "".
     """

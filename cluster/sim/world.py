@@ -7,6 +7,9 @@ run in the order in which they were scheduled.
 Faults come from the *schedule*, a list of timed faults that is normally generated from the seed, and from a user's
 commands. As in a live lab, each active fault is tracked as a *lease*, which has an issuer and an expiry time. The state
 of the hosts and links is always computed from all active leases.
+
+The *issuer* is the source of a command, such as the schedule or a user's script. Parameters named `client_name` hold
+the issuer's name, which is unrelated to the workload clients.
 """
 
 from __future__ import annotations
@@ -60,13 +63,15 @@ SCHEDULE_CLIENT = "seed"  # the issuer of the schedule's faults
 class World:
     """A discrete-event simulation of one cluster. Call `begin` once, and then `run`.
 
+    `run_listener` receives the run's telemetry events and its history of client operations.
+
     Attributes:
         event_queue: The scheduled callbacks, as a heap of (time, id, callback, argument).
         last_event_id: The id of the most recently scheduled callback. Increment it before every push. A message has the
             id of the callback that delivers it.
         is_in_step: Whether a step is running.
         trace_hasher: Computes a hash of all node inputs, by which two runs can be compared.
-        turn_recorder: Records the run for the debugger, or is None.
+        turn_recorder: Records each node's inputs and their effects for the debugger, or is None.
         script_run: The running user script, or None.
     """
 
@@ -257,6 +262,7 @@ class World:
                 self._execute(command, client_name)
 
     def _heal(self, heal: model.Heal) -> None:
+        """Execute a `heal` command: end the faults that it selects."""
         leases = self.leases.matching(heal)
         if not leases and heal.targets:
             raise UsageError(f"no fault affects {', '.join(heal.targets)}")
@@ -273,12 +279,14 @@ class World:
         self.end_lease(newest.id, "healed")
 
     def _start_rumour(self, text: str, roster: Roster) -> None:
+        """Give one running node a text to spread by gossip."""
         running = roster.running
         if not running:
             raise UsageError("no node is running to receive the rumor")
         self.hosts[running[roster.draw % len(running)]].send_command("rumour", text or "a rumour")
 
     def _wipe(self, wipe: model.Wipe) -> None:
+        """Erase the disks of the command's targets."""
         check_wipe(wipe, [host.node for host in self.hosts.values() if host.replica is not None])
         self.trace_hasher.add((self.now, wipe.verb))
         for node in wipe.targets:
@@ -323,6 +331,7 @@ class World:
             self._apply_leases(lease)
 
     def _execute(self, command: Command, client_name: str = SCHEDULE_CLIENT) -> None:
+        """Execute a fault or a command for the leader. Raise `UsageError` for any other command."""
         roster = self.roster()
         resolved = command.resolved(roster)
         if isinstance(resolved, model.Fault):
@@ -346,6 +355,7 @@ class World:
         return lease
 
     def _release_pauses(self, crashed: tuple[NodeId, ...]) -> None:
+        """Remove the `crashed` nodes from all pause faults."""
         ended, narrowed = self.leases.release(model.Pause, crashed)
         for lease in ended:
             self.checker.emit(self.record_event(FaultEnded(self.now, lease.id, ENDED_BY_CRASH, "")))
@@ -473,7 +483,7 @@ class World:
         return max(leading)[1] if leading else None
 
     def heal(self) -> None:
-        """End all active faults, and stop the fault schedule and the script."""
+        """End the run's fault injection: end all active faults, and stop the schedule and the script."""
         self._schedule = iter(())
         # The next fault is already in the event queue. Other runs still apply it, because stored repros depend on that.
         self._is_schedule_cancelled = runs_gossip_checks(self.setup)

@@ -1,4 +1,7 @@
-"""Replays the messages of a finished incident run in time order, so that the UI can show the run as it unfolded.
+"""Replays a finished incident run in time order, so that the UI can show the run as it unfolded.
+
+The UI builds its state (`RunView`) from *updates* (`RunUpdate`). Most updates carry *records*, the timestamped JSON
+lines that the run's processes wrote to their files. The others hold the run's description, its clock and its result.
 
 Invariant: a complete replay produces the same `RunView` as watching the run live.
 """
@@ -15,6 +18,8 @@ from scenarios.watch.run_view import RunView
 
 
 class _TimedLine(NamedTuple):
+    """A record (`line`), with its replay time, its file and its line number."""
+
     at_ns: int
     file: str
     number: int
@@ -22,7 +27,7 @@ class _TimedLine(NamedTuple):
 
 
 class Playback:
-    """A cursor over a finished run's messages.
+    """A cursor over a finished run's updates.
 
     Attributes:
         workload_start_ns: When the workload began.
@@ -45,7 +50,7 @@ class Playback:
         self.is_over = False
 
     def advance_to(self, at_ns: int) -> tuple[RunUpdate, ...]:
-        """Advance to `at_ns` and return the messages since the previous call."""
+        """Advance to `at_ns` and return the updates since the previous call."""
         begin = self._position
         while self._position < len(self._lines) and self._lines[self._position].at_ns <= at_ns:
             self._position += 1
@@ -60,7 +65,7 @@ class Playback:
 
 
 def _timestamp_lines(updates: Iterable[RecordLines]) -> Iterator[_TimedLine]:
-    """Yield the lines with timestamps that never decrease within a file, so that sorting keeps each file's order."""
+    """Yield the records with replay times that never decrease within a file, so that sorting keeps their order."""
     newest: dict[str, int] = {}
     for batch in updates:
         for number, line in enumerate(batch.lines, batch.first):

@@ -1,8 +1,15 @@
-"""The claims about Raft: node states, elections and log entries. Each is one checkable line of a `why` answer.
+"""The claims about Raft: node states, elections and log entries.
 
-Every claim has a `step`, the number of one event of the run, which the docstrings below call "this step". An entry is
-*synced* once it is durable on a node's disk. An integer field named `message` is a message id. Section numbers (§)
-refer to the Raft paper.
+The debugger's `why` command explains an event with a list of *claims*. A claim is one statement, such as "n2 rejected
+the vote request of n1", that can be checked against the *trace*, the recording of the run. The subclasses of `Claim`
+are the claims. The other types describe their fields.
+
+Conventions:
+- Every claim has a `step`, the number of one event of the run, which the docstrings below call "this step".
+- An entry is *synced* once it is durable on a node's disk.
+- An integer field named `message` is a message id.
+- `selected_message` is the id of the message that the debugger selects for a claim.
+- Section numbers (§) refer to the Raft paper.
 """
 
 from __future__ import annotations
@@ -31,7 +38,7 @@ class RaftMessageSummary(MessageSummary, frozen=True):
 
 
 class RaftTimerInput(TimerInput, frozen=True, tag="timer_input"):
-    """A timer. `election` is true if the election timer is known to have expired."""
+    """A timer expiry that a node handled. `election` is true if the election timer is known to have expired."""
 
     election: bool
 
@@ -120,8 +127,8 @@ class Removal(StrEnum):
 class Obstacle(StrEnum):
     """Why an entry that a quorum has synced is still not committed at a node."""
 
-    OLDER_TERM = "older_term"  # §5.4.2
-    ACKS_PENDING = "acks_pending"
+    OLDER_TERM = "older_term"  # the entry can commit only together with one of the current term (§5.4.2)
+    ACKS_PENDING = "acks_pending"  # the leader has not received enough acknowledgements yet
     NOT_LEADER = "not_leader"
 
 
@@ -158,7 +165,8 @@ class NonVoter(Claim, frozen=True):
 class PeerSilent(Claim, frozen=True):
     """`node` received `message` from `peer`, then no further Raft message for `silent_us`, up to step `until`.
 
-    `losses` and `pending` list the messages between the two nodes, in both directions, that did not arrive by then.
+    `losses` are the messages between the two nodes, in both directions, that were lost. `pending` are the ids of the
+    others that had not arrived by then.
     """
 
     node: NodeId
@@ -213,9 +221,9 @@ class TimerReset(Claim, frozen=True):
 
 
 class TimerExpiredBefore(Claim, frozen=True):
-    """The election timeout of `node` at step `until` was not its first: `count` consecutive timeouts preceded it.
+    """The election timer of `node` had already expired `count` times in a row before it expired at step `until`.
 
-    The earliest of those was at this step.
+    This step is the earliest of those expiries.
     """
 
     node: NodeId
@@ -245,7 +253,7 @@ class CommitLearned(_EntryClaim, frozen=True):
 
 
 class CommitNotTraced(_EntryClaim, frozen=True):
-    """The entry was already committed at `node` when its trace began or resumed."""
+    """The entry was already committed at `node` when its trace began or resumed. `cause` explains the gap."""
 
     cause: GapCause
 
@@ -259,7 +267,7 @@ class EntryNotCommitted(_EntryClaim, frozen=True):
 
 
 class EntryRemoved(_EntryClaim, frozen=True):
-    """`node` lost the entry. `quorum` counts the voters that had synced it at any time before this step."""
+    """The entry left the log of `node`. `quorum` counts the voters that had ever synced it before this step."""
 
     removal: Removal
     quorum: Quorum | None

@@ -1,7 +1,11 @@
-"""Parses JSON histories: a sequence or array of objects, each on one or more lines. See `records` for the fields.
+"""Parses a history of client operations in JSON, the format that `faultline export --to history` writes.
 
-`faultline export --to history` writes this format. A nemesis `reset` without a value empties every key. (Jepsen's
-nemesis uses the same name for clock resets, but lists the nodes in the value.)
+The input is a sequence or array of *records*: JSON objects, each on one or more lines. The module `records` describes
+their fields. Each record of a client's invocation or completion becomes an *entry* (`HistoryEntry`), whose values have
+the same Python types as those that the EDN parser (`edn`) returns.
+
+A *reset* also becomes an entry. It is a record of the fault injector (the process `nemesis`) which says that every key
+of the store was emptied.
 """
 
 from __future__ import annotations
@@ -31,8 +35,10 @@ _QUOTES = "'\u2018\u2019\u201c\u201d\u201e"
 
 
 def entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
-    """Yield the client records and resets, counting skipped input in `skipped`. Raise `Malformed` for invalid input."""
+    """Yield the entries of a history, counting skipped input in `skipped`. Raise `Malformed` for invalid input."""
     skipped = SkipReasons() if skipped is None else skipped
+    # A reset is a nemesis `reset` without a value. Jepsen's nemesis uses the same name for clock resets, but lists the
+    # nodes in the value.
     parser = RecordParser(skipped, reset_empties_store=True)
     chunks = split_chunks(text)
     del text  # otherwise a long history stays in memory both as text and as entries
@@ -152,12 +158,10 @@ _decode_fast = msgspec.json.Decoder().decode
 
 
 def _decode_single_line(line: str) -> dict[str, Any] | None:
-    """Decode a record that fills one line. Return None to fall back to `_BoundedDecoder`.
-
-    This decoder is four times faster but accepts duplicate fields, so the line must have exactly one colon per field.
-    """
+    """Decode a record that fills one line. Return None to fall back to the slower `_BoundedDecoder`."""
     try:
         found: dict[str, Any] = _decode_fast(line)
+        # This decoder is four times faster but accepts duplicate fields, so require exactly one colon per field.
         if line.count(":") != len(found):
             return None
         if "[" in line:

@@ -1,8 +1,11 @@
-"""The client side of sessions, which make write retries safe (thesis §6.3). `sessions` is the server side.
+"""The client side of sessions, which make write retries safe (§6.3 of Ongaro's Raft thesis).
+
+A client opens a *session* and gives each write a sequence number. The store caches its reply under that number, and
+answers a retry from the cache instead of applying the write again. The module `sessions` is the server side.
 
 Invariants:
 - A write keeps its sequence number across retries, and no other write in the session has that number.
-- A sequence number is acknowledged once its outcome is known or abandoned. The store then drops the cached reply.
+- The client lets the store drop a cached reply only after it has learned the write's outcome or has given up.
 
 With the injected bug `retry_without_session`, writes are sent without sequence numbers, so the store cannot tell a
 retry from a new write. If only the first reply was lost, the write is applied twice: a counter is incremented twice, or
@@ -16,7 +19,7 @@ import msgspec
 from cluster.core.kv.ops import InSession, OpenSession, Reply, SessionOpened, Write
 from cluster.core.policy import ClientPolicy
 
-# The minimum number of attempts with `retry_without_session`.
+# With `retry_without_session`, a write is allowed this many attempts even if the client's policy allows fewer.
 _SESSIONLESS_ATTEMPTS = 4
 
 

@@ -1,7 +1,8 @@
-"""A lab that runs the servers of a server file. Its phases, faults and nemesis are inherited from `OwnLab`.
+"""`ServerLab`: starts the servers of a server file and their adapters, and handles their unexpected exits.
 
-A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run. An *adapter* is a user's
-program that translates the workload's requests for a server.
+A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run. Each server is one node of
+the lab. An *adapter* is a user's program that translates the workload's requests for a server. The *router* is the
+lab's process that runs the workload clients and applies network faults.
 """
 
 from __future__ import annotations
@@ -27,6 +28,12 @@ ADAPTER_RESTART_S: Final = 1.0
 
 
 class ServerLab(OwnLab):
+    """A lab of real servers.
+
+    The base class, the lab for user-supplied nodes, injects the faults and runs the phases: startup, workload, final
+    reads and checks.
+    """
+
     checkers: ServerCheckers
     members: ServerMembers
     members_type = ServerMembers
@@ -52,6 +59,7 @@ class ServerLab(OwnLab):
         await self.router.request(control.AwaitCluster)
 
     def _list_startable(self, view: ClusterView) -> list[NodeId]:
+        """Return the servers that have never been started and whose dependencies are all up."""
         return [
             node
             for node, server in self.members.servers.items()
@@ -64,6 +72,7 @@ class ServerLab(OwnLab):
             self._start_adapter(control.adapter_process_name(event.node))
 
     def _send_plan(self, plan: FaultPlan) -> None:
+        """Send `plan`, the combined effect of all active faults, to the router."""
         partitions = tuple(link for lease in self.leases.active() for link in lease.plan.links if link.cut)
         self.router.send(control.SetServerPlan(plan, partitions))
 
@@ -77,6 +86,10 @@ class ServerLab(OwnLab):
         self._start_adapter(adapter)
 
     def _report_exit(self, exit: e.UnexpectedExit, status: str, cause: str) -> None:
+        """Handle the unexpected exit of a server or an adapter. `status` and `cause` are parts of the message text.
+
+        During startup, the lab fails. Later, an adapter is restarted, and a server's crash is reported to the checkers.
+        """
         name = self.members.display_name(exit.process)
         log = f"(see {self.members.log_path(exit.process)})"
         if self.phase == traffic.STARTING:

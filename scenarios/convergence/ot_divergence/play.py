@@ -1,11 +1,13 @@
 """The workload and the metamorphic test cases of the ot-divergence incident.
 
-In this incident, the copies of a shared document diverge under concurrent edits.
+In this incident, the copies of a shared document diverge under concurrent edits, because the editors do not apply
+operational transformation (OT) to each other's edits.
 
-Workload: a 38-word draft and 100 word edits.
+The document starts as a 38-word draft. The users alice, bob and carol then make 100 edits, each of which inserts or
+deletes one word.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the transformation
-and topology.
+A *metamorphic case* reruns the incident with other settings and predicts the verdict. The cases vary, for example, how
+edits are transformed, and whether the editors communicate through a server or peer-to-peer.
 """
 
 from __future__ import annotations
@@ -29,7 +31,11 @@ CAROL_WORD = "Yesterday"
 
 
 def workload(_rng: random.Random) -> list[dict[str, Any]]:
-    """Return one item per word: the draft, alice's preface, bob's rewrite of the ending, and carol's single word."""
+    """Return the insertions that build the draft, followed by the users' edits.
+
+    Alice inserts a preface, bob replaces the draft's ending, and carol inserts one word. Each item has the keys `by`
+    (the user, or "draft"), `do` ("insert" or "delete") and `word`.
+    """
     draft = DRAFT_TEXT.split()
     bob = BOB_WORDS.split()
     revised = [

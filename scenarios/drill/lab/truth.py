@@ -1,7 +1,9 @@
-"""The facts against which a lab drill is scored: the log lines that show its fault, and the operations that fix it.
+"""Builds the answer key against which a lab drill is scored.
 
-In the lab drill, the trainee diagnoses an undisclosed fault in a five-node Raft cluster. A batch is a fixed period of
-the cluster's operation; it is affected if the fault has been injected.
+In a *lab drill*, the trainee diagnoses an undisclosed fault in a five-node Raft cluster. The drill is divided into
+*batches* of a fixed duration. The answer key has two parts:
+- The `GroundTruth` of each batch: its customer impact, and its *evidence*, the log lines that show the fault.
+- The `Rubric` of the whole drill, which lists the trainee's operations that would fix the fault.
 """
 
 from __future__ import annotations
@@ -29,9 +31,8 @@ from scenarios.drill.log import Rubric
 from scenarios.drill.observations import BatchObservation, ObservedLine
 from scenarios.drill.rubric import build_rubric
 
-# A sample of a metric counts as evidence if it reaches the metric's threshold, which a healthy cluster never does. The
-# replication lag is measured in Raft log entries.
-ABNORMAL_LAG_MIN = 20
+# A log line that reports a metric is evidence if the value reaches its threshold, which a healthy cluster never does.
+ABNORMAL_LAG_MIN = 20  # replication lag, in Raft log entries
 ABNORMAL_DISK_LATENCY_MIN_MS = 250
 ABNORMAL_RTT_MIN_MS = 50
 
@@ -39,9 +40,12 @@ ABNORMAL_RTT_MIN_MS = 50
 def find_lab_truth(
     fault: LabFault, observation: BatchObservation, degraded_s: int, injected_after_s: float | None
 ) -> GroundTruth:
-    """Return the facts of an affected batch in which alerts fired for `degraded_s` seconds.
+    """Return the ground truth of a batch during or before which the fault was injected.
 
-    `injected_after_s` is when the fault began, or None if it began in an earlier batch.
+    Args:
+        observation: Holds the batch's log lines.
+        degraded_s: How long alerts fired during the batch. This is the customer impact.
+        injected_after_s: When the fault began, or None if it began in an earlier batch.
     """
     evidence: dict[str, list[int]] = {}
     examples: dict[str, EvidenceExample] = {}
@@ -102,7 +106,7 @@ def _status_shows_fault(fault: LabFault, line: ObservedLine) -> bool:
 
 
 def build_lab_rubric(seed: int, level: int) -> Rubric:
-    """Build the facts that scoring needs (`Rubric`), including the operations that fix the fault.
+    """Build the rubric for the fault that `seed` selects, at the difficulty `level`.
 
     The `repair` operation fixes every fault. Restarts, node replacements and leadership transfers fix only some.
     """

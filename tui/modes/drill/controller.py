@@ -1,11 +1,14 @@
 """The drill controller: handles keys on the on-call console, in its dialogs and in the debrief.
 
 In a drill, a trainee is paged and must diagnose and mitigate an incident. The drill runs the service's workload
-repeatedly, and each run is a batch. The console shows one batch's log at a time. The debrief is the final review.
+repeatedly, and each run is a *batch*. The console shows one batch's log at a time. The *debrief* is the final review.
+
+An *action* is a named key binding, such as "mitigate", which opens a dialog. A *command* is a line of text, such as
+`restart w1`.
 
 Invariants:
-- Every action is submitted as a text command, so keys, the `:` prompt and scripts share one grammar.
-- The screen shows the effect of an action only after the drill has reported it.
+- Everything that the trainee does to the drill is a command, so keys, the `:` prompt and scripts share one grammar.
+- The screen shows the effect of a command only after the drill has reported it.
 """
 
 from __future__ import annotations
@@ -38,10 +41,11 @@ from tui.shell.controller import APP_NAME, Context, Controller, QuitNotice
 from tui.shell.prompts import CommandLine
 from tui.state import UiState, hints
 
-# A query is a typed command that only displays something. It either focuses a pane or triggers a key's action.
+# A *query* is a command that only displays something. These map each query to the pane that it focuses, or to the
+# action that it triggers.
 _QUERY_PANES = {"alerts": ALERTS_PANE, "metrics": METRICS_PANE, "changes": CHANGES_PANE, "ps": PROCESSES_PANE}
 _QUERY_ACTIONS = {"settings": "mitigate", "causes": "diagnose", "service": "service", "pins": "list-pins"}
-# The key action that asks for the argument of a command that was typed without one.
+# Maps a command that was typed without its argument to the action that asks for the argument.
 _BARE_COMMAND_ACTIONS: dict[str, str] = {
     Verb.SEVERITY: "severity",
     Verb.UPDATE: "status-update",
@@ -60,7 +64,7 @@ SCROLLING_PANES = {
 
 
 class DrillController(Controller):
-    """Translates keys and commands into changes of the selection and actions in the drill."""
+    """Handles keys and typed commands, by changing the selection or by submitting a command to the drill."""
 
     def __init__(self, context: Context, drill: Drill) -> None:
         super().__init__(context)

@@ -1,10 +1,10 @@
-"""Draws servers in the run panel: the rack diagram, and the server labels that the ring diagram and table also use.
+"""Draws the servers of an incident run: their labels, and a diagram that groups the labels by rack.
 
-Each server is one row of the run's table (see `scenarios.spec.view`). Its label shows its process state and its
-current activity, which is the value in the table's first column.
+The incident spec defines a table of values that the run's processes report (see `scenarios.spec.view`). Here, each row
+of that table is a server. The value in the first column is the server's *activity*: what it last reported to be doing.
 
-The activity comes from the server's own records, so it can be out of date. It is replaced by "paused" or "down" while
-the process is not running, and ignored if it was recorded before the latest restart.
+A server's *label* consists of a glyph for its process state, its name and its activity. The ring diagram and the
+displayed table use the same labels.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from tui.modes.incidents.state import IncidentState
 from tui.state import Span, UiState
 from tui.widgets.drawing.spans import clip, duration, pad
 
-RACK_GAP = 1
+RACK_GAP = 1  # blank cells between two racks
 
 
 def render_racks(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]:
@@ -61,7 +61,10 @@ def render_server_label(run: RunView, name: str, ui: UiState) -> list[Span]:
 
 
 def describe_activity(run: RunView, name: str) -> Span:
-    """Return "paused 1.1 s", "down 9.4 s", or the process's latest value in the first column."""
+    """Return the server's activity or, if its process is not running, a text such as "paused 1.1 s" or "down 9.4 s".
+
+    The text is empty if the server has reported no activity since its latest start.
+    """
     process = run.processes.get(name)
     if process is None or not process.spans:
         return "", ""
@@ -71,6 +74,7 @@ def describe_activity(run: RunView, name: str) -> Span:
             return f"paused {since}", "paused"
         case "down":
             return f"down {since}", "dead"
+    # The activity comes from the server's own records, so it can be out of date.
     cell = run.rows.get(name, {}).get(0)
     if cell is None or cell.at_ns < _last_start_ns(process):
         return "", ""
@@ -91,14 +95,12 @@ def _last_start_ns(process: ObservedProcess) -> int:
 
 
 def render_server_values(run: RunView, name: str, first_column: int = 1) -> list[list[Span]]:
-    """Render a server's non-empty table values from `first_column` on, each after its column title.
-
-    A column that sets `stage` in the spec shows the server's state as a phrase, so its title is omitted.
-    """
+    """Render a server's non-empty table values from `first_column` on, each after its column title."""
     parts: list[list[Span]] = []
     for i, column in enumerate(run.view.column):
         cell = run.rows.get(name, {}).get(i)
         if i >= first_column and cell is not None and cell.value not in (None, ""):
+            # A column that sets `stage` in the spec shows the server's state as a phrase, so its title is omitted.
             parts.append([*([] if column.stage else [(f"{column.title} ", "dim")]), _format_value(run, name, i)])
     return parts
 
