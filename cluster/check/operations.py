@@ -2,7 +2,8 @@
 
 An *entry* is one invocation or completion. For example, the entries "process 0 invokes a read of x" and "process 0 gets
 1" become one `Operation`. A completion is `ok` (the operation took effect), `fail` (it had no effect) or `info` (its
-outcome is unknown). An operation without a completion is *pending*.
+outcome is unknown). An operation without a completion is *pending*. A history can also contain `reset` entries, with
+which the fault injector reports that it has emptied the store.
 
 An entry's *position* is its place in the history, once `formats.order` has sorted the entries. Each key can be checked
 by itself, because a history is linearizable if the history of every key is (Herlihy & Wing 1990, theorem 1).
@@ -26,7 +27,7 @@ from cluster.check.formats.entry import HistoryEntry, Malformed, MissingValue, S
 from cluster.check.formats.order import is_in_order, sort_entries
 from cluster.check.key_layout import KeyLayout, detect_key_layout, is_key_value_pair
 
-NEVER = 1 << 62  # a position after every record, for a completion that does not occur
+NEVER = 1 << 62  # a position after every entry, for a completion that does not occur
 # A *model* is a set of supported operations. Each table maps the operation names that a history may use to the standard
 # names, such as "get" to "read". `delete` is a write that makes the key absent.
 REGISTER_FUNCTIONS = {"read": "read", "write": "write", "cas": "cas"}
@@ -105,7 +106,7 @@ class Operations(msgspec.Struct, frozen=True):
     Attributes:
         by_key: The operations of each key, in invocation order.
         completed: How many of the `count` operations returned ok.
-        passed_over: How much input was skipped, by category, such as "lines of comment".
+        passed_over: The amount of skipped input by category, such as "lines of comment".
         emptied: The keys that are known to start absent, because a `reset` entry had emptied the store.
     """
 
@@ -114,7 +115,7 @@ class Operations(msgspec.Struct, frozen=True):
     count: int
     completed: int
     passed_over: dict[str, int] = {}
-    emptied: frozenset[str] = frozenset()  # keys that follow a reset and therefore start absent
+    emptied: frozenset[str] = frozenset()
 
 
 def build_operations(
@@ -145,8 +146,8 @@ def build_operations(
 def build_operations_streaming(entries: Iterable[HistoryEntry], model: str, skipped: SkipReasons) -> Operations | None:
     """Do the work of `build_operations` in one pass, without keeping the entries.
 
-    Return None if the entries may be out of order, may have keys inside their values, or are malformed. The caller must
-    then use `build_operations`.
+    Return None if one pass is not enough: the entries may be out of order, may hold `[key value]` pairs instead of a
+    separate key field, or are malformed. The caller must then use `build_operations`.
     """
     known = MODELS[model or "kv"]
     builder = _OperationBuilder(model or "kv", KeyLayout(), skipped)
@@ -200,7 +201,7 @@ def _select_model(entries: Iterable[HistoryEntry], model: str) -> str:
 
 
 class _OperationBuilder:
-    """Pairs entries into operations. Pass it the entries in history order."""
+    """Pairs entries, given in history order, into operations. `key_layout` says where an entry holds its key."""
 
     def __init__(self, model: str, key_layout: KeyLayout, skipped: SkipReasons) -> None:
         self._model_functions = MODELS[model]
@@ -240,10 +241,7 @@ class _OperationBuilder:
         self._record_completion(known, entry)
 
     def reset(self) -> None:
-        """Handle a `reset` entry, with which the fault injector reports that it has emptied the store.
-
-        Pending operations are abandoned, and every key counts as a new, absent key from here on.
-        """
+        """Handle a `reset` entry: abandon the pending operations, and treat every key as a new, absent key."""
         self._open_operations.clear()
         self._key_names.clear()
         self._resets += 1
@@ -304,6 +302,7 @@ class _OperationBuilder:
             self._record_result(operation, entry)
 
     def _record_result(self, operation: Operation, entry: HistoryEntry) -> None:
+        """Check the value of an `ok` completion, and store it in `operation` if that is a read."""
         key, value = self.key_layout.split_completion(entry, operation.f)
         if operation.f == "read" and isinstance(value, MissingValue):
             raise Malformed(entry.line, f"{entry.f} returned ok without a value{_misnamed_value_hint(value)}")
@@ -360,6 +359,7 @@ def _echoes_invocation(operation: Operation, value: Any) -> bool:
 
 
 def _misnamed_value_hint(value: Any) -> str:
+    """Return advice to append to an error if an entry's value seems to be in a field with another name, or else ""."""
     if not isinstance(value, MissingValue) or not value.candidate_field:
         return ""
     return f": if `{value.candidate_field}` holds the value, rename it to `value`; use null for an absent key"

@@ -1,6 +1,8 @@
-"""Sends `init` and the workload's setup request to each new node process, and reports when the node is ready.
+"""Initializes each new process of a user's Maelstrom-protocol node, and reports when the node is ready.
 
-This exchange is the *handshake*. Its requests come from a reserved client, the *setup client*.
+In the *handshake*, the process receives `init`, which holds its node ID, and then the workload's *setup request*, if
+there is one, such as the broadcast topology. It must respond to both. The requests come from a reserved client, the
+*setup client*.
 """
 
 from __future__ import annotations
@@ -22,7 +24,7 @@ from cluster.telemetry.events import NodeReady
 class _Handshake:
     """The pending `init` or setup request of one node process."""
 
-    epoch: int
+    epoch: int  # increases with each process that is started for the node
     pid: int
     request_type: str = ""  # empty until `init` is sent
     msg_id: int = 0
@@ -33,7 +35,13 @@ class _Handshake:
 
 @dataclass(frozen=True, slots=True)
 class PipeState:
-    """What the router knows about a silent node: its unread input, and output that lacks a newline."""
+    """The state of a node's stdin and stdout, which helps to explain why the node has not responded.
+
+    Attributes:
+        unread_lines: The number of input lines that the node has not read.
+        partial_output: Output that the node has not ended with a newline.
+        is_closed: Whether the node has closed its stdout.
+    """
 
     unread_lines: int = 0
     unread_age_us: Micros = 0
@@ -44,8 +52,8 @@ class PipeState:
 class Initializer:
     """Tracks the handshakes, and adds each node that completes one to `ready_nodes`.
 
-    `init` is the first line that every process reads. A failed handshake is fatal at the start of a run, and a protocol
-    violation after a restart.
+    `init` is the first line that every process reads. A failed handshake aborts a run that is still starting. If a
+    restarted node fails its handshake later, the run continues, and the `protocol` check reports a violation.
     """
 
     def __init__(
@@ -134,7 +142,7 @@ class Initializer:
         self._outbox.emit(NodeReady(node, self._clock.machine_us, handshake.epoch, handshake.pid, 0, 0))
 
     def time_out_overdue(self, paused: set[NodeId], inspect_pipes: Callable[[NodeId], PipeState]) -> None:
-        """Fail the handshakes that have timed out. The timeout restarts while a fault pauses the node."""
+        """Fail the handshakes that have timed out. For the nodes in `paused`, restart the timeout instead."""
         for node, handshake in list(self.handshakes.items()):
             if node in paused:
                 handshake.sent_us = self._clock.lab_us

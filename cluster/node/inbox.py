@@ -1,4 +1,6 @@
-"""Bounded queues of the inputs for a node's next *step*: the batch of inputs that the driver handles together.
+"""Bounded queues of the inputs for a node's next *step*: the batch of inputs that it handles together.
+
+The node's I/O callbacks add inputs, and its main loop, the *driver*, takes them and passes them to the state machine.
 
 An *order* is an operator's command for this node, such as a leadership transfer. A *watch* is a client's subscription
 to changes in the key-value store. A *disk completion* reports that writes have become durable.
@@ -36,7 +38,7 @@ T = TypeVar("T")
 
 
 class NumberedOrder(msgspec.Struct, frozen=True):
-    """An order whose result is to be reported under the id `request`."""
+    """An order whose result the operator awaits. `request` is the id under which the node reports that result."""
 
     order: Order
     request: int
@@ -80,18 +82,18 @@ class Inbox:
         self.overflowed += 1
 
     def add_watch_command(self, token: int, command: Acknowledge | Unwatch) -> None:
-        """Queue a client's `Acknowledge` or `Unwatch` for the watch whose request is identified by `token`.
+        """Queue a client's acknowledgement of a watch's changes (`Acknowledge`), or its cancellation (`Unwatch`).
 
-        If the queue is full, an acknowledgement is dropped, and the watch is later cancelled as too slow.
+        `token` identifies the client request that started the watch.
         """
         if isinstance(command, Unwatch) or len(self._clients) < CLIENT_REQUESTS_MAX:
             self._clients.append(FromClient(token, command))
             self._wake()
-        else:
+        else:  # the acknowledgement is dropped, and the watch is later cancelled as too slow
             self.overflowed += 1
 
     def add_command(self, verb: str, argument: str, request: int = 0) -> None:
-        """Queue an order. A non-zero `request` is the id under which to report its result."""
+        """Queue `Order(verb, argument)`, as a `NumberedOrder` if the id `request` is not 0."""
         if len(self._orders) >= ORDERS_MAX:
             self.overflowed += 1
             return
@@ -100,18 +102,18 @@ class Inbox:
         self._wake()
 
     def add_known_nodes(self, nodes: tuple[NodeId, ...]) -> None:
-        """Queue an updated list of nodes, which includes those added since this node started."""
+        """Add an updated list of the cluster's nodes to the queue of orders. It includes nodes that joined later."""
         self._orders.append(Met(nodes))
         self._wake()
 
     def add_retune(self, retune: Retune) -> None:
-        """Queue new gossip and failure detector policies. They replace any that are still queued."""
+        """Add new gossip and failure detector policies to the queue of orders, replacing any that are still there."""
         self._orders = [order for order in self._orders if not isinstance(order, Retune)]
         self._orders.append(retune)
         self._wake()
 
     def mark_durable(self, token: int) -> None:
-        """Queue a disk completion for all writes up to the sequence number `token`. Writes are numbered from 1."""
+        """Queue a disk completion. `token` is the sequence number (from 1) of the last write that is durable."""
         self._durable_token = token
         self._wake()
 

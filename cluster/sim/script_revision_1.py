@@ -1,12 +1,15 @@
 """Backward compatibility: runs a script with its old semantics, for repros whose `Setup.script_revision` is 1.
 
+A script is a list of timed commands for the simulator. An `expect` command checks that a condition stays true (`expect
+… for`) or becomes true (`expect … within`). An `every` command repeats another command.
+
 A repro (a saved run) must replay exactly, so this module keeps every old rule that affects the run, even the wrong
-ones. The differences from `script_run` are:
+ones. The differences from the current rules, in `script_run`, are:
 - Commands have no preconditions and no retries.
-- `heal` cannot stop an `every` line (a repeated command).
+- `heal` cannot stop an `every` command.
 - `expect writes`, which checks that writes succeed, ignores the script's own `put` commands.
 - If an expectation is still undecided at its deadline, `expect … for` is met and `expect … within` is missed.
-- An `expect` inside an `every` receives events only if the script also has an `expect` outside one.
+- An `expect` inside an `every` receives the cluster's events only if the script also has an `expect` outside one.
 """
 
 from __future__ import annotations
@@ -31,14 +34,12 @@ class _Revision1Check(ExpectationCheck):
     """Evaluates one `expect` line with the rules of revision 1."""
 
     def evaluate(self, view: ClusterView, now_us: Micros) -> CommandResult | None:
-        """Return the result if it is already certain, and otherwise None.
-
-        For `expect writes`, revision 1 measures only the time from the last write to the newest event in `view`,
-        instead of to `now_us`. It therefore overlooks an outage that has already ended.
-        """
+        """Return the result if it is already certain, and otherwise None."""
         expect = self.expect
         if expect.condition != "writes" or expect.is_negated != bool(expect.within_us):
             return super().evaluate(view, now_us)
+        # Revision 1 measures only the time from the last write to the newest event in `view`, instead of to `now_us`.
+        # It therefore overlooks an outage that has already ended.
         if view.now_us - (self.last_write_us or self.began_us) < WRITES_STOPPED_US:
             return None
         return super().evaluate(view, now_us)
@@ -80,6 +81,7 @@ class Revision1ScriptRun(ScriptRun):
 
 
 def _duration_us(command: model.Command) -> Micros:
+    """Return how long an `expect` or `every` command lasts, or 0 for any other command."""
     if isinstance(command, model.Expect):
         return command.window_us
     return command.for_us if isinstance(command, model.Every) else 0

@@ -6,11 +6,9 @@ membership change. The first of these sources that exists is used:
 2. The voters before the earliest membership change in any log.
 3. The nodes from n1 up to the last one that has stored a term.
 
-Invariants:
-- A new lab's initial voters are a prefix of its nodes: n1, n2, and so on.
-- Damage raises no error here, because the affected node reports it when it starts.
-- The records before the damage in a log are still used. If they were ignored, an initial voter with a truncated log
-  would be permanently mistaken for a node that joined later.
+The inference relies on a new lab's initial voters being its first nodes: n1, n2, and so on.
+
+A corrupt log or snapshot raises no error here, because the affected node reports it when it starts.
 """
 
 from __future__ import annotations
@@ -42,10 +40,13 @@ def infer_initial_voters(directory: Path, nodes: Sequence[NodeId]) -> tuple[Node
 
 
 def _read_node_disk(directory: Path) -> tuple[wal.Replay, Snapshot | None] | None:
+    """Return a node's log, up to any damage, and its newest snapshot. Return None if the files cannot be read."""
     log = wal.Replay()
     snapshot = None
     paths = segment_files.list_segments(directory)
     try:
+        # The records before the damage in a log are still used. If they were ignored, an initial voter with a truncated
+        # log would be permanently mistaken for a node that joined later.
         with suppress(CorruptLog):
             for path in paths:
                 segment_files.read_segment(log, path, last=path == paths[-1])
@@ -57,19 +58,17 @@ def _read_node_disk(directory: Path) -> tuple[wal.Replay, Snapshot | None] | Non
 
 
 def _membership_changes(log: wal.Replay) -> Iterator[tuple[int, Membership]]:
+    """Yield (log index, new membership) for each membership change in a log."""
     for index, entry in enumerate(log.entries, log.first_index):
         if entry.kind == EntryKind.CONFIG:
             yield index, decode_membership(entry.data)
 
 
 def _voters_before_change(first: Membership, nodes: Sequence[NodeId]) -> tuple[NodeId, ...]:
-    """Return the voters before the first membership change, given `first`, the membership that it produced.
-
-    A change by joint consensus lists the previous voters as `outgoing`. Any other change either added a learner or
-    removed one node, so the previous voters are inferred as a prefix of `nodes`.
-    """
-    if first.outgoing:
+    """Return the voters before the first membership change, given `first`, the membership that it produced."""
+    if first.outgoing:  # a change by joint consensus lists the previous voters
         return tuple(node for node in first.outgoing if node in nodes)
+    # Any other change either added a learner or removed one node, so infer the previous voters as a prefix of `nodes`.
     count = max(position for position, node in enumerate(nodes, 1) if node in first.voters)
     is_last_voter_removed = count == len(first.voters) and not (first.learners or first.goal)
     return tuple(nodes[: count + is_last_voter_removed])

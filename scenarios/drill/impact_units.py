@@ -6,6 +6,8 @@ reports violations. A batch is clean if it had no violations and completed enoug
 An incident can define a business unit for its impact, such as "orders charged twice". Each batch then stores a count in
 that unit. Without such counts, the impact is reported as a number of violations, which is never converted to the
 business unit.
+
+Some incidents take that count from a metric rather than from the violations. A clean batch can then still have impact.
 """
 
 from __future__ import annotations
@@ -36,7 +38,7 @@ def format_duration(seconds: float) -> str:
 
 
 def impacted_batches(log: DrillLog) -> list[BatchResult]:
-    """Return the batches that have a valid result and are not clean."""
+    """Return the batches of the incident that are not clean, except those without a valid result, as after an error."""
     return [batch for batch in log.valid_affected if not batch.clean]
 
 
@@ -46,7 +48,7 @@ class ImpactMeter(msgspec.Struct, frozen=True):
     Attributes:
         singular, plural: The name of the unit, such as "order charged twice".
         is_business_unit: False if the meter counts violations.
-        is_independent_of_violations: Whether the count comes from a metric, so that even a clean batch can have impact.
+        is_independent_of_violations: Whether the count comes from a metric.
         work_noun: What descriptions call the service's completed work, such as "requests served".
     """
 
@@ -58,12 +60,15 @@ class ImpactMeter(msgspec.Struct, frozen=True):
 
     @classmethod
     def for_drill(cls, log: DrillLog, drill: DrillSpec) -> ImpactMeter:
-        """Return the meter that suits a drill's batches since the start of the incident."""
+        """Return the meter for all valid batches since the start of the incident. See `for_batches`."""
         return cls.for_batches(log.valid_affected, log.plan.slug, drill)
 
     @classmethod
     def for_batches(cls, batches: Iterable[BatchResult], slug: str, drill: DrillSpec) -> ImpactMeter:
-        """Return a meter in the business unit if every batch with violations has such a count, else in violations."""
+        """Choose the unit in which to count the impact of `batches`, and return a meter for it.
+
+        The business unit is used if every batch with violations has a count in it. `slug` is the incident's name.
+        """
         unit = drill.impact
         sources = expression_sources(drill.served.expression) if drill.served is not None else []
         work = (
@@ -118,6 +123,6 @@ class ImpactMeter(msgspec.Struct, frozen=True):
 
 
 def describe_live_batch(slug: str, drill: DrillSpec, batch: BatchResult) -> str:
-    """Describe a batch as the console does while the drill runs: clean, not scored, or its impact."""
+    """Describe a batch for the console of a running drill, where a clean batch is only "clean", even with impact."""
     meter = ImpactMeter.for_batches([batch], slug, drill)
     return "clean" if batch.clean and not batch.invalid else meter.describe_batch(batch)

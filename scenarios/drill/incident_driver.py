@@ -5,7 +5,8 @@ oracle's verdict. The first batches are baseline batches, in which the service i
 batches, in which the incident's failure is present.
 
 The trainee can change settings and restart processes, and an instructor can inject faults. A change to a setting that
-the spec marks as live applies at once. Any other setting change applies from the next batch.
+the spec marks as live applies at once. Any other setting change applies from the next batch. A setting change by the
+trainee is a *mitigation*.
 """
 
 from __future__ import annotations
@@ -52,8 +53,10 @@ class IncidentDriver:
 
     Args:
         runs: The directory under which each batch writes its files.
-        scale: The time scale of every batch.
+        scale: The time scale, a factor that multiplies all of the incident's durations.
         backends: The URLs of external servers to use, by backend name.
+        journal: Records the drill's actions and batch results.
+        monitor: Evaluates the drill's alerts on the records of each batch.
         blind: Whether messages must hide the incident's name and files.
     """
 
@@ -95,14 +98,14 @@ class IncidentDriver:
         return nullcontext()
 
     def resume_state(self) -> ResumeState | None:
-        """Return the time scale and the alert baselines, which a resumed drill needs.
+        """Return what a resumed drill needs: the time scale, and the healthy values that alerts compare against.
 
         Return None if the drill uses external servers: their addresses may hold a password and are never saved.
         """
         return None if self._backends else ResumeState(self._scale, self._monitor.baselines)
 
     def resume(self, checkpoint: ClaimedCheckpoint) -> None:
-        """Restore the alert baselines and the trainee's setting changes from a checkpoint."""
+        """Restore the alerts' healthy values and the trainee's mitigations from a checkpoint."""
         self._monitor.baselines = dict(checkpoint.resume_state.alert_baselines)
         self._overrides = dict(
             parse_setting(self._spec, record.action.argument)
@@ -115,6 +118,7 @@ class IncidentDriver:
         return self._monitor.states
 
     def observe(self, *, live: bool = False) -> BatchObservation:
+        """Return what the trainee can see of the latest batch. Set `live` while that batch is running."""
         return self._observer.snapshot(self._now_ns if live else 0)
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
@@ -127,7 +131,7 @@ class IncidentDriver:
         return self._planned_settings(self._journal.current_batch or self._plan.batches[0]) | self._overrides
 
     def _planned_settings(self, batch: Batch) -> dict[str, str]:
-        """Return a batch's settings without the trainee's changes. Baseline batches may use the fixed variant."""
+        """Return a batch's settings without mitigations. Baseline batches may use the incident's fixed variant."""
         fixed = baseline_uses_fixed_variant(self._spec) and not batch.affected
         released = dict(
             release.setting.split("=", 1) for release in self._plan.releases if release.batch <= batch.number
@@ -166,7 +170,7 @@ class IncidentDriver:
         )
 
     def _report_pack_error(self, outcome: Outcome) -> None:
-        """Report that a third-party incident failed to run. End the drill if the trainee has not acted yet."""
+        """Report that a pack (a third-party incident) failed to run. End the drill if the trainee has not acted yet."""
         message = f"{self._spec.slug}: {outcome.error}"
         if self._blind:  # the error names the pack's files, and even a drill that ends here can be resumed
             message = (
@@ -202,7 +206,7 @@ class IncidentDriver:
 
     @property
     def needs_comparison(self) -> bool:
-        """Whether a setting changed before the first affected batch ended, so that no batch ran unmitigated."""
+        """Whether `unmitigated_violations` needs a rerun, because even the first affected batch was mitigated."""
         affected = self._journal.valid_affected_batches
         if not affected:
             return False
@@ -213,7 +217,11 @@ class IncidentDriver:
         return changed_early or first.settings != self._planned_settings(self._first_affected_batch)
 
     async def unmitigated_violations(self) -> int:
-        """Return the violation count without mitigations: that of the first affected batch, rerun if necessary."""
+        """Return the number of violations in an affected batch without mitigations.
+
+        The number comes from the first affected batch. If that batch was mitigated, it is rerun with its planned
+        settings.
+        """
         affected = self._journal.valid_affected_batches
         if not affected:
             return 0

@@ -1,4 +1,9 @@
-"""Connects Raft to the debugger: its messages and events, `why commit 21`, `why rejected` and `show n1 log`."""
+"""Raft support for the debugger, which lets the user search a run's trace and ask why something happened.
+
+With it, the user can search for Raft's messages and events, ask why entry 21 was committed (`why commit 21`) or a vote
+was rejected (`why rejected`), and list a node's log (`show n1 log`). The base class `Explainer` documents the
+attributes, the methods and their terms.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +34,10 @@ from cluster.telemetry.turns import FIELDS, INITIAL_FIELD_VALUES, MESSAGE_FIELDS
 
 
 class RaftExplainer(Explainer):
-    """Explains elections, replication and commitment, and the violations that no other protocol lists."""
+    """Explains elections, replication and commitment.
+
+    As a run's first explainer, it also explains the violations of any invariant that no other explainer handles.
+    """
 
     message_kinds = RAFT_MESSAGES
     message_fields = MESSAGE_FIELDS
@@ -53,11 +61,13 @@ class RaftExplainer(Explainer):
         return explain_role_change(trace, turn)
 
     def find_decision(self, trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
+        """Return the earlier turn in which the node decided to send `sent`, if it had to delay the message."""
         return find_raft_decision(trace, sent, sending_turn)
 
     def explain_pattern(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> list[Claim] | None:
+        """Answer `why commit N` or `why rejected`. Return None to leave the answer to the debugger's default."""
         if pattern.event == "commit" and pattern.value:
             # Default to the leader, which decides what is committed.
             targets = resolve_targets(trace, pattern.at_nodes or ("leader",), nodes, step)
@@ -72,6 +82,7 @@ class RaftExplainer(Explainer):
     def subject_finder(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> Callable[[], tuple[int, str] | None] | None:
+        """For a `why commit N` that is asked too early, return a function that finds the step that appends entry N."""
         targets = resolve_targets(trace, pattern.at_nodes or ("leader",), nodes, step)
         if pattern.event != "commit" or not pattern.value or not targets:
             return None
@@ -91,6 +102,7 @@ class RaftExplainer(Explainer):
         return [node_status(trace, node, step)]
 
     def diagnose_node(self, trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Sequence[Claim]:
+        """Report that the node does not vote or, if it is a leader, which of its peers are silent."""
         role = trace.value(node, "role", step)
         if role in ("learner", "observer") and trace.gap_at(node, step) is None:
             return [NonVoter(step, node, str(role))]
@@ -102,6 +114,7 @@ class RaftExplainer(Explainer):
         return StateListing(describe_recorded_log(trace, node, step))
 
     def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
+        """Return a leader's cluster configuration at `step`, which must be kept when earlier steps are discarded."""
         return configuration_reports(trace, node, step)
 
 

@@ -1,8 +1,8 @@
 """The gossip state machine, which spreads each node's state to all other nodes.
 
-A node's state is a small set of keys, such as "raft/leader", and two counters: its *generation* increases on every
-restart, and its *heartbeat* in every gossip round. Each node keeps a copy of every node's state. In each round, it
-starts an exchange with a few random peers:
+A node's state is a small set of keys, such as "raft/leader", and three counters: its *generation* increases on every
+restart, its *heartbeat* in every gossip round, and its *version* whenever a key changes. Each node keeps a copy of
+every node's state (an `EndpointState`). In each round, it starts an exchange with a few random peers:
 1. SYN: the node sends *digests*, which say how recent each of its copies is.
 2. ACK: the peer sends *deltas*, which update the node's older copies, and requests updates for its own older copies.
 3. ACK2: the node sends the requested deltas.
@@ -12,7 +12,8 @@ deleted key spreads as a *tombstone*, which is purged after a grace period.
 
 Invariants:
 - Only a node itself modifies its state. Other nodes relay the changes in order.
-- Discovering a node does not show that it is alive. Only a later increase of its generation or heartbeat does.
+- The first copy of a node's state is no evidence that the node is alive. Only a later increase of its generation or
+  heartbeat is.
 """
 
 from __future__ import annotations
@@ -46,7 +47,8 @@ ENVELOPE_BYTES_MAX = 256  # a datagram without its digests and deltas
 # The largest increase of a generation that is accepted: a year in seconds, as in Cassandra. Without this limit, a
 # corrupt generation would permanently outrank the real one.
 GENERATION_LEAP_MAX = 365 * 24 * 3_600
-# A key with this name or prefix ("rumour/7") is a *rumour*. Its arrival at a node is reported as `RumourReceived`.
+# A key with this name or prefix ("rumour/7") is a *rumour*: a test value that shows how fast gossip spreads. Its
+# arrival at a node is reported as `RumourReceived`.
 RUMOUR = "rumour"
 # The injected bug `purge_tombstones_early` assumes that every peer has received a tombstone after this many rounds.
 EARLY_PURGE_ROUNDS = 5
@@ -180,7 +182,10 @@ class Gossip:
     # ---- inputs -----------------------------------------------------------------------------------------------------
 
     def step(self, input: GossipInput, now: Micros) -> GossipReady:
-        """Process one input. Only `SetKey` can fail: it raises `UsageError` if a size or count limit is exceeded."""
+        """Process one input, and return the messages to send and the events to report.
+
+        Only `SetKey` can fail: it raises `UsageError` if a size or count limit is exceeded.
+        """
         ready = GossipReady()
         if isinstance(input, GossipReceived):
             self._on_message(input.sender, input.message, now, ready)
@@ -267,6 +272,7 @@ class Gossip:
         return targets
 
     def _classify_peers(self) -> None:
+        """Rebuild the lists of live and unreachable peers."""
         self._peers = {*self._members, *self._endpoints} - {self.node}
         peers = sorted(self._peers)
         self._live = [peer for peer in peers if peer not in self._unreachable]
@@ -338,6 +344,7 @@ class Gossip:
         return requests, offers
 
     def _offers_for_digests(self, digests: tuple[Digest, ...]) -> list[tuple[EndpointState, Digest | None]]:
+        """Return the offers that answer the requests in a peer's ACK."""
         offers: list[tuple[EndpointState, Digest | None]] = []
         for digest in digests[: self._nodes_max]:
             endpoint = self._endpoints.get(digest.node)
@@ -409,6 +416,7 @@ class Gossip:
         return now + policy.tombstone_grace_us
 
     def _start_generation(self, delta: Delta) -> EndpointState:
+        """Create an empty copy of the state of the delta's node, which is new or has restarted."""
         endpoint = self._endpoints[delta.node] = EndpointState(delta.node, delta.generation, delta.heartbeat)
         endpoint.gc_version = delta.gc_version
         if delta.node not in self._peers:
@@ -461,6 +469,7 @@ def _offer_priority(offer: tuple[EndpointState, Digest | None]) -> tuple[bool, i
 
 
 def _last_version(endpoint: EndpointState) -> int:
+    """Return the version of the most recently written key in a copy."""
     return next(reversed(endpoint.keys.values())).version
 
 

@@ -2,7 +2,8 @@
 
 For example, when n3 is removed, other nodes take over its ranges of keys. Each of them first *streams* the ranges that
 it gains: it copies their rows from the current replicas. Nodes follow the change through gossiped *ring entries*. A
-ring entry holds one node's status and its *epoch*, a number that increases with each rejoin.
+ring entry (`Member`) holds one node's status and its *epoch*, a number that increases with each rejoin. A *coordinator*
+is a node that accepts client requests and forwards them to the replicas.
 
 A removal:
 1. The node's status becomes REMOVING. The nodes that gain its ranges start to receive writes for them.
@@ -37,8 +38,8 @@ from cluster.core.ringstore.ring import Member, MemberStatus
 from cluster.core.ringstore.streaming import RangeStreamer
 from cluster.core.types import MS, Micros, NodeId
 
-# Delay before deciding a removal. A partitioned node comes to suspect its peers one by one, so it would still see a
-# live majority if it decided at the first suspicion.
+# With `removal_on_suspicion`, the delay between a suspicion and the decision to remove the node. A partitioned node
+# comes to suspect its peers one by one, so it would still see a live majority if it decided at the first suspicion.
 REMOVAL_DELAY_US: Micros = 150 * MS
 
 # Time allowed for a ring change to reach every live coordinator.
@@ -85,7 +86,7 @@ class Topology:
     # ---- removal ------------------------------------------------------------------------------------------------
 
     def on_suspected(self, suspected: set[NodeId]) -> None:
-        """Handle new suspicions: end the removals that were waiting only for nodes that are now suspected.
+        """Handle new suspicions. A removal that was waiting only for the suspected nodes may now be complete.
 
         With the injected bug `removal_on_suspicion`, also schedule the removal of the suspected nodes.
         """
@@ -98,7 +99,7 @@ class Topology:
         self._state.call_later(REMOVAL_DELAY_US, self._decide_removal, suspected, self._state.now + REMOVAL_DELAY_US)
 
     def _decide_removal(self, suspected: set[NodeId], due_us: Micros) -> None:
-        """Remove one suspected node. Only the first live node in the ring does so, and only if a majority is live."""
+        """Remove one suspected node, if this node is the first live one in the ring and a majority is live."""
         state = self._state
         ring = state.placement.ring
         suspects = [
@@ -167,7 +168,7 @@ class Topology:
         self._end_removal_if_complete(node, epoch)
 
     def _end_removal_if_complete(self, node: NodeId, epoch: int) -> None:
-        """Mark `node` as LEFT once the other nodes have finished streaming. Only the first live node does so."""
+        """Mark `node` as LEFT if all streaming has finished, and this node is the first live one in the ring."""
         state = self._state
         ring = state.placement.ring
         streamed = self._streamed_by[node, epoch]
@@ -256,5 +257,5 @@ class Topology:
 
 
 def _without_tokens(member: Member) -> Member:
-    """Return an entry with only the epoch and status. Only a node itself announces its location and tokens."""
+    """Strip a ring entry to its epoch and status. Only its own node announces the location and ring positions."""
     return Member(member.epoch, member.standing)

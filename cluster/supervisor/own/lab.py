@@ -53,14 +53,15 @@ class RouterWorkload(Workload):
         self.send_rate(SetRate(rate))
 
     def verify_acked_writes(self) -> None:
+        """Do nothing: the final checks verify the writes."""
         return
 
 
 class OwnLab(Lab):
-    """Runs the user's program behind the router.
+    """A lab whose nodes run the user's program, and exchange their messages through the router.
 
     Args:
-        record_event: Writes an event to the recording only.
+        record_event: Writes an event to the lab's recording, without sending it to attached dashboards.
         request_shutdown: Requests the shutdown of the lab, with a reason.
     """
 
@@ -118,7 +119,7 @@ class OwnLab(Lab):
         self.event_hub.emit(traffic.PhaseChanged(now_us(), phase))
 
     def _fail(self, reason: str, *, is_usage_error: bool = False) -> None:
-        """Abort the run and shut down the lab, even if `--keep` was given."""
+        """Abort the run with the error `reason`, and shut down the lab even if the user asked to keep it (`--keep`)."""
         if self.phase != traffic.FAILED and not self.ending:
             self.event_hub.emit(traffic.PhaseChanged(now_us(), traffic.FAILED, reason, is_usage_error))
             self._cancel_schedules()
@@ -131,7 +132,7 @@ class OwnLab(Lab):
     # ---- phases -----------------------------------------------------------------------------------------------------
 
     def start(self, execute: Callable[[str, int, str], None]) -> None:
-        """Start the run. `execute` runs the commands of the nemesis."""
+        """Start the run. The nemesis injects its faults by calling `execute(issuer, request number, command line)`."""
         self.announce()
         self.tasks.create_task(self._start(execute))
 
@@ -172,6 +173,7 @@ class OwnLab(Lab):
             await self.clock.sleep(faulty_us)
 
     def _cancel_schedules(self) -> None:
+        """Stop the nemesis, and the timer that ends the run."""
         while self._schedules:
             self._schedules.pop().cancel()
 
@@ -224,6 +226,7 @@ class OwnLab(Lab):
                 self.finish()
 
     def _send_plan(self, plan: FaultPlan) -> None:
+        """Send the current network faults to the router, which applies them."""
         self.router.send(SetPlan(plan))
 
     def handle_process_report(self, report: Report) -> None:
@@ -259,7 +262,12 @@ class OwnLab(Lab):
             self._report_exit(exit, status, cause)
 
     def _report_exit(self, exit: e.UnexpectedExit, status: str, cause: str) -> None:
-        """Fail the run or a check. `status` and `cause` are parts of the message: how the process exited, and why."""
+        """Report a node's unexpected exit, which aborts a run that is still starting.
+
+        Later, the exit is a violation, unless a signal from outside caused it.
+
+        `status` and `cause` are parts of the message: how the process exited, and why.
+        """
         name = exit.process
         log = f"(see {self.members.log_path(name)})"
         if self.phase == traffic.STARTING:

@@ -1,20 +1,23 @@
 """Finds cycles in the dependency graph of transactions, and reports a short example of each class of cycle.
 
 For example, if two transactions each read the other's write, neither can have run first. The edges of the graph are
-write-write (ww), write-read (wr) and read-write (rw) dependencies. They determine the class of a cycle (Adya 1999).
-From most to least severe, the classes are:
+write-write (ww), write-read (wr) and read-write (rw) dependencies. An rw edge is also called an *anti-dependency*.
+These edges determine the class of a cycle (Adya 1999). From most to least severe, the classes are:
 - G0: only ww edges.
 - G1c: ww and wr edges.
 - G-single: exactly one rw edge.
 - G-nonadjacent: several rw edges, no two of them consecutive.
 - G2: two consecutive rw edges.
 
+The graph can also have `PROCESS` and `REALTIME` edges, which order transactions in time and may occur in any class. A
+*node* of the graph is a transaction, or a helper that only saves edges (a junction; see the `graph` module).
+
 To find cycles of one class, the search uses a *pattern*: an automaton with one or two states that accepts only the edge
 sequences of that class or a more severe one. It searches the *product* of the graph and the pattern, which has one
 *vertex* for each pair of a graph node and an automaton state.
 
-Invariant: the work limit never hides a cycle. Reaching it can only make the example longer, or cause a G-single cycle
-to be reported as G-nonadjacent.
+The search for a short example has a *work limit*. Reaching it never hides a cycle: it can only make the example longer,
+or cause a G-single cycle to be reported as G-nonadjacent.
 """
 
 from __future__ import annotations
@@ -73,6 +76,8 @@ def find_cycles(graph: Graph, order: str) -> list[Anomaly]:
 
 
 class _CycleSearch:
+    """A search of `graph` that follows only the edges whose kind is in `edge_kinds`."""
+
     def __init__(self, graph: Graph, edge_kinds: Sequence[int]) -> None:
         self._edges = graph.edges
         self._first_junction = len(graph.transactions)
@@ -80,6 +85,7 @@ class _CycleSearch:
         self._visits_left = _VISITS_RESERVE
 
     def find_components(self) -> Iterator[list[int]]:
+        """Yield the nodes of each strongly connected component that contains a cycle."""
         kinds = self._kinds
         successors = {
             node: [target for target, kind, _ in edges if kind in kinds] for node, edges in enumerate(self._edges)
@@ -177,6 +183,7 @@ class _CycleSearch:
 
 
 def _nodes_of(product: Successors) -> list[int]:
+    """Return the graph nodes that have a vertex in `product`."""
     return sorted({vertex // 2 for vertex in product})
 
 
@@ -191,6 +198,7 @@ def _keep_cycles(product: Successors) -> Successors:
 
 
 def _trace_back(parents: dict[int, int], end: int) -> list[int]:
+    """Return the path from the start of a search to `end`, given the predecessor of each vertex."""
     path = [end]
     while parents[path[-1]] != path[-1]:
         path.append(parents[path[-1]])

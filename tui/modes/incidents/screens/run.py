@@ -1,9 +1,12 @@
 """The layout of the run screen, on which the user watches and compares the broken and fixed runs of one incident.
 
 From top to bottom, the screen shows:
-- The two run panels. Once the runs can be compared, the comparison pane ("differences") can replace them.
+- One panel for each run. Once the runs can be compared, the comparison pane ("differences") can replace them.
 - The timeline, which has one horizontal lane per process and a few for faults.
 - The settings pane ("toggles") beside the verdict pane.
+
+The names in quotes are pane IDs. A small terminal shows only the focused pane or, in the *stacked* layout, that pane
+and a second one.
 """
 
 from __future__ import annotations
@@ -25,11 +28,11 @@ from tui.state import Row, UiState
 from tui.widgets.drawing.spans import width_of
 
 # Sizes in terminal lines.
-BARS_HEIGHT = 6  # the rows above and below the panes: title, summary, narration, status and footer
-TIMELINE_OVERHEAD_LINES = 4  # border, time axis and the lane of the vulnerable window
+BARS_HEIGHT = 6  # the bars above and below the panes: title, summary, narration, status and footer
+TIMELINE_OVERHEAD_LINES = 4  # border, time axis and the lane that marks when a fault can trigger the bug
 TIMELINE_LINES_MAX = 11
 TIMELINE_LINES_MAX_WIDE = 16  # on a wide terminal
-TIMELINE_LINES_MAX_STACKED = 8  # below a run panel on a small terminal
+TIMELINE_LINES_MAX_STACKED = 8  # below a run panel in the stacked layout
 TIMELINE_LINES_MIN = 8  # kept even if the comparison needs more space
 BOTTOM_PANES_LINES = 6  # the settings and verdict panes
 BOTTOM_PANES_LINES_WIDE = 12  # on a wide terminal
@@ -38,7 +41,7 @@ OMITTED_COUNT_WIDTH = 4  # in columns: the width of a count of omitted parts, su
 
 
 class RunScreen(ModeScreen):
-    """Lays out the panes of one incident's runs. A small terminal shows only one or two of them at a time."""
+    """Lays out the panes of one incident's runs. The *items* of `ModeScreen` (`item_count`) are timeline lanes here."""
 
     PANES = (
         Pane("broken", "BROKEN"),
@@ -121,7 +124,7 @@ class RunScreen(ModeScreen):
         return incident_status_rows(view, ui, width)
 
     def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
-        """Return the panes to show with the `focused` pane on a small terminal. `item_count` is the lane count."""
+        """Return the pane to show with the `focused` pane on a small terminal, or () if it is shown alone."""
         free_lines = self.size.height - BARS_HEIGHT - TIMELINE_LINES_MAX_STACKED
         pairs = {"toggles": ("incident_verdict",), "incident_verdict": ("toggles",)}
         if focused in ("broken", "canonical"):
@@ -129,10 +132,7 @@ class RunScreen(ModeScreen):
         return pairs.get(focused, ())
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
-        """Set the sizes of the timeline, settings and verdict panes. The run panels get the remaining space.
-
-        `item_count` is the number of timeline lanes. `stacked` is true if a small terminal shows two panes at once.
-        """
+        """Set the sizes of the timeline, settings and verdict panes. The run panels get the remaining space."""
         self.query_one("#toggles").styles.width = (
             "1fr" if self.single else min(self._settings_width, self.size.width * 3 // 5)
         )
@@ -157,7 +157,7 @@ class RunScreen(ModeScreen):
 
 
 def keep_parts_that_fit(parts: Row, max_width: int) -> Row:
-    """Keep the leading parts that fit completely, followed by "+N" for the omitted ones."""
+    """Keep the leading pieces of text that fit completely, followed by "+N" for the omitted ones."""
     kept = len(parts)
     while kept and width_of(parts[:kept]) + OMITTED_COUNT_WIDTH * (kept < len(parts)) > max_width:
         kept -= 1

@@ -1,6 +1,8 @@
-"""Opens the timeline tab of user-supplied nodes, and keeps the selection on a waiting message while rows are added.
+"""The timeline tab of a lab that runs the user's own program. It shows the messages between the nodes as rows.
 
-A *waiting* message is one that is held, or that is in flight while the lab is frozen.
+The rows are drawn from the *trace*, which is the record of the lab's events. The user can *intervene*, for example by
+holding a message back, or by freezing the lab. A message is *waiting* if it is held back, or if it is in flight while
+the lab is frozen. The tab keeps a waiting message selected while rows are added.
 """
 
 from __future__ import annotations
@@ -22,6 +24,8 @@ from tui.shell.controller import Context
 
 
 class OwnTimelineTab(TimelineTab):
+    """The tab for a running lab or a replay. `write` saves the files that the user exports."""
+
     def __init__(self, context: Context, debugger: TimelineHost, write: WriteFile | None) -> None:
         super().__init__(context, debugger)
         self._write = write
@@ -51,17 +55,14 @@ class OwnTimelineTab(TimelineTab):
         return load_timeline(path, self._write)
 
     def _add_events(self, events: tuple[Event, ...]) -> None:
-        """Pass events to the trace.
-
-        New messages are drawn at once if the lab is frozen or the user has just intervened, because the user is then
-        waiting to see them.
-        """
+        """Add events to the trace, and redraw at once if the user is likely to be expecting their messages."""
         assert self._timeline is not None, "events are received only while tracing"
         self._timeline.add_events(events)
         self._expects_messages |= any(
             isinstance(event, Intervened | InterceptionChanged | FreezeChanged) for event in events
         )
         has_messages = any(isinstance(event, MessagesLogged) for event in events)
+        # The user expects messages while the lab is frozen, and just after an intervention.
         if has_messages and (self._expects_messages or self._store.view.frozen):
             self._expects_messages = False
             self._refresh()
@@ -73,9 +74,8 @@ class OwnTimelineTab(TimelineTab):
     def _selection_after(self, new_view: DebugView) -> DebuggerState:
         """Return the selection for the redrawn view.
 
-        Waiting messages are listed last, so their row indexes change whenever rows are added. A selected message stays
-        selected while it is waiting. When it stops waiting, or if the selection follows the newest row, select the
-        first of these that exists:
+        A selected message stays selected while it is waiting. When it stops waiting, or if the selection is set to
+        follow the end of the timeline, select the first of these that exists:
         1. The message at which a breakpoint froze the lab.
         2. The oldest waiting message.
         3. The delivery or loss of the previously selected message.
@@ -91,6 +91,7 @@ class OwnTimelineTab(TimelineTab):
         rows = selection.expand_folds(new_view.branch, state.expanded_folds)
         if not was_waiting and (state.step != new_view.branch.step_count or state.match_number):
             return state
+        # Waiting messages are listed last, so their row indexes change whenever rows are added.
         waiting = {number: index for index, each in enumerate(rows) if each.kind == HELD for number in each.messages}
         if not waiting:
             handled = selection.selected_message(old, ui) if was_waiting else 0

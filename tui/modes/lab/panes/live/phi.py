@@ -1,14 +1,14 @@
 """The PHI SUSPICION pane: a matrix that shows how strongly each node suspects that each other node has failed.
 
 Each cell holds φ, the failure detector's measure of suspicion. The row's node is the *observer*, and the column's node
-is the *subject*. For example, if n2 crashes, φ rises in the whole column n2. A high row means that the observer was
-paused, and high blocks off the diagonal mean a network partition.
+is the *subject*. For example, if n2 crashes, φ rises in the whole column n2. If φ is high in a whole row, that observer
+was paused. In a network partition, φ is high wherever the observer and the subject are on different sides.
 
-When φ reaches the threshold, the observer suspects the subject. A *verdict* is a decision to start or to stop
-suspecting a subject. The latest verdicts are listed below the matrix.
+When φ reaches the threshold, the observer suspects the subject, which identifiers call a *conviction*. A *verdict* is a
+decision to start or to stop suspecting a subject. The latest verdicts are listed below the matrix.
 
 Invariants:
-- An observer that is down or paused is hatched, never shown as zero.
+- The cells of an observer that is down or paused are hatched (╱╱), and never shown as zero.
 - A cell that covers several nodes shows their maximum, so a suspicion is never averaged away.
 """
 
@@ -30,20 +30,20 @@ from tui.widgets.drawing.spans import clip, duration, fit, width_of
 
 # Where numbers do not fit, φ is rounded down to one of this many levels, and each level is drawn as a shade.
 LEVEL_COUNT = 10
-NO_DATA = -1  # in place of a level: the observer has no current report
+NO_DATA = -1  # in place of a level: the observer's φ is currently unknown
 SELF = -2  # in place of a level: the observer is the subject
 LABEL_WIDTH = 4
-# A cluster with more nodes than this is drawn with half-block characters (▀), which fit two observers into one row.
+# A cluster with more nodes than this is drawn with half-block characters (▀), which fit two observers on one line.
 FULL_MATRIX_NODES_MAX = 16
 NUMBER_WIDTH_MIN, NUMBER_WIDTH_MAX = 4, 6  # width of a column that shows φ as a number
-FOOTER_ROWS = 5  # legend, current suspicions and three verdicts
+FOOTER_ROWS = 5  # screen lines below the matrix: legend, current suspicions and three verdicts
 # The glyph for each level, so that the matrix is readable without colour. Level 8 is the threshold.
 SHADES = ("  ", " ·", "··", "░░", "░░", "▒▒", "▒▒", "▓▓", "██", "██")
 SHADES_ASCII = ("  ", " .", "..", "--", "--", "++", "++", "%%", "##", "##")
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return the matrix, then the legend and the verdicts that fit."""
+    """Return the pane's screen lines (each a `Row`): the matrix, then the legend and the verdicts that fit."""
     order = sorted_by_side(view, view.nodes)
     if not order or height < 3:
         return fit([[(" no nodes yet", "dim")]], width, height)
@@ -107,7 +107,7 @@ def _merge_columns(levels: list[int], group_size: int) -> tuple[int, ...]:
 def _render_number_matrix(
     view: ClusterView, ui: UiState, nodes: list[NodeId], column_width: int, *, spaced: bool
 ) -> list[Row]:
-    """Draw φ as numbers in columns `column_width` wide. `spaced` adds a blank row after each observer."""
+    """Draw φ as numbers in columns `column_width` wide. `spaced` adds a blank line after each observer."""
     sides = [view.nodes[node].side for node in nodes]
     separators = [("|" if ui.ascii else "│") if x and sides[x] != sides[x - 1] else "" for x in range(len(nodes))]
 
@@ -153,7 +153,7 @@ def _number_style(phi_tenths: int, threshold: float) -> str:
 
 
 def _render_shaded_matrix(view: ClusterView, ui: UiState, nodes: list[NodeId]) -> list[Row]:
-    """Draw φ as shades, two characters per pair of nodes, with a line between partition sides."""
+    """Draw φ as shades, two characters per pair of nodes, with a separator between partition sides."""
     state = ui.of(LabState)
     sides = [view.nodes[node].side for node in nodes]
     separator = "│" if not ui.ascii else "|"
@@ -184,7 +184,7 @@ def _render_shade(level: int, ui: UiState) -> Span:
 def _render_half_block_matrix(
     view: ClusterView, ui: UiState, nodes: list[NodeId], width: int, height: int
 ) -> list[Row]:
-    """Draw φ as half blocks, two observers per row, merging neighbouring nodes if necessary."""
+    """Draw φ as half blocks, two observers per line, merging neighbouring nodes if necessary."""
     free_columns = width - LABEL_WIDTH
     free_lines = max(1, height - 2)
     nodes_per_cell = max(-(-len(nodes) // max(1, free_columns)), -(-len(nodes) // (2 * free_lines)), 1)
@@ -213,7 +213,7 @@ def _merge_rows(grid: list[tuple[int, ...]], group_size: int) -> list[tuple[int,
 
 
 def _render_half_block_row(upper: Sequence[int], lower: Sequence[int], ui: UiState) -> list[Span]:
-    """Draw two observers in one row, merging adjacent cells of the same style."""
+    """Draw two observers on one line, merging adjacent cells of the same style."""
     spans: list[Span] = []
     text = ""
     style = ""
@@ -243,7 +243,7 @@ def _render_half_block(upper_level: int, lower_level: int, ui: UiState) -> Span:
 
 
 def _render_suspicions_and_verdicts(view: ClusterView, ui: UiState, width: int) -> list[Row]:
-    """Return the rows below the legend: the suspected nodes, the next node to be suspected, and the latest verdicts."""
+    """Return the lines below the legend: the suspected nodes, the next node to be suspected, and recent verdicts."""
     lines: list[Row] = [
         row for row in (_describe_suspects(view, width), _describe_next_conviction(view, ui, width)) if row
     ] or [((" no node is suspected", "dim"),)]
@@ -292,7 +292,7 @@ def _describe_suspects(view: ClusterView, width: int) -> Row:
 
 
 def _suspects_by_observer(view: ClusterView) -> dict[NodeId, list[NodeId]]:
-    """Map each running node to the peers it suspects, from its last report and its later verdicts."""
+    """Map each running node to the peers it suspects, from its last reported state and its later verdicts."""
     report_by_node = {state.node: state for state in current_reports(view)}
     suspects = {observer: list(convicted_peers(state)) for observer, state in report_by_node.items()}
     for verdict in view.verdicts:
@@ -304,6 +304,7 @@ def _suspects_by_observer(view: ClusterView) -> dict[NodeId, list[NodeId]]:
 
 
 def _names_or_count(nodes: list[NodeId], names_max: int) -> str:
+    """List the nodes by name, or count them ("7 nodes") if there are more than `names_max`."""
     return " ".join(sorted_by_number(nodes)) if len(nodes) <= names_max else f"{len(nodes)} nodes"
 
 
