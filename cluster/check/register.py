@@ -8,17 +8,21 @@ linearized only when it completes, or when another completing operation needs it
 A configuration is a tuple `(state, done, maybe_hidden)`. Its two masks have one bit per pending operation.
 - `state` is the register's value.
 - `done` marks the operations that are already linearized.
-- `maybe_hidden` marks the reads and writes that can still be linearized just before the last write. That write then
-  *hides* them: they have no effect on `state`.
+- `maybe_hidden` marks the reads and writes that were already pending when the last write was linearized. They can still
+  be ordered just before that write, which then *hides* them: they have no effect on `state`. For example, if a write of
+  1 is still pending when a write of 2 completes, the 1 may have been written and at once overwritten.
 
 An operation whose outcome is unknown is *indeterminate*. An indeterminate write or CAS stays pending, because it may
 take effect at any later time.
 
-One configuration *dominates* another if it allows every future that the other allows. The other is then dropped.
+One configuration *dominates* another if it accepts every continuation of the history that the other accepts. The other
+is then dropped.
+
+A *search step* is the unit in which work is counted, roughly one examined configuration.
 
 Invariants:
 - `SearchLimitExceeded` leaves the configurations unchanged.
-- Configurations are explored in discovery order, not in hash order, so a history takes the same steps in every process.
+- Configurations are explored in discovery order, not in hash order, so the search is the same in every process.
 """
 
 from __future__ import annotations
@@ -44,21 +48,28 @@ PENDING_MAX = 1_024  # the most pending operations on one register
 CONFIGS_MAX = 1_024
 STEPS_MAX = 4_000
 # With more pending operations than this, the lower `HIGH_CONCURRENCY_*` limits apply. It is then cheaper to give up
-# early, so that the caller searches for a single linearization instead (see `burst`).
+# early, so that the caller searches for a single linearization instead (see `cluster.check.burst`).
 HIGH_CONCURRENCY = 32
 # The most configurations with the same state that a new configuration is compared with, to see if one dominates it.
 DOMINANCE_CANDIDATES_MAX = 32
 # The values that replace `CONFIGS_MAX` and `STEPS_MAX` under high concurrency.
 HIGH_CONCURRENCY_CONFIGS_MAX = 64
 HIGH_CONCURRENCY_STEPS_MAX = 500
-# In approximate mode (see `Configurations`), the number of configurations above which some are discarded, and the same
-# threshold for identical indeterminate operations.
+# Approximate mode (see `Configurations`) starts to discard configurations when there are more than this many.
 APPROXIMATE_CONFIGS_MAX = 16
+# Approximate mode keeps at most this many identical indeterminate operations.
 APPROXIMATE_INDETERMINATE_MAX = 16
 
 
 class Op:
-    """A register operation. `value` is the value written or read; `expect` is the expected value of a CAS."""
+    """A register operation.
+
+    Attributes:
+        f: The operation type, named as in Jepsen: "read", "write" or "cas".
+        process: The logical client that issued it.
+        value: The value written or read.
+        expect: The value that a CAS expects.
+    """
 
     __slots__ = ("bit", "expect", "f", "invoked_us", "is_checked", "node", "outcome", "process", "returned_us", "value")
 

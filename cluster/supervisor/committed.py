@@ -1,7 +1,7 @@
 """Saves the term and index of the newest committed Raft entry in a lab's data directory.
 
-The next lab that uses the directory can then detect lost entries. Comparing the nodes' logs with each other cannot
-reveal a loss that affects all of them equally.
+A later lab that starts from the same directory compares its nodes' logs with the saved entry, to detect lost entries.
+Comparing the logs only with each other could not reveal a loss that affects all nodes equally.
 
 Invariants:
 - The stored entry was committed when it was written. The logs may hold later commits.
@@ -34,7 +34,7 @@ class CommittedProgress:
     """Tracks the newest commit that a leader has reported. Pass events to `handle_event`, and `save` periodically.
 
     Attributes:
-        previous: The entry that the previous lab on this data saved.
+        previous: The entry that was in the file when this lab started, or (0, 0) if there was none.
     """
 
     def __init__(self, directory: Path) -> None:
@@ -46,7 +46,7 @@ class CommittedProgress:
         self._saved = self.previous = self._newest
 
     def forget(self) -> None:
-        """Forget the newest commit. Call this when an operator wipes data, so that it is not reported as lost."""
+        """Forget the newest commit when an operator wipes data, so that the next lab reports no loss of entries."""
         self._newest = CommittedEntry()
 
     def handle_event(self, event: Event) -> None:

@@ -1,10 +1,13 @@
-"""The supervisor's connections to its nodes, which carry commands and settings to them and telemetry back.
+"""The supervisor's connections to its nodes, which carry commands and control state to them and telemetry back.
 
-The settings are the fault plan (the active link, clock and disk faults), protocol settings, membership, breakpoints,
-and whether to record the debugger's trace (the inputs that a node handles).
+The *control state* consists of:
+- The *fault plan*: the active link, clock and disk faults.
+- The *policies*: the settings of Raft, gossip and the failure detector.
+- The cluster membership.
+- The breakpoints, and whether *recording* is on. A recording node sends each input that it handles to the debugger.
 
 Invariants:
-- A node that connects late receives the current settings.
+- A node that connects late receives the current control state.
 - The fault plan is state, not a stream. A node that is not reading, for example because it is paused, receives only
   the newest plan when it reads again.
 """
@@ -113,10 +116,10 @@ class NodeConnection:
 
 
 class ConnectedNodes:
-    """The connected nodes by name. Each setter also applies to nodes that connect later.
+    """The connected nodes by name. Each `set_*` method also applies to nodes that connect later.
 
     Attributes:
-        recording: Whether nodes record the debugger's trace and send it as `TraceBatch`.
+        recording: Whether recording is on. The nodes then send `TraceBatch` messages.
     """
 
     def __init__(self, clock: LabClock, *, recording: bool = False) -> None:
@@ -159,7 +162,7 @@ class ConnectedNodes:
         for node in self._connections.values():
             node.send(message)
 
-    # ---- settings -----------------------------------------------------------------------------------------------
+    # ---- control state ------------------------------------------------------------------------------------------
 
     def set_plan(self, plan: FaultPlan) -> None:
         self._plan = plan
@@ -171,14 +174,15 @@ class ConnectedNodes:
         self._broadcast(SetPolicy(raft))
 
     def tune(self, policy: Policy, settings: tuple[str, ...]) -> None:
-        """Change the named gossip and failure detector settings of the connected nodes to their values in `policy`."""
+        """Change the named gossip and failure detector `settings` to their values in `policy`.
+
+        Only the nodes that are connected now are affected. Use `set_start_policy` for nodes that connect later.
+        """
         self._broadcast(SetTuning(policy.gossip, policy.detect, settings))
 
     def set_start_policy(self, policy: Policy) -> None:
-        """Set the gossip and failure detector settings that each node receives when it connects.
-
-        A node that was launched before a `tune` command and connects after it would otherwise miss the change.
-        """
+        """Set the gossip and failure detector settings that each node receives when it connects."""
+        # A node that was launched before a `tune` command and connects after it would otherwise miss the change.
         self._start_policy = policy
 
     def set_members(self, members: MembersChanged) -> None:
@@ -216,10 +220,9 @@ class ConnectedNodes:
         """Continue the nodes that have reported a breakpoint hit.
 
         Each node in `drop_at` discards the message at which it stopped.
-
-        A hit freezes the whole lab, which can stop a second node before it reports a hit of its own. The second node
-        sends its report when it resumes, and the lab then freezes again.
         """
+        # A hit freezes the whole lab, which can stop a second node before it reports a hit of its own. That node is
+        # not in this list. It sends its report when the lab resumes, and the lab then freezes again.
         stopped = self._at_breakpoint
         self._at_breakpoint = []
         for node in stopped:

@@ -13,9 +13,10 @@ class NodeReady(msgspec.Struct, frozen=True, array_like=True, tag="ready"):
 
     Attributes:
         epoch: Incremented for each process started for this node.
-        recovered: The index of the last log entry, whose term is `last_term`.
-        committed: The index of the newest entry known to be committed (or 0), whose term is `committed_term`.
-        group: The cluster membership in effect at that entry.
+        term: The node's Raft term.
+        recovered, last_term: The index and term of the last log entry.
+        committed, committed_term: The index and term of the newest entry known to be committed, or 0.
+        group: The cluster membership in effect at the entry `committed`.
     """
 
     node: NodeId

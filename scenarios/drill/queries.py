@@ -1,6 +1,11 @@
-"""Formats the output of a drill's read-only commands (`metrics`, `log`, `find` and so on), and holds their help.
+"""Formats the output of a drill's queries, and holds the help for all drill commands.
 
-A batch is one run of the service's workload. A signal is a service-level metric, such as traffic or p99 latency.
+A *query* is a read-only command, such as `metrics`, `log` or `find`. An *action* is a command that responds to the
+incident, such as `mitigate`.
+
+A *batch* is one run of the service's workload. A *signal* is a service-level metric, such as traffic or p99 latency.
+The *baseline* is a metric's value in a healthy run. A `Plan` holds the drill's content, such as its candidate root
+causes.
 """
 
 from __future__ import annotations
@@ -22,7 +27,8 @@ from scenarios.spec.model import SettingSpec
 LINES_MAX = 20  # the log lines or metric rows that one command prints
 BATCH_COLUMNS_MAX = 4  # the recent batches that the metrics table shows
 _COLUMN_CHARS = 9
-_TABLE_CHARS = 73  # the width of the metrics table, which leaves room in 80 columns for an indent and a marker
+# The width of the metrics table. It leaves room in 80 columns for an indent and for a "high" or "low" label.
+_TABLE_CHARS = 73
 HELP = f"""\
 Investigate (ps and log use the last completed batch of requests):
   status                  show the latest request results and page status
@@ -119,6 +125,7 @@ def format_metrics(batches: Sequence[ObservedBatch], phrase: str = "") -> list[s
 
 
 def _deviation_label(deviation: float) -> str:
+    """Label a metric that is above (`deviation` > 0) or below its baseline as "high" or "low". Return "" for 0."""
     if not deviation:
         return ""
     return " high" if deviation > 0 else " low"
@@ -156,7 +163,10 @@ def format_search(result: SearchResult) -> list[str]:
 
 
 def _format_entries(entries: Sequence[LogEntry], total: int) -> list[str]:
-    """Format the last `LINES_MAX` of `total` log lines. Each starts with the reference that `pin` takes."""
+    """Format the last `LINES_MAX` of `total` log lines.
+
+    Each line starts with a reference such as `4:trace/w1:12`, with which the trainee can pin it as evidence.
+    """
     omitted = [f"  … {total - LINES_MAX} earlier lines omitted"] if total > LINES_MAX else []
     shown = entries[-LINES_MAX:]
     reference_chars = max(len(entry.reference) for entry in shown)
@@ -174,7 +184,7 @@ def format_changes(changes: Sequence[Change], plan: Plan) -> list[str]:
 
 
 def describe_author(change: Change, plan: Plan) -> str:
-    """Name the author of a change: the trainee, or a release with its id."""
+    """Name who changed the service: the trainee, or a software release, whose ID comes from `plan`."""
     return f"release {plan.release_id(change.text)}" if change.author == "release" else change.author_label
 
 

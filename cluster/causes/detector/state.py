@@ -1,7 +1,8 @@
 """Reconstructs the state of a node's failure detector at any step of a trace, for `why` and `show`.
 
-The state comes from the detector updates recorded in the node's turns (one turn per handled input). A *subject* is a
-node that the detector monitors, and a *snapshot* is the detector's recorded state for one subject.
+A trace is a sequence of numbered *steps*, in which each node's detector records *updates* of its state. A *subject* is
+a node that the detector monitors, and a *snapshot* is the detector's state for one subject. An update holds the
+snapshots of some or all subjects. To *convict* a subject means the same as to suspect it.
 """
 
 from __future__ import annotations
@@ -47,7 +48,8 @@ def detector_at(trace: RunTrace, node: NodeId, step: int) -> DetectorView | None
 
 
 def is_convicted(snapshot: SubjectSnapshot) -> bool:
-    """Check whether the detector algorithm in effect (a φ detector or the fixed timeout) suspects the subject."""
+    """Check whether the subject is suspected."""
+    # A snapshot has a result for each algorithm (the φ detectors and the fixed timeout). Only the one in effect counts.
     return snapshot.convicted[DETECTORS.index(snapshot.decider)]
 
 

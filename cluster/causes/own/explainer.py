@@ -1,8 +1,10 @@
 """Lets the debugger explain a lab that runs a user's own program, whose nodes can only be *observed* from outside.
 
-The *router*, the process that relays the nodes' messages, infers the cause of each message. For example, if n2 sends a
-message just after receiving one, the received message is taken to be the cause. A response is caused by its request,
-and a message that follows no input is attributed to a timer. This module follows those causes.
+The *router*, the process that relays the nodes' messages, infers why each message was sent. This module follows those
+causes. The main kinds of cause are:
+- "request": The message is a response, so its cause is the request.
+- "input": The sender had just received another message, which is taken to be the cause.
+- "timer": The message follows no input, so it is attributed to a timer.
 
 A *turn* is one entry of the trace, in which a node receives a message, sends messages or changes its role.
 """
@@ -36,7 +38,7 @@ SUMMARY_CHARS_MAX: Final = 120
 STDERR_LINES_MAX: Final = 20_000  # per node
 _STDERR_LINES_SHOWN: Final = 20
 _LEADER_BURST_US: Final[Micros] = 100 * MS  # the time allowed for a new leader to send a message to every peer
-# The kinds of cause that are a received message: the request for a response, or the input just before another message.
+# The kinds of cause in which the cause is a message that the sender received.
 _CAUSED_BY_INPUT: Final = ("request", "input")
 _at_us = attrgetter("at_us")
 
@@ -79,7 +81,7 @@ class ObservedExplainer(Explainer):
 
     events = (EventType("leader", "a node starts to act as leader", _becomes_leader),)
     fields = {"role": "follower", "term": 0}  # noqa: RUF012 - declared as a ClassVar in `Explainer`
-    state_parts = ("stderr",)
+    state_parts = ("stderr",)  # the PART in the debugger's `show NODE PART`
     indexes = (MessagesByCause,)
 
     def __init__(self) -> None:
@@ -153,7 +155,7 @@ class ObservedExplainer(Explainer):
         return (NodeObserved(step, node, process, leadership),)
 
     def list_state(self, trace: RunTrace, node: NodeId, part: str, step: int) -> StateListing:
-        """List the last lines that `node` had written to stderr by the first turn after `step`."""
+        """List the last stderr lines of `node` as of `step`, including those written before the trace's next turn."""
         later = trace.turns_after(step)
         lines = self.stderr.between(node, 0, later[0].at_us if later else 1 << 62)[-_STDERR_LINES_SHOWN:]
         return StateListing([f"  {format_seconds(line.at_us)}  {mask_controls(line.text)}" for line in lines])

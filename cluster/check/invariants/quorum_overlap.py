@@ -1,7 +1,11 @@
-"""Quorum overlap (Raft §6; dissertation §4.1): any majorities of two consecutive configurations share a node.
+"""Checks that Raft's membership changes are safe (Raft §6; dissertation §4.1).
 
-A leader must also commit one configuration before it appends the next, because a later leader might know neither of
-two uncommitted ones. Both rules are checked on the ordered reports of a single leader.
+A *configuration* is a cluster membership, stored as a log entry. There are two rules:
+- Every quorum of a configuration shares a node with every quorum of the next one.
+- A leader commits one configuration before it appends the next. Otherwise a later leader might lack both, and use an
+  older configuration whose quorums need not overlap with those of the newest.
+
+Each leader reports its configurations in order. The check compares consecutive reports of one leader in one term.
 """
 
 from __future__ import annotations

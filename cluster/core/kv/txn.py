@@ -1,9 +1,12 @@
 """Transactions, as in etcd: evaluate comparisons, then apply one of two branches atomically in one revision.
 
+A branch is a sequence of *steps*, each of which is a put, a deletion or a range read. A false comparison is not an
+error; it only selects the second branch.
+
 Invariants:
-- A failed transaction changes nothing, because every possible failure is checked before the first step.
+- A transaction that returns an error changes nothing, because every possible error is checked before the first step.
 - Each step sees the writes of earlier steps, unless it reads a past revision.
-- All range reads in a transaction share one size budget, because the reply must fit in one frame.
+- All range reads in a transaction share one size budget, because the reply must fit in one network message.
 """
 
 from __future__ import annotations

@@ -1,6 +1,8 @@
 """The data that the debugger screen renders: the branches of a run and the output of the last command.
 
-A branch is the original run or an alternative continuation of it, for example with one message dropped.
+A *branch* is the original run or an alternative continuation of it, for example with one message dropped. Its *trace*
+is its history, a sequence of numbered *steps* such as message deliveries.
+
 Views are immutable, except for the traces that they refer to, which are append-only.
 """
 
@@ -58,7 +60,8 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
         current_name: Name of the current branch.
         command: The command whose output is shown, or "".
         output_lines: The output lines of `command`.
-        reasons: The same output as steps to jump to, if it lists any.
+        reasons: If the output is a list of events, as for `why`, one item per event. The user can jump to each item's
+            step. Otherwise empty.
         running_command: The text of the command that is running, or "".
     """
 

@@ -4,8 +4,8 @@ The *view* (`IncidentView`) holds an incident and its runs, and `IncidentState` 
 When the view changes, the selection is adjusted. For example, if the selected process no longer exists, another one is
 selected.
 
-A *side* is a variant of the incident: "broken", or "canonical" for the fixed one. The run screen has one pane for each
-side, and the focused one determines the selected side.
+The run screen compares the broken incident with the fixed one, in two panes called *sides*. The sides are named
+"broken" and "canonical" (the fixed one). Focusing a side's pane selects that side.
 """
 
 from __future__ import annotations
@@ -49,7 +49,10 @@ def apply_view_change(ui: UiState, old: IncidentView, new: IncidentView) -> UiSt
 
 
 def reconcile_selection(ui: UiState, view: IncidentView) -> UiState:
-    """Replace selections that no longer exist in `view`, and copy the run's status into the `IncidentState`."""
+    """Replace selections that no longer exist in `view`.
+
+    Also update the `IncidentState` fields that are derived from `view`, such as whether a run is in progress.
+    """
     state = ui.of(IncidentState)
     # The first panes of the run screen show the sides.
     side = SIDES[ui.pane - 1] if ui.screen == "run" and ui.pane <= len(SIDES) else state.side
@@ -82,8 +85,8 @@ def reconcile_selection(ui: UiState, view: IncidentView) -> UiState:
 def _selected_setting(state: IncidentState, view: IncidentView, side: str, *, is_running: bool) -> SettingInfo | None:
     """Return the setting to select, or None if the incident has no settings.
 
-    The user's selection is normally kept. When a run starts or ends, the selection can move to the setting that is most
-    useful to change next.
+    The user's selection is normally kept. When a run starts, it can move to a setting that is changeable during the
+    run. When a run ends, it can move to a setting that the incident's minimal fix needs.
     """
     run_starts = view.is_busy and not state.is_busy
     run_ends = state.is_busy and not view.is_busy

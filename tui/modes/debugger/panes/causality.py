@@ -1,8 +1,8 @@
 """Finds the causes and effects of the selected row in the debugger's sequence diagram.
 
 A *causal chain* is an event followed by the earlier events that led to it. For example: n1 became leader, because it
-received votes, because it started an election. Each entry is a `Reason`. The debugger lists the chain in its WHY pane,
-and marks the rows of causes and effects in the diagram.
+received votes, because it started an election. Each event of the chain is described by a `Reason`. The debugger lists
+the chain in its WHY pane, and marks the rows of causes and effects in the diagram.
 
 The *trace* is the run's history, in numbered *steps*. Within a step, a `Turn` is one node's handling of one input, such
 as a message. A *fold* is a diagram row into which routine messages are collapsed.
@@ -26,7 +26,8 @@ from tui.modes.debugger.view import Branch, DebugView
 from tui.state import UiState
 
 _EFFECT_SEARCH_ROWS_MAX = 40  # rows after a fold or a fault to search for effects
-_WRITE_SEARCH_STEPS_MAX = 400  # turns of one node to search for the completion of a disk write
+# How many of a node's later turns (not steps of the whole run) are searched for the completion of its disk write.
+_WRITE_SEARCH_STEPS_MAX = 400
 
 
 def causal_chain(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
@@ -36,13 +37,17 @@ def causal_chain(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
 
 
 def why_entries(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
-    """Return the entries of the WHY pane: those of a command's output if one is shown, else the causal chain."""
+    """Return the reasons that the WHY pane lists: a command's output if one is shown, or else the causal chain."""
     return view.reasons or (causal_chain(view, ui) if not view.command else ())
 
 
 @lru_cache(maxsize=8)
 def _chain_of_message(trace: RunTrace, message: int, step: int, node: str) -> tuple[Reason, ...]:
-    """Return the causal chain of `node`'s turn at `step`. If there is no such turn, return the chain of `message`."""
+    """Return the causal chain of the turn at `step` in which `node` received the message with the ID `message`.
+
+    If `message` is 0, use the node's first turn at `step`. If no turn matches, as for a lost message, return the chain
+    of the message itself.
+    """
     turn = next((turn for turn in trace.turns_at(step) if turn.node == node and message in (0, turn.trigger)), None)
     return render_reasons(explain_turn(trace, turn) if turn is not None else explain_message(trace, message))
 
@@ -57,7 +62,7 @@ def _chain_of_row(branch: Branch, row: DiagramRow, message: int) -> tuple[Reason
 
 
 def find_cause_inside_fold(view: DebugView, ui: UiState) -> Reason | None:
-    """Find a message inside the selected fold that caused a later row. Return its chain entry, or None."""
+    """Return the `Reason` for a message that is collapsed in the selected fold and caused a later row, or None."""
     fold = selection.selected_row(view, ui)
     fold_index = selection.selected_index(view, ui)
     assert fold is not None, "a fold is selected"

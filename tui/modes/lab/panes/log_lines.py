@@ -1,7 +1,8 @@
 """Filters the event log and tracks the selection in it, for the EVENTS and JOURNAL panes.
 
-These panes list *entries*. An entry (`LineGroup`) is one log line, or several similar lines that are shown as one, such
-as three nodes reporting the same suspicion. Every `lines` parameter here is a list of entries.
+These panes list *groups*. A group (`LineGroup`) is one log line, or several similar lines that are shown as one, such
+as three nodes reporting the same suspicion. The user selects a whole group. Every `lines` parameter holds the groups
+that the pane lists.
 """
 
 from __future__ import annotations
@@ -16,12 +17,12 @@ from tui.modes.lab.state import LabState
 from tui.state import UiState
 from tui.widgets.drawing.spans import format_clock
 
-# (start time, index among the entries with that start time). An entry's key does not change when new events arrive.
+# Identifies a group: (start time, index among the groups with that start time). It is unchanged by new events.
 LineKey = tuple[Micros, int]
 
 
 def filtered_groups(view: ClusterView, ui: UiState) -> tuple[LineGroup, ...]:
-    """Return the entries that match the filter, oldest first."""
+    """Return the groups of the log lines that match the filter, oldest first."""
     matches = build_line_filter(view, ui)
     return group_lines(
         view.log if not ui.filter.split() else filter(matches, view.log),
@@ -49,7 +50,7 @@ def server_name_width(view: ClusterView) -> int:
 
 
 def line_keys(lines: Sequence[LineGroup]) -> list[LineKey]:
-    """Return the `LineKey` of each entry."""
+    """Return the `LineKey` of each group."""
     occurrences = Counter[Micros]()
     keys = []
     for line in lines:
@@ -59,18 +60,18 @@ def line_keys(lines: Sequence[LineGroup]) -> list[LineKey]:
 
 
 def selected_index(lines: Sequence[LineGroup], ui: UiState) -> int:
-    """Return the index of the selected entry. While the pane follows new events, that is the newest entry."""
+    """Return the index of the selected group. While the pane follows new events, that is the newest group."""
     state = ui.of(LabState)
     if ui.follow or not lines:
         return len(lines) - 1
     keys = line_keys(lines)
     if state.line in keys:
         return keys.index(state.line)
-    # The selected entry is gone, so select the next older one.
+    # The selected group is gone, so select the next older one.
     return max((index for index, key in enumerate(keys) if key <= state.line), default=0)
 
 
 def key_after_move(lines: Sequence[LineGroup], ui: UiState, offset: int) -> LineKey | None:
-    """Return the key of the entry `offset` places after the selected one, or None if that is past the newest entry."""
+    """Return the key of the group `offset` places after the selected one, or None if that is past the newest group."""
     index = (len(lines) if ui.follow else selected_index(lines, ui)) + offset
     return line_keys(lines)[max(0, index)] if index < len(lines) else None
