@@ -3,8 +3,9 @@
 For example, it reports a read that returns 1 although a later write of 2 completed before the read began. Each key is a
 register with read, write and compare-and-set (CAS), and starts absent (None).
 
-The caller feeds *records* to a `LiveChecker`. A record is the invocation or the completion of an operation. A
-completion is `ok` (the operation took effect), `fail` (it had no effect) or `info` (its outcome is unknown).
+The caller feeds *records* (`HistoryLine`) to a `LiveChecker`. A record is the invocation or the completion of an
+operation, which is *pending* between the two. A completion is `ok` (the operation took effect), `fail` (it had no
+effect) or `info` (its outcome is unknown). A *process* is a client, which runs one operation at a time.
 
 For each key, a `KeyHistory` tracks the *configurations*: all the ways in which the records so far can be linearized. If
 there are too many, the key enters *burst mode*, in which it buffers records and searches for just one linearization.
@@ -109,10 +110,10 @@ class KeyHistory:
         return self.advance(line.at_us)
 
     def check_event(self, kind: str, op: Op) -> Violation | None:
-        """Check the invocation or completion of `op` without waiting for pending reads.
+        """Check one record of a history that is already complete. This replaces `add_record`, and never waits.
 
-        This replaces `add_record` when the whole history is known, so `op` must already hold its result: `outcome`,
-        `value` and `returned_us`.
+        `kind` is "invoke" or the kind of completion. `op` is the record's operation, and must already hold its result:
+        `outcome`, `value` and `returned_us`.
         """
         if kind == "invoke":
             self.pending[op.process] = op
@@ -129,22 +130,22 @@ class KeyHistory:
         return self._advance_burst(is_final=False)
 
     def forget(self, process: int) -> None:
-        """Drop the operation of `process`. The caller guarantees that no later operation depends on its effect."""
+        """Stop tracking the operation of `process`. No later operation may depend on its effect."""
         if not self.in_burst:
             self.pending.pop(process, None)
             self.configurations.forget(process)
 
     def is_equivalent(self, other: KeyHistory) -> bool:
-        """Return whether this state and `other` would accept the same future records.
+        """Return whether this `KeyHistory` and `other` would accept the same future records.
 
         Both must have checked the same records so far, possibly from different initial values.
         """
         return not (self.in_burst or other.in_burst) and self.configurations.is_equivalent(other.configurations)
 
     def advance(self, now: Micros, is_final: bool = False) -> Violation | None:
-        """Check the buffered records up to the first read whose result has not arrived.
+        """Check the buffered records, stopping at the first pending read, whose result is needed to continue.
 
-        Set `is_final` at the end of the history, to skip such reads instead of waiting for them.
+        Set `is_final` at the end of the history, to skip pending reads instead of waiting for them.
         """
         if self.in_burst:
             return self._advance_burst(is_final)
@@ -175,7 +176,7 @@ class KeyHistory:
         return None
 
     def _apply_event(self, kind: str, op: Op) -> bool:
-        """Update the configurations with an invocation or a completion. Return False if none remains.
+        """Update the configurations with one record of `op`. Return False if no configuration remains.
 
         If this raises `SearchLimitExceeded`, the configurations are unchanged.
         """
@@ -264,7 +265,10 @@ class KeyHistory:
     # ---- verdict ----------------------------------------------------------------------------------------------------
 
     def _record_violation(self, op: Op) -> Violation | None:
-        """Mark the key as violated by `op`, and return the violation. Return None if it cannot be proven."""
+        """Mark the key as violated by `op`, and return the violation.
+
+        If configurations were dropped to save time, mark the key's result as unknown instead, and return None.
+        """
         if self.configurations.is_incomplete:
             self.violated_us = op.returned_us
             # Some configurations were dropped to save time, and one of them might have allowed `op`.
@@ -332,7 +336,7 @@ class LiveChecker:
 
     @property
     def steps(self) -> int:
-        """The search steps spent on the keys that `retire` and `forget` have not freed."""
+        """The search steps spent on the keys that are still tracked."""
         return sum(key.step_counter.steps for key in self._keys.values())
 
     @property
@@ -342,7 +346,7 @@ class LiveChecker:
 
     @property
     def key_count(self) -> int:
-        """The number of keys that `retire` and `forget` have not freed."""
+        """The number of keys that are still tracked. `retire` and `forget` reduce it."""
         return len(self._keys)
 
     def feed(self, line: HistoryLine) -> Violation | None:
@@ -410,6 +414,7 @@ class LiveChecker:
         return self._record_verdict(history, history.advance(0, is_final=True))
 
     def _record_verdict(self, history: KeyHistory, violation: Violation | None) -> Violation | None:
+        """Add a key's violation or unknown result to the overall result, and return `violation`."""
         if violation is not None and len(self.violations) < VIOLATIONS_MAX:
             self.violations.append(violation)
         if history.state == UNKNOWN and len(self.unknown) < VIOLATIONS_MAX:

@@ -16,9 +16,10 @@ from cluster.core.types import NodeId
 
 
 def consequence(command: BaseCommand, roster: Roster) -> str | None:
-    """Return a warning if the command would lose quorum or data. Raises `UsageError` if it does not resolve.
+    """Return a warning if the command would lose quorum or data.
 
-    None means that the command is reversible, and that quorum is kept or was already lost.
+    None means that the command is reversible, and that quorum is kept or was already lost. Raise `UsageError` if the
+    command's targets, such as `leader`, cannot be mapped to nodes.
     """
     if isinstance(command, model.Every):
         command.resolved(roster)
@@ -41,7 +42,7 @@ def consequence(command: BaseCommand, roster: Roster) -> str | None:
 
 
 def _warning_for_one_choice(command: BaseCommand, roster: Roster) -> str | None:
-    """Return the warning for one resolution of the command, in which `roster.draw` selects the node for `any`."""
+    """Return the command's warning, assuming that `any` picks the running node that `roster.draw` selects."""
     resolved = command.resolved(roster)
     match resolved:
         case model.Wipe(targets=targets):
@@ -94,10 +95,8 @@ def _largest_connected_group_size(roster: Roster) -> int:
 
 
 def _largest_writable_group_size(roster: Roster) -> int:
-    """Return the largest number of voters with a working disk that one running voter can reach.
-
-    That voter's own disk does not have to work.
-    """
+    """Return the same count as `_largest_connected_group_size`, but only of voters whose disk works."""
+    # The voter that reaches the others does not need a working disk itself.
     return max((sum(node not in roster.diskless for node in group) for group in _voters_reached(roster)), default=0)
 
 

@@ -1,4 +1,8 @@
-"""Parses one line of operator input into a `Command`.
+"""Parses one line of operator input, such as `pause leader 2s`, into a `Command`.
+
+The first word is the *verb*. A `Dialect` determines which verbs and targets are valid. There is one for each thing that
+commands can control: the built-in nodes, node programs that the user supplies ("own" nodes), real servers that the user
+declares in a *server file*, and the processes of an incident run.
 
 Invariants:
 - Parsing is independent of cluster state. Nodes and roles are resolved when the command runs.
@@ -49,7 +53,7 @@ class UnknownVerb(ParseError):
 
 
 def parse(text: str, dialect: Dialect = LAB) -> Command:
-    """Parse one command in the dialect of a lab or an incident run. Raise `UsageError` if the text is invalid."""
+    """Parse one command in `dialect`. Raise `UsageError` if the text is invalid."""
     text = strip_zero_width(strip_outer_quotes(text))
     words = _split_line(text, dialect)
     if not words:
@@ -83,7 +87,7 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
 
 
 def _find_own_verb(name: str, arguments: list[Word]) -> Verb | None:
-    """Look up a verb for user-supplied nodes. Raise `UsageError` if it needs the built-in nodes."""
+    """Look up a verb for user-supplied node programs. Raise `UsageError` if only the built-in nodes support it."""
     from cluster.commands.verbs import own
 
     if name in own.BUILT_IN_ONLY:
@@ -100,7 +104,7 @@ def _find_own_verb(name: str, arguments: list[Word]) -> Verb | None:
 
 
 def _find_server_verb(name: str) -> Verb | None:
-    """Look up a verb for the servers of a server file. Raise `UsageError` if it needs another kind of node."""
+    """Look up a verb for real servers. Raise `UsageError` if servers do not support it."""
     from cluster.commands.verbs import own
 
     if name in own.SERVER_BY_SPELLING:
@@ -134,7 +138,7 @@ def _split_line(text: str, dialect: Dialect) -> list[Word]:
 
 
 def _verb_name(word: Word) -> str:
-    """Return the canonical name of the verb `word`, which may be an alias. Return any other word normalized."""
+    """Normalize the spelling of `word`. If it is an alias of a verb, return the verb's canonical name."""
     name = word.key.replace("_", "-")
     return BY_SPELLING[name].verb if name in BY_SPELLING else name
 

@@ -1,8 +1,8 @@
-"""Writes a node's log to disk, in groups of requests, and applies injected disk faults.
+"""Writes a node's log to disk with group commit, and applies injected disk faults.
 
-The node submits write requests (`Persist`), each with an increasing number, its *token*. For example, it submits
-requests 7, 8 and 9 and then calls `Storage.write`. All three go to disk together, and the reported token 9 means that
-every request up to 9 is durable.
+A *request* (`Persist`) is data that the node needs to have on disk. Each request has an increasing number, its *token*.
+A *write* puts a group of requests on disk together. For example, the node submits requests 7, 8 and 9 and then calls
+`Storage.write`. The write reports token 9, which means that every request up to 9 is durable.
 
 A write normally blocks the event loop, because a thread handoff costs more than a fast write. A write that may be slow
 runs on a separate *storage thread* instead.
@@ -38,7 +38,7 @@ PENDING_WRITES_MAX: Final = 8_192
 _FSYNC_SAMPLES_MAX = 32
 # If a write blocks the event loop for longer than this, the storage thread takes over so that heartbeats continue.
 SLOW_WRITE_US: Final = 20_000
-THREAD_AFTER_SLOW_WRITE_US: Final = 1_000_000  # for how long the storage thread then takes over
+THREAD_AFTER_SLOW_WRITE_US: Final = 1_000_000  # how long the storage thread is then used for all writes
 
 
 class _DiskFault:
@@ -54,7 +54,7 @@ class Storage:
     """The write queue of one log. All public methods and callbacks run on the event loop.
 
     Args:
-        on_durable: Receives the token of each write that the storage thread completes.
+        on_durable: Receives the last token of each write that the storage thread completes.
         warn: Receives warnings.
         on_failure: Receives a fatal error, after which nothing becomes durable.
     """
@@ -94,9 +94,10 @@ class Storage:
         self._submitted_this_step.append(persist)
 
     def write(self, *, use_thread: bool = False) -> int:
-        """Write the submitted requests now and return the last one's token, or hand them to the storage thread.
+        """Write the submitted requests, either at once or on the storage thread. `use_thread` forces the latter.
 
-        Return 0 if this call made nothing durable. `use_thread` forces the use of the storage thread.
+        Return the last request's token if the requests are now durable, or else 0. If the storage thread writes them,
+        `on_durable` receives the token later.
         """
         if not self._submitted_this_step or self._has_disk_failed:
             return 0
@@ -135,7 +136,7 @@ class Storage:
                 self._segments.record_commit(commit)
 
     def oldest_write_age_us(self, now_us: Micros) -> Micros:
-        """Return the age of the oldest write that is not yet durable, or 0 if idle. `now_us` is lab time."""
+        """Return the age of the oldest request that is not yet durable, or 0 if idle. `now_us` is lab time."""
         return now_us - self._pending[0][1] if self._pending else 0
 
     def fsync_us(self) -> Micros:
@@ -198,6 +199,7 @@ class Storage:
             self._call_on_loop(self._thread_write_done, len(group), group[-1].token, true_us() - started_us)
 
     def _take_write_group(self, first: Persist) -> list[Persist]:
+        """Return `first` and the requests that are queued behind it, up to the limit for one write."""
         group = [first]
         while len(group) < GROUP_COMMIT_WRITES_MAX:
             try:

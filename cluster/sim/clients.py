@@ -5,8 +5,9 @@ Clients use two kinds of keys, and never write the same value twice:
 - A *slot* has a single writer and an increasing value. For example, if the write of 33 was acknowledged and the slot
   later holds 17, that write was lost.
 
-A write without a response has an unknown outcome. About half of the clients retry such a write within a *session*,
-which lets the store detect duplicates. The history shows all attempts as one operation.
+A write without a reply has an unknown outcome. About half of the clients retry such a write within a *session*,
+which lets the store detect duplicates. Each *attempt* sends one request with a unique number, its *token*.
+The history shows all attempts as one operation.
 """
 
 from __future__ import annotations
@@ -45,10 +46,10 @@ _READ_PERCENTAGES = (40, 40, 95)
 # A *lease read* is a read that a leader serves without contacting a quorum. If the run allows lease reads, each client
 # picks one of these as the fraction of its reads that are lease reads.
 _LEASE_SHARES = (0.5, 0.5, 1.0)
-# A client with this fraction also sends no writes, and stays with a leader for as long as that leader responds, even
-# after it has been deposed.
+# The value in `_LEASE_SHARES` that makes a client send nothing but lease reads. Such a client never switches nodes at
+# random, so it stays with a leader for as long as that leader responds, even after it has been deposed.
 _ONLY_LEASE_READS = 1.0
-# The percentages of puts and compare-and-swaps on hot keys among all writes. The remaining writes go to slots.
+# Of all writes, these percentages are puts and compare-and-swaps on hot keys. The remaining writes go to slots.
 _PUT_PERCENT = 42
 _CAS_PERCENT = 25
 
@@ -126,9 +127,10 @@ class Client:
         self._world.call_later(pause_us, self.begin, self._pace_epoch)
 
     def begin(self, pace_epoch: int | None = None) -> None:
-        """Choose an operation and send it. Do nothing if `set_pace` was called after this call was scheduled.
+        """Choose an operation and send it.
 
-        `pace_epoch` identifies the latest `set_pace` call at the time of scheduling, or is None if there was none.
+        `pace_epoch` is the number of `set_pace` calls made before this call was scheduled, or None if there were none.
+        If `set_pace` has been called again since, this call is stale and does nothing.
         """
         if self.stopped or not self._is_workload_on or pace_epoch != self._pace_epoch:
             return
@@ -151,6 +153,7 @@ class Client:
         self._send(operation)
 
     def _send(self, operation: Operation) -> None:
+        """Start one attempt: schedule the arrival of its request at the node, and set its timeout."""
         world = self._world
         self._token = world.next_token()
         self._attempts += 1
@@ -169,6 +172,7 @@ class Client:
             world.call_later(self._timeout_us, self._check_timeout, None)
 
     def _deliver_request(self, sent: tuple[NodeId, FromClient]) -> None:
+        """Pass a request to its node, or fail the attempt if the node refuses the connection."""
         target, request = sent
         if self._world.hosts[target].accept_request(self, request):
             self._world.message_count += 1
@@ -199,10 +203,10 @@ class Client:
             return Cas(key, self._last_read_values[key], value)
         return Put(key, value)
 
-    # ---- responses ----------------------------------------------------------------------------------------------
+    # ---- replies ------------------------------------------------------------------------------------------------
 
     def on_response(self, token: int, reply: Reply, node: NodeId) -> None:
-        """Schedule the delivery of a node's response after the network latency."""
+        """Schedule the arrival of a node's reply to the request `token`, after the network latency."""
         self._world.call_later(
             _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US), self._receive_reply, (token, reply, node)
         )
@@ -212,6 +216,7 @@ class Client:
         self._fail_after_latency(token, Reply("unknown", error="connection lost"), self.target)
 
     def _fail_after_latency(self, token: int, reply: Reply, node: NodeId) -> None:
+        """End the attempt `token` with the connection error in `reply`, after the network latency."""
         self._world.call_later(
             _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US), self._handle_reply, (token, reply, node)
         )
@@ -227,12 +232,13 @@ class Client:
             self._finish_operation(Reply("unknown", error="timed out"), self.target)
 
     def _receive_reply(self, response: tuple[int, Reply, NodeId]) -> None:
+        """Count a node's reply as a network message, and handle it."""
         self._world.message_count += 1
         self._world.client_message_count += 1
         self._handle_reply(response)
 
     def _handle_reply(self, response: tuple[int, Reply, NodeId]) -> None:
-        """Handle a node's response or a connection error. Ignore it if it belongs to an earlier attempt."""
+        """Handle a node's reply or a connection error. Ignore it if it belongs to an earlier attempt."""
         token, reply, node = response
         if token == self._token:
             self._world.trace_hasher.add((self._world.now, token, reply))
@@ -287,6 +293,7 @@ class Client:
         self._schedule_next(pause_us)
 
     def _remember_reply(self, operation: Operation, reply: Reply) -> None:
+        """Keep what a successful reply provides: a hot key's value, a new session, or a slot's acknowledged value."""
         if isinstance(operation, Get):
             if len(self._last_read_values) >= 4 * HOT_KEY_COUNT:
                 del self._last_read_values[next(iter(self._last_read_values))]

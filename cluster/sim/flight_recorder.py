@@ -1,10 +1,11 @@
-"""Records the end of a simulated run, in the format that a live lab records.
+"""Records the end of a simulated run, in the same format as a live lab's recording: a series of binary *frames*.
 
 A repro (a file that reproduces a run) stores this recording, so that `debug` and `replay` can still show the failure
 after the simulator has changed.
-An *item* is a lab event, a lost message or a turn (one node's handling of one input). Only the newest items are kept,
-which bounds the memory and the file size. The recording begins with the state that the cluster had just before the
-oldest of these items.
+
+An *item* is a lab event, a lost message or a turn (one node's handling of one input). Only the newest items, the
+*window*, are kept, which bounds the memory and the file size. The recording begins with the state that the cluster had
+just before the window.
 """
 
 from __future__ import annotations
@@ -64,7 +65,10 @@ def record_run(setup: Setup, items_max: int = ITEMS_MAX, bytes_max: int = RECORD
 
 
 def decompress_recording(data: bytes, name: str) -> bytes:
-    """Return the frames that `record_run` compressed. Raise `UsageError` if they are damaged or over the limit."""
+    """Return the frames that `record_run` compressed.
+
+    Raise `UsageError` if they are damaged or exceed `RECORDING_BYTES_MAX`. `name` identifies the file in the error.
+    """
     decompressor = zlib.decompressobj()
     try:
         frames = decompressor.decompress(data, RECORDING_BYTES_MAX + 1)
@@ -99,6 +103,7 @@ class _FlightRecorder:
         self._append(event)
 
     def add_record(self, record: Record) -> None:
+        """Add a turn or a lost message to the window. Ignore the other kinds of trace record."""
         if isinstance(record, Turn):
             self._add_turn(record)
         elif isinstance(record, LostMessage) and (sent := self._in_flight.pop(record.number, None)) is not None:
@@ -138,6 +143,7 @@ class _FlightRecorder:
                 self._keep_event((type(event), node), event)
 
     def _keep_event(self, subject: tuple[object, ...], event: e.Event) -> None:
+        """Make an evicted event part of the state before the window, replacing any older event about `subject`."""
         self._earlier_events.pop(subject, None)  # keeps the dictionary in time order
         self._earlier_events[subject] = event
 
@@ -179,6 +185,7 @@ class _FlightRecorder:
 
 
 def _raw_turn_of(step: _NodeStep) -> RawTurn:
+    """Convert a turn to the form in which a live node reports it."""
     turn = step.turn
     assert not isinstance(turn.input, ObservedInput), "the simulator runs only built-in nodes"
     sent = [(each.receiver, each.message) for each in turn.sent if not isinstance(each.message, ObservedMessage)]

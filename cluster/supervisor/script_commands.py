@@ -1,12 +1,13 @@
 """Runs the `every` and `expect` commands of a live lab.
 
-`every` repeats another command at an interval. `expect` checks a condition on the cluster within a time window.
+`every` repeats another command at an interval. It submits that command under a client name of its own. `expect` starts
+an *expectation*: a check of a condition on the cluster within a time window. An expectation is *open* until it has a
+result.
 
 Invariants:
 - An `every` command is tracked by a *lease*, the same kind of record as an active fault. The command therefore has an
-  ID, is ended by `heal` or `undo`, and is suspended during a freeze.
-- If an expectation (an `expect` command) is not met, the check named "expectations" is violated for the rest of the
-  run.
+  ID, is ended by `heal` or `undo`, and is suspended while the lab is frozen.
+- If an expectation is not met, the check named "expectations" is violated for the rest of the run.
 """
 
 from __future__ import annotations
@@ -48,7 +49,7 @@ async def repeat(lease: Lease, leases: LeaseTable, clock: LabClock, submit: Call
 
 
 class Expectations:
-    """The `expect` commands of a lab that have no result yet."""
+    """The open expectations of a lab."""
 
     def __init__(self, event_hub: EventHub, checkers: LiveCheckers) -> None:
         self._event_hub = event_hub
@@ -57,10 +58,10 @@ class Expectations:
         self._missed = 0
 
     def start(self, expect: Expect, roster: Roster, every_client: str) -> Awaitable[CommandResult]:
-        """Start checking now, and return an awaitable for the result.
+        """Open an expectation, and return an awaitable for its result.
 
-        `roster` resolves the command's targets to nodes. If an `every` submitted the command, `every_client` is the
-        client name that it used; otherwise it is "".
+        `roster` maps targets such as `leader` to nodes. `every_client` is the client name of the `every` command that
+        submitted `expect`, or "" if it was submitted directly.
         """
         expectation = _OpenExpectation(self._event_hub, expect, roster, every_client)
         self._open.append(expectation)
@@ -68,15 +69,15 @@ class Expectations:
         return self._wait(expectation)
 
     def conclude_expired(self) -> None:
-        """Settle the expectations whose window has ended. Call this before another command runs."""
+        """Compute the result of each expectation whose window has ended. Call this before another command runs."""
         for expectation in self._open:
             expectation.conclude_if_expired()
 
     def cancel_repeated(self, ended: tuple[Lease, ...], *, everything: bool = False) -> None:
-        """Cancel the pending expectations that were submitted by the `every` commands in `ended`.
+        """Cancel the open expectations of `every` commands that have ended, so that they cannot fail afterwards.
 
-        This prevents an expectation from failing after its `every` command has been ended. If `everything` is true,
-        cancel the pending expectations of all `every` commands.
+        `ended` holds the leases that have ended. With `everything`, cancel the open expectations of all `every`
+        commands.
         """
         names = {repetition_client_name(lease.id) for lease in ended}
         for expectation in self._open:
@@ -121,6 +122,7 @@ class _OpenExpectation:
         return self._result or self.check.conclude(self._event_hub.view)
 
     def _is_decided(self, view: ClusterView, at_us: Micros) -> bool:
+        """Evaluate the expectation at `at_us`, and return whether it has a result."""
         self._result = self._result or self.check.evaluate(view, at_us)
         return self._result is not None
 
@@ -130,11 +132,9 @@ class _OpenExpectation:
         )
 
     async def _wait_for_writes(self) -> None:
-        """Poll until `expect writes` is decided or its window ends.
-
-        Evaluate it only up to the time when all sockets were read, so that unread writes do not look like an outage.
-        """
+        """Poll until an `expect writes` command has a result or its window ends."""
         while True:
+            # Evaluate only up to the time when all sockets were read, so that unread writes do not look like an outage.
             read_us = await all_sockets_read()
             left_us = self.check.deadline_us - read_us
             if self._is_decided(self._event_hub.view, read_us) or left_us <= 0:

@@ -8,6 +8,9 @@ which a fault starts may have none, and the step in which a paused node resumes 
 
 Every message, timer, disk write and request gets an increasing number when it is created. A turn stores the number of
 the one that triggered it, so causality is never inferred from timestamps.
+
+A built-in node reports its own turns. A user-supplied node does not, so its turns are *observed*: inferred from the
+messages that it sends and receives.
 """
 
 from __future__ import annotations
@@ -97,7 +100,7 @@ NODES = "nodes"  # new nodes joined the lab
 TUNE = "tune"  # the settings changed
 RECORD = "record"  # tracing began on a running node
 
-# Message type -> (usual name, name as a pre-vote or heartbeat).
+# Message class -> (its usual kind, its kind if the message belongs to a pre-vote or a heartbeat).
 _MESSAGE_KINDS_BY_TYPE: dict[type[msgspec.Struct], tuple[str, str]] = {
     RequestVote: (REQUEST_VOTE, PRE_VOTE),
     RequestVoteResponse: (VOTE_RESPONSE, PRE_VOTE_RESPONSE),
@@ -124,7 +127,7 @@ _INPUT_KINDS_BY_TYPE: dict[type, str] = {
 
 # The structs below contain no reference cycles, so the garbage collector need not track them (`gc=False`).
 class SentMessage(msgspec.Struct, frozen=True, gc=False):
-    """A message sent in `step`. A duplicated message has two records with different numbers."""
+    """A message sent in `step`. If the network duplicates a message, each copy has its own `number`."""
 
     number: int
     step: int
@@ -216,12 +219,12 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def is_edit(self) -> bool:
-        """Whether the user edited the message in `sent` after the node sent it."""
+        """Whether this turn stands for the user's edit of a message in flight. `sent` has the edited message."""
         return isinstance(self.input, Emitted) and self.input.is_edit
 
     @property
     def is_observed(self) -> bool:
-        """Whether the turn was inferred from the traffic of a user-supplied node, instead of reported by the node."""
+        """Whether the turn was inferred from the messages of a user-supplied node."""
         return isinstance(self.input, ObservedInput)
 
     @property
@@ -257,7 +260,7 @@ class GapCause(StrEnum):
 
 
 class TraceInterrupted(msgspec.Struct, frozen=True, gc=False):
-    """The trace lacks some turns of `node`. The node's state is unknown until its next `RECORD` or `START` turn."""
+    """The trace lacks some turns of `node`. Its state is unknown until a turn of the kind `RECORD` or `START`."""
 
     step: int
     node: NodeId
@@ -268,7 +271,7 @@ Record = Turn | LostMessage | ExternalEvent | TraceInterrupted
 
 
 def message_kind(message: RaftMessage | GossipMessage, *, is_heartbeat: bool) -> str:
-    """Return the display name of a message. `is_heartbeat` is true for a heartbeat and for the response to one."""
+    """Return the message's entry in `MESSAGE_KINDS`. Set `is_heartbeat` for a heartbeat or the response to one."""
     plain, special = _MESSAGE_KINDS_BY_TYPE.get(type(message), (GOSSIP, GOSSIP))
     return special if getattr(message, "pre", is_heartbeat) else plain
 

@@ -1,8 +1,11 @@
 """The on-call console of a drill: validates and performs the trainee's actions, whether typed or scripted.
 
-A batch is one run of the service's workload. It is clean if it had no violations and served enough requests. The
-`Driver` runs the service, and the `Journal` records what happens in the drill. A pin is a log line or log file that the
-trainee marked as evidence.
+The `Driver` runs the service. The `Journal` records what happens in the drill, and *announces* it to listeners as text.
+
+- A *batch* is one run of the service's workload. It is *clean* if it had no violations and served enough requests.
+- A *pin* is a log line or log file that the trainee marked as evidence.
+- The `resolve` command declares the incident over. It is *accepted* if the latest batch was clean, but the incident is
+  *resolved* only once a second clean batch has confirmed the recovery.
 """
 
 from __future__ import annotations
@@ -30,10 +33,9 @@ class Console:
     """Applies actions through the driver and records them in the journal.
 
     Attributes:
-        resolve_requested: Whether the trainee's last `resolve` command, which declares the incident over, was accepted.
-            It is accepted only if the latest batch was clean.
-        resolved_while_idle: Set when `resolve` succeeds between two batches, so that the session stops waiting.
-        read_batch: Returns a completed batch with its log lines. If it is None, the driver reads the batch's files.
+        resolve_requested: Whether the trainee's last `resolve` command was accepted.
+        resolved_while_idle: Set if the incident is resolved between two batches, to end the wait for the next one.
+        read_batch: An optional replacement for `Driver.load_observation`, which reads a completed batch's log lines.
     """
 
     def __init__(self, journal: Journal, driver: Driver, hints: Sequence[str]) -> None:
@@ -46,12 +48,12 @@ class Console:
 
     @property
     def resolved(self) -> bool:
-        """Whether the trainee has resolved the incident and the service has recovered."""
+        """Whether `resolve` was accepted and the recovery is confirmed."""
         return self.resolve_requested and self._journal.recovered
 
     @property
     def status(self) -> str:
-        """The output of the `status` command: the last batch and the state of the page."""
+        """The output of the `status` command: the last batch, the last alert and whether it was acknowledged."""
         journal = self._journal
         if not journal.alerts:
             return f"{journal.progress}; no alerts"
@@ -122,7 +124,7 @@ class Console:
         )
 
     def _find_pin_target(self, argument: str) -> tuple[str, str]:
-        """Resolve the argument of a `pin` command to (line id, line text), or to (file, "") for a whole log file.
+        """Convert the argument of a `pin` command to (line id, line text), or to (file, "") for a whole log file.
 
         Raise `UsageError` if there is no such line or file.
         """

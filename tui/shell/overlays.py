@@ -29,14 +29,16 @@ from tui.widgets.themes import ThemeStyles
 
 # The non-printable keys that an overlay may forward to the screen below.
 FORWARDED_CONTROL_KEYS = ("tab", "shift+tab", "left", "right")
-ROWS_MAX = 400  # the longest scrollable text
+ROWS_MAX = 400  # the most rows of text that an overlay is expected to have
 
 
 class Overlay(CompleteFrames, ModalScreen[str]):
     """A scrollable pane over the current screen. Subclasses implement `text`.
 
-    If `LETS_KEYS_THROUGH` is set, a key that the overlay does not use closes the overlay and is forwarded to the screen
-    below. An overlay can show one *item* of a list, such as one node's details, and offer keys that switch items.
+    An overlay may show one *item* of a list at a time, such as the details of one node out of several.
+
+    Attributes:
+        LETS_KEYS_THROUGH: Whether a key that the overlay does not use closes it and is forwarded to the screen below.
     """
 
     AUTO_FOCUS = None
@@ -44,7 +46,10 @@ class Overlay(CompleteFrames, ModalScreen[str]):
     LETS_KEYS_THROUGH = False
 
     class Turned(Message):
-        """A request to repaint the overlay. `by` is 1 for the next item, -1 for the previous, or 0 for the same."""
+        """The user scrolled or switched items, so the overlay must be repainted.
+
+        `by` is 1 for the next item, -1 for the previous one, or 0 after scrolling.
+        """
 
         def __init__(self, by: int = 0) -> None:
             super().__init__()
@@ -69,7 +74,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         yield RowPane("overlay", self._sheet, framed=True)
 
     def restyle(self, sheet: ThemeStyles) -> None:
-        """Apply a new theme."""
+        """Apply the styles of a new theme, `sheet`."""
         self._sheet = sheet
         self.query_one(RowPane).restyle(sheet)
 
@@ -158,7 +163,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
 
 
 def redirect_to_overlay(top: Screen[Any], pressed: ModeScreen.Pressed) -> bool:
-    """Redirect a key to `top` if it is an overlay, and return whether it was.
+    """Send a key press to the topmost screen, `top`, if that is an overlay. Return whether the key was sent.
 
     A key can reach the screen below while an overlay is still opening. This happens, for example, if the user presses
     `?` for the help and types a search word at once.

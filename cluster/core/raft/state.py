@@ -36,14 +36,21 @@ _get_kind = attrgetter("kind")
 _get_match_index = attrgetter("match_index")
 _get_acked_seq = attrgetter("acked_seq")
 _get_acked_us = attrgetter("acked_us")
-# A leader remembers when it sent this many broadcasts, to compute how long it may serve reads without asking a quorum.
-# It sends fewer than this in that period, even if reads cause extra broadcasts.
+# The number of recent broadcasts whose send time a leader keeps. From these times it computes how long it may serve
+# reads without asking a quorum. The limit is enough to cover that period, even if reads cause extra broadcasts.
 BROADCAST_TIMES_MAX = 4_096
 _CONFIG = int(EntryKind.CONFIG)
 
 
 class RaftState:
-    """The state of one Raft node. Times are in microseconds on the node's own clock."""
+    """The state of one Raft node. Times are in microseconds on the node's own clock.
+
+    Args:
+        voters: The initial voters, which apply unless the snapshot or the log has a configuration.
+        hard: The term and vote that were restored from disk.
+        entries: The log entries that were restored from disk.
+        base: The index and term of the entry just before `entries`.
+    """
 
     __slots__ = (
         "acks_received",
@@ -166,10 +173,10 @@ class RaftState:
         self._record_configurations(entries, base[0] + 1)
         self.use_configuration(self.history.newest)
 
-    # ---- writing -------------------------------------------------------------------------------------------------
+    # ---- updates -------------------------------------------------------------------------------------------------
 
     def send(self, to: NodeId, message: RaftMessage, required_index: int = 0) -> None:
-        """Queue a message until the term, the vote and the log up to index `required_index` are durable."""
+        """Queue a message, to be sent once the term, the vote and the log up to `required_index` are durable."""
         if required_index:
             self.deferred.append(DeferredMessage(to, message, required_index))
         else:
@@ -198,7 +205,10 @@ class RaftState:
             self.use_configuration(self.history.newest)
 
     def _record_configurations(self, entries: Sequence[Entry], first: int) -> None:
-        """Record the configurations in `entries` in `history`, except for those that the snapshot covers."""
+        """Add the configurations in `entries` to the node's `ConfigurationHistory`, unless the snapshot covers them.
+
+        `first` is the log index of `entries[0]`.
+        """
         for index, entry in enumerate(entries, first):
             if entry.kind == _CONFIG and index > self.history.newest_index:
                 self.history.add(index, decode_membership(entry.data))
@@ -234,7 +244,7 @@ class RaftState:
         min_us = policy.election_min_us
         self.election_due_us = now + min_us + int(self.rng.random() * (policy.election_max_us - min_us))
 
-    # ---- reading -------------------------------------------------------------------------------------------------
+    # ---- queries -------------------------------------------------------------------------------------------------
 
     def quorum_contact_us(self, now: Micros) -> Micros:
         """Return when this leader last heard from a quorum: the latest time since which a majority has responded."""
@@ -292,4 +302,5 @@ class RaftState:
         return VoteReason(VoteRule.LEADER_LEASE, node=self.leader, age_ms=age_ms)
 
     def _is_leadership_confirmed(self) -> bool:
+        """Return whether a quorum has acknowledged a broadcast since this leader's election or its last pause."""
         return self.quorum_seq() >= self.confirm_seq

@@ -1,6 +1,9 @@
-"""Each editor's typing plan, and the conversion of keystrokes into operations. No I/O.
+"""Plans what each editor types, and converts its keystrokes into operations on the text. No I/O.
 
 Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
+
+An *editor* is a simulated user: alice, bob or carol. A *keystroke* names a word to insert or delete. An *operation* is
+the same edit expressed as character positions, which is the form that operational transformation (OT) needs.
 
 Invariants:
 - A keystroke inserts or deletes a whole word with its trailing space, so a split word always indicates a conflict.
@@ -15,11 +18,13 @@ import msgspec
 
 from scenarios.convergence.ot_divergence.operation import Operation, normalize
 
-Workload = Iterable[Mapping[str, str]]  # items with `by` (an editor or "draft"), `do` (the action) and `word`
+# One item per word, with the keys `word`, `do` ("insert" or "delete") and `by`. `by` is the editor that types the word,
+# or "draft" for a word of the initial text.
+Workload = Iterable[Mapping[str, str]]
 
 
 def active_editors(edits_setting: str) -> tuple[str, ...]:
-    """Return the editors that take part. `edits_setting` selects where they type (see `editor.py`)."""
+    """Return the editors that take part, given the value of the `edits` setting (see `build_plan`)."""
     return ("alice", "bob", "carol") if edits_setting == "one_word" else ("alice", "bob")
 
 
@@ -48,9 +53,12 @@ def initial_text(workload: Workload) -> str:
 
 
 def build_plan(workload: Workload, author: str, edits_setting: str) -> TypingPlan:
-    """Return an author's plan for a value of the `edits` setting.
+    """Return the typing plan of the editor `author`.
 
-    With "one_word", alice inserts after the draft's first word, bob deletes that word, and carol inserts before it.
+    `edits_setting` is the value of the `edits` setting, which selects where the editors type:
+    - "both_ends": bob types at the end of the text, and alice at the beginning.
+    - "one_place": Both insert their words at the beginning, and delete nothing.
+    - "one_word": bob deletes the first word of the initial text, while alice inserts after it and carol before it.
     """
     keystrokes = tuple(Keystroke(item["do"], item["word"]) for item in workload if item["by"] == author)
     if edits_setting == "both_ends":

@@ -2,9 +2,10 @@
 
 Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
 
-The server (`docserver.py`) appends each edit to a log, and the session polls that log. An edit is resent until the
-server accepts it, and the server ignores duplicates. The edit is acknowledged only when the session reads it from the
-log. `client.OtClient` applies the edits to the editor's text.
+An edit is represented by an `Operation`, and travels to the server (`docserver.py`) in a *submission*. The session
+resends a submission until the server has appended it to its log, and the server ignores duplicates. The session polls
+that log, and counts its own edit as acknowledged only once it appears there. `client.OtClient` applies local and remote
+edits to the editor's text.
 
 While the text shows unacknowledged edits, the positions of a remote edit must be shifted to account for them. With the
 setting `client_buffer=off` they are not, and the text diverges from the server's. If the setting is then turned on, the
@@ -28,7 +29,7 @@ from scenarios.kit.rpc import RpcClient
 
 
 class ServerSession:
-    """A `Session` that submits operations to the document server and follows its log."""
+    """Implements the `session.Session` protocol by submitting edits to the document server and polling its log."""
 
     def __init__(self, process: Process, server: RpcClient) -> None:
         self.on_change: Callable[[Operation], None] = lambda _operation: None
@@ -141,6 +142,6 @@ class ServerSession:
         self.on_change(operation)
 
     def _check_all_edits_received(self) -> None:
-        """Set `all_edits_received` once every editor has finished."""
+        """Set the event `all_edits_received` if the log shows that every editor has finished typing."""
         if self._finished_editors >= {*active_editors(self._process.setting("edits"))}:
             self.all_edits_received.set()

@@ -1,7 +1,10 @@
-"""The timeline of a post-mortem: releases, faults, alerts, the response, and the batches' results, as plain text.
+"""Builds the timeline section of a drill's post-mortem, as plain text.
 
-A batch is one run of the service's workload. A release is a setting change that the trainee did not make. The trainee
-is called the responder.
+The timeline lists faults, alerts and the following:
+- *Releases*: setting changes that the trainee did not make.
+- The results of the *batches*. A batch is one run of the service's workload.
+- The actions of the trainee, whom a post-mortem calls the *responder*. One such action is to *pin* a log line, which
+  marks it as evidence.
 """
 
 from __future__ import annotations
@@ -25,7 +28,7 @@ _ACTION_TEXTS: dict[str, str] = {
     Verb.RESTART: "Restarted {}",
     Verb.HINT: "Hint requested",
 }
-# The actions that a post-mortem describes in sections of their own.
+# The actions that the timeline omits by default, because other sections of the post-mortem describe them.
 _SECONDARY_ACTION_TEXTS: dict[str, str] = {
     Verb.PIN: "Pinned {}",
     Verb.UNPIN: "Unpinned {}",
@@ -79,7 +82,7 @@ def _release_events(facts: IncidentFacts) -> Iterator[_TimedText]:
 
 
 def _fault_events(facts: IncidentFacts) -> Iterator[_TimedText]:
-    """Yield the faults of the first batch that had any. The trigger section says whether they recurred."""
+    """Yield the faults of the first batch that had any. Another section reports whether they recurred."""
     for batch in facts.faulted_batches[:1]:
         for fault in batch.truth.faults:
             yield batch.began_s + fault.after_s, f"Fault: {fault.text}"
@@ -145,13 +148,17 @@ def _describe_action(facts: IncidentFacts, record: ActionRecord, *, complete: bo
 
 
 def _describe_detail_result(facts: IncidentFacts, answer: ActionRecord) -> str:
-    """Describe how an answer to the drill's detail question was scored. Only the last answer is scored."""
+    """Describe how the responder's answer to the follow-up question about the diagnosis was scored.
+
+    Only the last answer is scored.
+    """
     if answer is not last_action(facts.log.actions, Verb.DETAIL):
         return "replaced later"
     return {True: "correct", False: "not accepted", None: "not scored"}[facts.drill.score.is_detail_correct]
 
 
 def _describe_resolve(facts: IncidentFacts, request: ActionRecord) -> str:
+    """Describe the outcome of the responder's request to declare the incident resolved."""
     if not facts.is_resolve_accepted(request):
         return "Attempt to resolve rejected: recovery had not been observed"
     is_pending = facts.recovery_confirmed_s is None or request.at_s < max(
@@ -161,8 +168,9 @@ def _describe_resolve(facts: IncidentFacts, request: ActionRecord) -> str:
 
 
 def describe_change(facts: IncidentFacts, record: ActionRecord) -> str:
-    """Describe a setting change. The lab drill's settings stand for one-off operations."""
+    """Describe a mitigation by the responder, such as "Set fencing=on" or "Repair crew dispatched"."""
     name, _, value = record.action.argument.partition("=")
+    # The lab drill (a fault in a Raft cluster) records these one-off operations as if they were setting changes.
     operations = {
         "repair": "Repair crew dispatched",
         "transfer": f"Leadership transfer to {value} requested",

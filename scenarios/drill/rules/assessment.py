@@ -1,14 +1,18 @@
 """Assesses each change by a drill's trainee, for example as helpful or needless, under version 2 of the scoring rules.
 
-A change is a new setting value (`fencing=on`) or a restart (`restart=w1`). In a lab drill, it can also be a repair,
-which takes time and succeeds only after a correct diagnosis. An assessment draws on two sources:
+A *change* is a new setting value (`fencing=on`) or a restart (`restart=w1`). The drill about a faulty Raft cluster (the
+lab drill) also has *repairs*: changes that take time, and succeed only after a correct diagnosis.
 
-- The drill's `Rubric` lists the changes that are known to be helpful, harmful or neutral. It also lists the known
-  fixes, each a set of changes that together end the incident.
-- The batches (runs of the service's workload) before and after the change show whether the impact fell or rose.
+A *batch* is one run of the service's workload. Its *impact* measures its violations and unserved requests. It is
+*clean* if it has no violations and serves enough requests. The service has *recovered* if the drill ends with a streak
+of clean batches.
 
-The service has recovered if the drill ends with a streak of clean batches, which have no violations and serve enough
-requests. A change that may have contributed to the recovery is never assessed as needless.
+An assessment draws on two sources:
+- The drill's `Rubric` lists the changes that are known to be helpful, harmful or neutral. It also lists the *known
+  fixes*, each a set of changes that together end the incident.
+- The batches before and after the change show whether the impact fell or rose.
+
+A change that may have contributed to the recovery is never assessed as needless.
 """
 
 from __future__ import annotations
@@ -96,7 +100,7 @@ def _assess_change(log: DrillLog, record: ActionRecord, earlier_actions: Sequenc
 def _assess_previously_used_value(
     log: DrillLog, record: ActionRecord, earlier_actions: Sequence[ActionRecord]
 ) -> Assessment | None:
-    """Assess a change to a value that the setting has had before. Return None for a new value."""
+    """Assess a return to a setting's earlier value as a rollback or a repeat. Return None for a new value."""
     name, _, value = record.action.argument.partition("=")
     own = [
         other.action.argument
@@ -136,6 +140,7 @@ def _changes_in_force(log: DrillLog, at_s: float) -> set[str]:
 
 
 def _has_known_fix(log: DrillLog, at_s: float) -> bool:
+    """Return whether the changes in force at `at_s` include all changes of some known fix."""
     in_force = _changes_in_force(log, at_s)
     return any(in_force.issuperset(fix) for fix in log.rubric.fixes)
 

@@ -59,8 +59,8 @@ ACTION_LETTERS: dict[str, str] = {
 def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured_effects: Effects | None) -> Debrief:
     """Build the debrief of a finished drill.
 
-    `measured_effects` holds the results of separate runs that each changed one setting of the broken variant. It is
-    None if there are no such measurements.
+    `measured_effects` shows how much each setting helps on its own. It comes from separate runs of the incident,
+    outside the drill, that each changed one setting. It is None if there are no such measurements.
     """
     log = drill.log
     score = drill.score
@@ -120,19 +120,20 @@ def _effects_of_single_settings(log: DrillLog, measured: Effects | None) -> tupl
 
 
 def _explain_served(measured: Effects, effect: Measurement) -> str:
-    """Describe how a setting changed the share of requests served, such as "71% served, 41% without it".
-
-    A setting can reduce the violations and still be rated as making the incident worse, because fewer requests are
-    served. The text then says so.
-    """
+    """Compare the share of requests served with and without a setting: "71% served, 41% without it"."""
     shares = measured.describe_served(effect)
+    # A setting can reduce the violations and still be rated as making the incident worse, because fewer requests are
+    # served. That rating needs an explanation.
     if measured.classify(effect) is Rating.WORSENS and effect.violations < measured.unmitigated.violations:
         return f"fewer violations, but fewer requests are served ({shares})"
     return shares
 
 
 def _list_mitigations(drill: SavedDrill, spec: IncidentSpec, meter: ImpactMeter) -> tuple[Mitigation, ...]:
-    """List the trainee's changes with their observed effect. Changes that first ran in one batch share an entry."""
+    """List the trainee's setting changes, with the effect that each had during the drill.
+
+    Changes that took effect in the same batch share an entry.
+    """
     descriptions = {setting.name: " ".join(setting.help.split()) for setting in spec.settings}
     mitigations = []
     for group in group_changes(drill.log):
@@ -151,6 +152,7 @@ def _list_action_items(facts: IncidentFacts) -> tuple[str, ...]:
 
 
 def _build_detail(drill: SavedDrill) -> DebriefedDetail | None:
+    """Return the follow-up question about the diagnosis with the trainee's answer, or None if it was not scored."""
     score = drill.score
     if score.is_detail_correct is None:
         return None

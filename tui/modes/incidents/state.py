@@ -1,4 +1,8 @@
-"""The UI state of the incidents mode."""
+"""The UI state of the incidents mode.
+
+An incident has a broken and a fixed *variant*, which differ in their settings. In a *manual run*, the run freezes
+before each of the incident's faults, and the user chooses what to inject.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +10,7 @@ from tui.state import ModeState
 
 
 class IncidentState(ModeState, frozen=True):
-    """The selection on the incident screens, and the facts about the selected run that keys and the footer depend on.
+    """What the user has selected, and the facts that determine which keys are available and how they are labelled.
 
     Attributes:
         slug: The name of the selected incident.
@@ -14,11 +18,11 @@ class IncidentState(ModeState, frozen=True):
         process: The selected process of that variant's run.
         setting: The name of the selected setting.
         violation_index: The index of the selected violation.
-        setting_key_labels: Footer labels for the key that changes the setting, longest first: "fencing → on", "→ on",
-            "fencing".
-        editor: The collaborative editor process that the `w` key types into, or "" if none is running.
+        setting_key_labels: Alternative footer labels for the key that changes the selected setting, in order of
+            preference, such as "fencing → on", "→ on" and "fencing".
+        editor: The text editor process that the `w` key types into, or "" if none is running.
         settings_locked: Whether no setting can be changed now.
-        prompt_target: The target of the fault that a frozen manual run is asking about, or "".
+        prompt_target: The target of the fault that the user must decide on in a manual run, or "" if there is none.
         is_busy: Whether a run is in progress or queued.
         has_no_runs: Whether neither variant of the incident has been run yet.
         has_no_faults: Whether the incident injects no faults, because its settings alone cause the failure.

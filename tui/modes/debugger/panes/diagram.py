@@ -4,9 +4,12 @@ Each node has a vertical *lifeline*. A message from n1 to n2 is an arrow between
 the message is delivered. Other rows show faults, state changes, or a *fold* of collapsed routine messages. Glyphs mark
 the selected row (`▸`), its causes (`↑`) and its effects (`↓`), so that the diagram is readable without colour.
 
-A `DiagramRow` says what a row contains, and a `Row` is a rendered line of text. A `Turn` is one node's handling of one
-input, such as a message or a timer. A `Branch` holds the diagram rows of the run, or of an alternative continuation of
-the run. In a *comparison*, two branches are drawn side by side.
+The module uses these types:
+- A `DiagramRow` is the content of one row. Drawing it gives a `Row`, which is a line of styled text.
+- A `Turn` is one node's handling of one input, such as a message or a timer.
+- A `Branch` holds the diagram rows of the run, or of an alternative continuation that the user has started from it.
+
+In a *comparison*, two branches are drawn in adjacent panes. This pane then shows the branch that was created first.
 """
 
 from __future__ import annotations
@@ -38,7 +41,7 @@ _PRE_VOTE_LABEL = "starts a pre-vote"  # short label, without the term
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render the heading and the rows around the selection. In a comparison, this pane shows the older branch."""
+    """Render the heading and the rows around the selection."""
     branches = branch_alignment.compared_branches(view, ui)
     if branches is not None:
         return render_comparison_side(view, ui, branches, 0, width, height)
@@ -81,7 +84,10 @@ def render_all_rows(branch: Branch, width: int) -> list[Row]:
 
 
 def row_index_at_line(view: DebugView, ui: UiState, height: int, line: int) -> int | None:
-    """Return the index of the row drawn at `line` of the pane, or None. Always return None in a comparison."""
+    """Return the index of the diagram row that is drawn `line` lines below the top of the pane.
+
+    Return None if there is no row there, or during a comparison.
+    """
     shown = window_around(len(selection.visible_rows(view, ui)), selection.selected_index(view, ui), height - 1)
     return shown[line - 1] if 0 < line <= len(shown) and branch_alignment.compared_branches(view, ui) is None else None
 
@@ -89,7 +95,10 @@ def row_index_at_line(view: DebugView, ui: UiState, height: int, line: int) -> i
 def render_comparison_side(
     view: DebugView, ui: UiState, branches: tuple[Branch, Branch], branch_index: int, width: int, height: int
 ) -> list[Row]:
-    """Render `branches[branch_index]` so that its rows line up with the other branch. The older branch is first."""
+    """Render `branches[branch_index]` so that its rows line up with those of the other branch.
+
+    `branches` is in order of creation.
+    """
     branch = branches[branch_index]
     row = selection.selected_row(view, ui)
     if row is None:
@@ -152,7 +161,7 @@ def _nodes_involved(branch: Branch, row: DiagramRow) -> frozenset[NodeId]:
 def _draw_row(
     branch: Branch, row: DiagramRow, layout: ColumnLayout, width: int, mark: str, selected_message: int
 ) -> Row:
-    """Draw a row. `mark` is a key of `_MARKS`, or "" for none."""
+    """Draw a row. `mark` is a key of `_MARKS` or "", and `selected_message` is a message ID to highlight or 0."""
     time = (f"{row.at_us / SECOND:.4f}"[:_TIMESTAMP_WIDTH].ljust(_MARK_X), "dim")
     spans = (time, _MARKS.get(mark, (" ", "")), *_draw_events(branch.trace, row, layout, width, selected_message))
     return tuple([(text, f"{style or 'text'}+cursor") for text, style in spans]) if mark == "here" else spans

@@ -1,12 +1,12 @@
-"""A diagram for the run panel that draws an array of counters, such as a Count-Min sketch, as a strip of shaded cells.
+"""Draws the table of an incident run whose last column holds arrays of counters, such as a Count-Min sketch's rows.
 
-It is the run's table with a strip as the last column (`strip = true`, see `scenarios.spec.view`). The higher a counter,
-the denser its shade. The process that records the array can also highlight entries, which are drawn as
-`HIGHLIGHT_GLYPH`.
+Each array is drawn as a *strip*: a line of terminal cells in which a higher counter has a denser shade. The process
+that records the array can also highlight counters, which are drawn as `HIGHLIGHT_GLYPH`. An incident spec selects this
+kind of column with `strip = true` (see `scenarios.spec.view`).
 
 Invariants:
 - All strips share one scale and wrap over the same number of lines.
-- A terminal cell that covers several entries shows their maximum, or `HIGHLIGHT_GLYPH` if any of them is highlighted.
+- A terminal cell that covers several counters shows their maximum, or `HIGHLIGHT_GLYPH` if any of them is highlighted.
 """
 
 from __future__ import annotations
@@ -98,7 +98,7 @@ def _lay_out_columns(offsets: Sequence[int], spans: Sequence[Span]) -> list[Span
 
 
 def _render_strip(column: Column, strip: Strip, entries_per_cell: int) -> list[Span]:
-    """Render a strip with `entries_per_cell` array entries in each terminal cell."""
+    """Render a strip with `entries_per_cell` counters in each terminal cell."""
     marked = {start // entries_per_cell for start in strip.marked}
     used = len(strip.levels) if strip.used is None else strip.used
     cells: list[Span] = []

@@ -5,6 +5,9 @@ From top to bottom, the lanes show:
 - The *vulnerable window*, which is the interval in which a fault triggers the incident's bug.
 - Each process: whether it was up, paused or down, with a mark wherever it wrote a record to its log files.
 
+If there is room below the lanes, the pane lists the selected process's latest *trace events*: the records in which it
+reports its progress.
+
 The broken run and the fixed run are the two *sides*. They use the same time scale, so that they can be compared.
 """
 
@@ -44,7 +47,7 @@ TICK_WIDTH = 8  # minimum distance between two axis labels
 ABBREVIATION_LENGTH_MIN = 3  # letters that an abbreviated process name keeps
 MANUAL_SUFFIX = " (you)"  # follows the label of a fault that the user injected
 MANUAL_LABEL_WIDTH = LABEL_WIDTH - 1 - len(MANUAL_SUFFIX)
-# The number of free rows needed below the lanes to list the selected process's latest progress notes.
+# The number of free rows needed below the lanes to list the selected process's latest trace events.
 TRACE_ROWS_MIN = 3
 PROCESS_LANES_MIN = 3  # the lane of the vulnerable window is shown only if this many process lanes still fit
 # Each entry is (symbol, style, meaning). A narrow legend drops entries from the end.
@@ -98,10 +101,10 @@ def render_legend(width: int, entry_count: int = len(LEGEND), *, ascii: bool = F
 
 
 def _lane_priorities(runs: list[RunView]) -> dict[str, int]:
-    """Rank the processes whose lanes matter most if not all fit. A lower number is more important.
+    """Return a priority by process name, which decides the lanes to show if not all fit.
 
-    A process with a value that the incident spec rates as bad has rank 0. Any other active process has rank 1. Idle
-    processes are omitted.
+    Priority 0, the highest, is for a process whose row in the run's table has a value that the incident spec rates as
+    bad. Priority 1 is for any other process that `has_events`. The remaining processes get no entry.
     """
     priorities = {process.name: 1 for run in runs for process in run.processes.values() if has_events(run, process)}
     bad = (
@@ -176,7 +179,7 @@ def _render_side(
 
 
 def _render_trace_events(run: RunView, process_name: str, axis: TimeAxis, height: int) -> list[list[Span]]:
-    """List the latest progress notes (trace events) that a process wrote, if there is room.
+    """List the latest trace events that a process wrote, if there is room.
 
     A long gap between two timestamps in the list reveals a pause.
     """
@@ -199,7 +202,10 @@ def _truncate(text: str, max_width: int) -> str:
 
 
 def _link_label(ends: tuple[str, ...], max_width: int) -> str:
-    """Return "client>server" for the two ends of a proxy. Abbreviate the client if necessary: "amer.>warehouse"."""
+    """Label a network proxy with the two processes that it connects, as "client>server".
+
+    Abbreviate the client if necessary: "amer.>warehouse".
+    """
     label = ">".join(ends)
     kept = max_width - len(label) + len(ends[0]) - 1
     if len(label) > max_width and kept >= ABBREVIATION_LENGTH_MIN:
@@ -246,9 +252,9 @@ def _faults_by_lane(run: RunView) -> list[list[ObservedFault]]:
 
 
 def merge_typed_words(faults: Iterable[ObservedFault]) -> list[ObservedFault]:
-    """Merge consecutive entries that type text into the same editor, so that they do not crowd out real faults.
+    """Merge consecutive `type` faults on the same editor process, so that they do not crowd out other faults.
 
-    In a collaborative editing incident, the run lists each such `type` action among its faults.
+    In a collaborative editing incident, the run records each word that is typed into an editor as a `type` fault.
     """
     merged: list[ObservedFault] = []
     for fault in faults:

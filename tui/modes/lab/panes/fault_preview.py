@@ -1,4 +1,6 @@
-"""Determines the nodes that a fault key applies to, and previews a command's effect below the lab's prompt.
+"""Chooses the target nodes for the keyboard shortcuts that inject faults, and previews a command below the prompt.
+
+In the lab, the user can *select* one node with the cursor, and *mark* several nodes to act on them together.
 
 A *side* is a group of nodes that a partition leaves connected. A *roster* is a snapshot of the nodes, roles and faults.
 """
@@ -18,7 +20,7 @@ from tui.modes.lab.state import LabState
 from tui.state import PreviewLine, UiState, hints
 
 NODE_NAMES_MAX = 12
-# The rows below a prompt. A partition with more sides than this has several of them in the last row.
+# The height of the preview. If a partition has more sides than this, several sides share the last row.
 PREVIEW_ROWS = 2
 
 
@@ -33,7 +35,7 @@ def build_partition_command(ui: UiState, roster: Roster) -> str:
     """Return a command that partitions the marked nodes from the rest.
 
     Without marks, it partitions a minority that includes the leader, so that the majority holds an election. Raise
-    `UsageError` if the minority cannot be resolved.
+    `UsageError` if no such minority can be determined.
     """
     state = ui.of(LabState)
     if state.marked:
@@ -44,10 +46,10 @@ def build_partition_command(ui: UiState, roster: Roster) -> str:
 
 
 def preview_command(text: str, roster: Roster, dialect: Dialect = LAB) -> tuple[PreviewLine, ...]:
-    """Preview the effect of a command. Raise `UsageError` if it is invalid.
+    """Preview the effect of a partition or throttle command. Raise `UsageError` if the command is invalid.
 
-    A partition lists each resulting side and whether it has a quorum, or the candidates for a random target. A throttle
-    shows its rate in bytes, because the `b` in `64kb/s` is ambiguous.
+    For a partition, list each resulting side and whether it has a quorum. If the target is random (`any`), list the
+    candidate nodes instead. For a throttle, show the rate in bytes, because the `b` in `64kb/s` is ambiguous.
     """
     command = parse(text, dialect)
     if isinstance(command, Throttle):
@@ -89,7 +91,7 @@ def _describe_side_of_user_nodes(letter: str, side: Sequence[NodeId], roster: Ro
 
 
 def _describe_side(letter: str, side: Sequence[NodeId], roster: Roster, *, is_brief: bool) -> PreviewLine:
-    """Describe one side of a partition: its nodes, and whether it has a quorum. `is_brief` omits the consequence."""
+    """Describe one side of a partition: its nodes, and whether it has a quorum. `is_brief` omits what happens next."""
     voters = [node for node in side if node in roster.voters and node in roster.running]
     names = _format_side_names(side, roster)
     count = f"{len(voters)} of {len(roster.voters)} voters"

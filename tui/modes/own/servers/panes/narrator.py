@@ -1,4 +1,8 @@
-"""The narrator for servers: the two rows that state the most important fact about the run, and the next step."""
+"""The narrator pane of a lab that runs the user's real servers, such as etcd.
+
+In two rows, the pane shows a `Narration`: the most important fact about the run, and a suggested next step. Each
+`_narrate_*` function is a *rule* that covers one situation. A rule that does not apply returns None.
+"""
 
 from __future__ import annotations
 
@@ -21,12 +25,13 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def narrate(view: ClusterView) -> Narration:
-    """Return the narration of the first rule that applies."""
+    """Return the narration of the most important rule that applies."""
     narration = next(filter(None, (rule(view) for rule in _RULES)))
     return narration._replace(text=name_servers(view, narration.text))
 
 
 def _narrate_failure(view: ClusterView) -> Narration | None:
+    """Report an error that stopped the run itself, as opposed to a violation that a checker found."""
     return Narration(f"The run failed: {view.traffic.failure}", "bad") if view.traffic.failure else None
 
 
@@ -110,7 +115,7 @@ def _narrate_normal_operation(view: ClusterView) -> Narration:
     return Narration(text, style, "Press p and enter to partition the network, or x to crash the selected server.")
 
 
-# Most important first. A rule returns None if it does not apply.
+# Most important first.
 _RULES: tuple[Callable[[ClusterView], Narration | None], ...] = (
     _narrate_failure,
     _narrate_freeze,
