@@ -1,8 +1,10 @@
-"""Answers `why PATTERN`, and describes the events and node states of one step.
+"""Answers the debugger command `why PATTERN`, and describes the events and node states of one step.
 
-An answer is a list of claims (checkable statements). It covers the run up to the step at which the question is asked.
-A step is one numbered event of the run. A pattern is a search expression such as `role leader`, and a `Hit` is one
-match of a pattern (see `patterns`).
+A run's *trace* lists its events, which are numbered as *steps*. A *pattern* is a search expression such as
+`role leader`, and a `Hit` is one match of a pattern in the trace (see `patterns`).
+
+An answer is a list of *claims* (checkable statements). It covers the run up to the step at which the question is asked.
+A parameter named `nodes` lists all nodes of the run.
 """
 
 from __future__ import annotations
@@ -44,6 +46,7 @@ def _describe_node_condition(trace: RunTrace, node: NodeId, nodes: Sequence[Node
 
 
 def _explain_newest_hit(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
+    """Build the core of `explain_newest_match`'s answer: the causes of the match, without any further context."""
     newest: Hit | None = None
     for hit in find_hits(trace, pattern, 0):
         if hit.step > step:
@@ -88,6 +91,7 @@ def writes_submitted_at(trace: RunTrace, step: int) -> list[Claim]:
 
 
 def _write_outcome(trace: RunTrace, turn: Turn) -> Claim:
+    """Describe whether a turn (one node's handling of one input) had its last disk write completed or lost."""
     token = turn.writes[-1]
     stops = (record for record in trace.events if record.step >= turn.step and isinstance(record.event, ProcessChanged))
     crashed = next((record.step for record in stops if _is_crash_after(trace, record, turn)), None)

@@ -3,9 +3,11 @@
 For example, if a write completes and a later read returns an overwritten value, a few operations prove the violation,
 however many came before them.
 
-Such a part is an *excerpt*. It assumes nothing about the earlier history, so the key may start with any value. A
-*mutation* (a write, compare-and-set or append) that was in progress when the excerpt began is included as
-*indeterminate*: it may take effect at any time, or never.
+Such a part is an *excerpt*. It assumes nothing about the operations before it, so the key may start with any value.
+The exception is an excerpt that starts at the beginning of the history, which keeps the history's initial values.
+
+A *mutation* is a write, compare-and-set or append. A mutation is *indeterminate* if its outcome is unknown: it may
+take effect at any time, or never. One that was in progress when the excerpt began is treated as indeterminate.
 
 A read *observes* the value that it returns, and a compare-and-set (CAS) observes the value that it expects.
 
@@ -29,9 +31,9 @@ from cluster.check.violation import OK, UNKNOWN
 
 _BUDGET_STEPS = 60_000  # the default limit on the total search steps of one `BudgetedChecker`
 _STEPS_PER_CHECK_MAX = 2_000  # the limit on the steps of one depth-first search
-_PRECEDING_OPERATIONS_KEPT = 200  # how many operations are kept before the index given to `drop_older_operations`
-_MISSED_MUTATIONS_MAX = 8  # how many of the mutations before a read `prove_stale_read` tries, newest first
-_INDETERMINATE_MAX = 8  # with more indeterminate operations, an excerpt is checked by depth-first search
+_PRECEDING_OPERATIONS_KEPT = 200  # see `drop_older_operations`
+_MISSED_MUTATIONS_MAX = 8  # how many mutations `prove_stale_read` tests as the one that a read missed
+_INDETERMINATE_MAX = 8  # the most indeterminate operations for which `RegisterChecker` is tried before a search
 
 
 class Excerpt(msgspec.Struct, frozen=True):
@@ -50,7 +52,8 @@ class Excerpt(msgspec.Struct, frozen=True):
 def build_excerpt(history: Sequence[Operation], start_index: int, initial_values: tuple[State, ...] | None) -> Excerpt:
     """Return the excerpt of `history`, which is in invocation order, from `start_index` to the end.
 
-    `initial_values` are the key's possible values at the start of the whole history.
+    `initial_values` are the key's possible values at the start of the whole history. The excerpt keeps them only if
+    `start_index` is 0.
     """
     if start_index <= 0:
         return Excerpt(tuple(o for o in history if o.affects_linearizability), initial_values)
@@ -66,7 +69,10 @@ def build_excerpt(history: Sequence[Operation], start_index: int, initial_values
 
 
 def drop_older_operations(history: Sequence[Operation], start_index: int) -> tuple[list[Operation], int]:
-    """Drop the operations long before `start_index`. Return the remaining ones and the number dropped."""
+    """Drop the operations that are more than `_PRECEDING_OPERATIONS_KEPT` positions before `start_index`.
+
+    Return the remaining operations and the number dropped.
+    """
     begin = start_index - _PRECEDING_OPERATIONS_KEPT
     if begin <= 0:
         return list(history), 0
@@ -187,6 +193,7 @@ def prove_stale_read(
     """Return an excerpt that proves that `history[read_index]` is a stale read, or None if none is found.
 
     A stale read, the most common violation, misses a mutation that completed before the read was invoked.
+    `initial_values` is as in `build_excerpt`.
     """
     culprit = history[read_index]
     for mutation_index in _find_earlier_mutations(history, read_index):
@@ -225,7 +232,7 @@ def drop_unobserved(
     """Return `operations` without those in `to_remove`, but keep the ones that the proof of a violation needs.
 
     The proof needs `culprit`, the operation that cannot be linearized, and every mutation whose value a remaining
-    operation may have observed.
+    operation may have observed. `has_appends` is whether the key has append operations.
     """
     removed = {o for o in to_remove if o is not culprit}
     while True:

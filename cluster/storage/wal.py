@@ -6,8 +6,9 @@ writes one record with its new term and vote (Raft's *hard state*), and then one
 Records are numbered from 1 without gaps, and are stored in a series of files called *segments*. A segment consists of a
 header, records and then zeros. A record consists of a header (see `Record`) and a msgpack body.
 
-A crash can leave the last write incomplete. Such a *torn write* is expected, and replay ends the log just before it.
-Any other invalid data is corruption, and raises `CorruptLog`.
+*Replay* applies the records in order when the node starts. A crash can leave the last write incomplete. Such a *torn
+write* is expected, and replay ends the log just before it. Any other invalid data is corruption, and raises
+`CorruptLog`. A parameter named `path` is used only in error messages.
 """
 
 from __future__ import annotations
@@ -24,21 +25,21 @@ from cluster.core.errors import UNDECODABLE, CorruptLog, NewerFormat
 from cluster.core.raft.messages import Entry, HardState, Snapshot
 
 WAL_VERSION: Final = 2
-MAGIC: Final = b"FAULTWAL"
-MARKER: Final = b"\xf1\xa7\xc3\x0e"
+MAGIC: Final = b"FAULTWAL"  # starts each segment
+MARKER: Final = b"\xf1\xa7\xc3\x0e"  # starts each record
 # Entries are split into records of about this size, which limits the loss from one bad CRC and the reader's memory.
 RECORD_BODY_BYTES_TARGET: Final = 1024 * 1024
 RECORD_BODY_BYTES_MAX: Final = 4 * 1024 * 1024
 
-# Fields: magic, version, shape, segment number, first sequence number, salt, header CRC.
+# Fields (see `SegmentHeader`): magic, version, shape, segment number, first sequence number, salt, header CRC.
 _SEGMENT_HEADER = struct.Struct(">8sHHQQII")
-# The low 15 bits of "shape" are the segment's length, as a multiple of 64 KiB. The top bit is `SegmentHeader.followed`.
-# Earlier releases write zero for "shape" and ignore it when reading.
+# "Shape" packs two values into 16 bits: `SegmentHeader.followed` in the top bit, and `SegmentHeader.length`, in units
+# of 64 KiB, in the rest. Earlier releases write zero for "shape" and ignore it when reading.
 LENGTH_UNIT_BYTES: Final = 64 * 1024
 _FOLLOWED: Final = 1 << 15
-# Big-endian fields, with their sizes in bytes:
-# marker 4 | type 1 | commit lag 3 | body length 4 | sequence 8 | synced sequence 8 | CRC-32 4
-# The type and the commit lag are packed into one integer.
+# The big-endian fields of a record header (see `Record`), with their sizes in bytes:
+# marker 4 | kind 1 | commit lag 3 | body length 4 | sequence 8 | synced sequence 8 | CRC-32 4
+# The kind and the commit lag are packed into one integer.
 RECORD_HEADER: Final = struct.Struct(">4sIIQQI")
 KIND_SHIFT: Final = 24
 COMMIT_LAG_MAX: Final = (1 << KIND_SHIFT) - 1
@@ -49,7 +50,7 @@ CRC_OFFSET = RECORD_HEADER_BYTES - CRC.size
 
 
 class Kind(IntEnum):
-    """The type of a record. `KIND_BY_BODY_TYPE` maps each body class to its type."""
+    """The kind of a record, which determines the class of its body (see `KIND_BY_BODY_TYPE`)."""
 
     HARD = 1
     ENTRIES = 2
@@ -109,8 +110,8 @@ class Record(msgspec.Struct, frozen=True):
     Attributes:
         sequence: The record's number, counted across all segments.
         synced_sequence: The number of the newest record that was already durable when this one was written.
-        commit_lag: Raft's commit index, stored as `last_index + 1 - commit`, where `last_index` is the index of the
-            last entry after this record is applied. 0 means unknown; earlier releases write 0 and ignore the field.
+        commit_lag: One more than the number of uncommitted entries in the log, once this record is applied. Replay
+            derives Raft's commit index from it. 0 means unknown; earlier releases write 0 and ignore the field.
         end: The offset just after the record in its segment.
     """
 

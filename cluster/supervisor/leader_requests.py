@@ -1,8 +1,9 @@
-"""Sends leadership transfers and membership changes to the leader of a live lab.
+"""Sends leadership transfers and membership changes to the Raft leader of a lab (a running local cluster).
 
 Invariants:
 - Membership changes run one at a time, in the order in which they were requested.
-- The timeout is measured in lab time, so a freeze does not fail a request.
+- A command's timeout is measured in *lab time*, which stops while the user has frozen the lab. A freeze therefore never
+  fails a command.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US, RETRY_INTERVAL_US, LeaderCommand, LeaderRequest
 from cluster.telemetry.view import ClusterView
 
-# A leader that is paused or has just died must not use up the whole timeout.
+# The timeout of one attempt. A leader that is paused or has just died must not use up the command's whole timeout.
 _RESPONSE_TIMEOUT_US: Micros = 1 * SECOND
 
 
@@ -32,7 +33,7 @@ class LeaderRequests:
         self._membership_lock = asyncio.Lock()
 
     async def execute(self, command: LeaderCommand) -> CommandResult:
-        """Run a resolved command until it has a result or times out."""
+        """Run a command until it has a result or times out. Its targets must already be resolved to node IDs."""
         deadline_us = self._lab_now_us() + COMMAND_TIMEOUT_US
         if isinstance(command, model.Transfer):
             return await self._retry_until_done(LeaderRequest(command), deadline_us)

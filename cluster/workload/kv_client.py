@@ -47,7 +47,13 @@ class LeaseLost(Exception):
 
 
 class KeyValueClient:
-    """A client that sends through `router`. Concurrent writes share one session if `policy` allows retries."""
+    """A client of the store. All of its writes, even concurrent ones, share one session.
+
+    Args:
+        router: Sends each attempt to the cluster's leader.
+        policy: The retry settings. If `policy.attempts` is 1, the client opens no session.
+        timeout_us: The default timeout of a request.
+    """
 
     def __init__(self, router: Router, policy: ClientPolicy = ClientPolicy(), timeout_us: Micros = 1_000 * MS) -> None:
         self._router = router
@@ -72,7 +78,8 @@ class KeyValueClient:
         """Send a write and return the reply and the last node tried.
 
         By default, make up to `policy.attempts` attempts within the client's timeout. If `within_us` is given, retry
-        for that long instead. Retries are safe only if `policy.attempts` exceeds 1, because that enables the session.
+        for that long instead. Do not pass `within_us` if `policy.attempts` is 1: without a session, a retried write may
+        be applied twice.
         """
         attempts = 0 if within_us else self._retries.attempts
         if attempts == 1:
@@ -126,7 +133,7 @@ class KeyValueClient:
             await asyncio.sleep(_RETRY_DELAY_US / 1e6)
 
     def _is_final(self, reply: Reply) -> bool:
-        """Return whether `reply` is a failure that settles the outcome of all attempts of the request."""
+        """Return whether `reply` is a failure of the whole request, as opposed to a rejection of only this attempt."""
         # A failure from the store, which has a revision, is final. A node's rejection applies only to one attempt. A
         # client with the injected bug of retrying without a session treats every failure as final.
         return reply.outcome == "fail" and (reply.revision > 0 or self._retries.without_session)
@@ -144,9 +151,10 @@ class KeyValueClient:
     # ---- watches ------------------------------------------------------------------------------------------------
 
     async def watch(self, first: str, end: str | None, revision: int = 0) -> AsyncIterator[KeyValue]:
-        """Yield each change to a key range once and in order, starting at `revision` (0 for now). Reconnect as needed.
+        """Yield each change to the key range from `first` to `end`, once and in order. Reconnect as needed.
 
-        Raise `WatchEnded` if a node rejects or cancels the watch, for example after a compaction.
+        Start at the store revision `revision`, or with the next change if it is 0. Raise `WatchEnded` if a node rejects
+        or cancels the watch, for example after a compaction.
         """
         # The keys already yielded for `revision`, because a batch may end within a revision.
         yielded_keys: set[str] = set()

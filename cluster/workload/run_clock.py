@@ -1,7 +1,10 @@
 """The clock that each process of an incident run uses for timestamps and durations.
 
-*Machine time* is the kernel's monotonic clock, which never stops. *Lab time* stops while the run is frozen. *Run time*
-is lab time if this process has installed a lab clock, and machine time otherwise.
+The user can freeze a run, or slow it down. Timeouts must then stop or slow down too, so the processes of such a run
+share a *lab clock* (`LabClock`), which stops and slows down with the run.
+
+*Machine time* is the time of the kernel's monotonic clock, which never stops. *Run time* is the time of the lab clock
+if this process has installed one, and machine time otherwise.
 
 Measure durations with this module or with the event loop's time. After `loop_with_lab_clock` has installed a lab clock,
 both exclude freezes.
@@ -33,7 +36,10 @@ def install_clock(clock: LabClock) -> None:
 
 
 def loop_with_lab_clock(path: str, fallback: LoopFactory = asyncio.new_event_loop) -> LoopFactory:
-    """Install the lab clock at `path` and return a factory for loops that use it, or `fallback` if `path` is ""."""
+    """Install the lab clock that is shared through the file `path`, and return a factory for event loops that use it.
+
+    If `path` is "", install nothing and return `fallback`.
+    """
     if not path:
         return fallback
     clock = LabClock(path)
@@ -47,18 +53,18 @@ def has_lab_clock() -> bool:
 
 
 def now_us() -> Micros:
-    """Return the run's monotonic time: lab time if a lab clock is installed, else machine time."""
+    """Return the current run time."""
     machine_us = monotonic.now_us()
     return machine_us if _ProcessClock.clock is None else _ProcessClock.clock.now(machine_us)
 
 
 def to_run_time_us(machine_us: Micros) -> Micros:
-    """Convert a machine timestamp, such as one from another process, to the run's time."""
+    """Convert a machine timestamp, such as one from another process, to run time."""
     return machine_us if _ProcessClock.clock is None else _ProcessClock.clock.past_lab_time(machine_us)
 
 
 def wall_us() -> Micros:
-    """Return the wall-clock time. With a lab clock, subtract the time that freezes and slow motion have cost."""
+    """Return the wall-clock time, minus the amount by which run time has fallen behind machine time."""
     machine_us = monotonic.now_us()
     return time.time_ns() // 1_000 - (
         0 if _ProcessClock.clock is None else machine_us - _ProcessClock.clock.now(machine_us)

@@ -1,12 +1,15 @@
 """Defines `DrillLog`, the record of a drill from which its score is computed.
 
-A drill runs the service's workload repeatedly, and each run is a batch. A batch is clean if it had no correctness
-violations and completed enough of its expected work. A typical log reads:
+In a drill, a trainee is on call for a service that has an incident. The drill runs the service's workload repeatedly,
+and each run is a *batch*. A batch is *clean* if it meets two conditions: it had no correctness violations, and it
+completed enough of its expected work. A typical log reads:
 
 1. Batches 1 and 2 run before the incident starts. These are baseline batches.
 2. The incident starts with batch 3, so this and all later batches are called affected. An alert pages the trainee.
 3. The trainee performs actions, such as pinning a log line to mark it as evidence, or changing a setting.
 4. Batches 6 and 7 are clean again, so the service has recovered.
+
+An *instructor* may supervise the drill. In a *team drill*, several trainees, the *responders*, share one incident.
 """
 
 from __future__ import annotations
@@ -39,7 +42,7 @@ class BatchResult(msgspec.Struct, frozen=True):
         settings: The settings that the batch ran with.
         evidence_files: Prefixes of the log files that show the root cause.
         served: The completed work, from 0 to 1, relative to what the service completes with the incident fixed.
-        truth: The facts that the trainee's answers are scored against. They stay hidden until the debrief.
+        truth: The facts that the trainee's answers are scored against. They stay hidden until the drill ends.
         host_overloaded: The host was overloaded, so the result is invalid whatever the verdict.
     """
 
@@ -58,7 +61,7 @@ class BatchResult(msgspec.Struct, frozen=True):
 
     @property
     def clean(self) -> bool:
-        """Whether the batch had no violations and served enough requests. Stopping the service is not a fix."""
+        """Whether the batch had no violations and completed enough work, which a stopped service does not."""
         return self.served >= SERVED_MIN and self.has_no_impact
 
     @property
@@ -68,14 +71,14 @@ class BatchResult(msgspec.Struct, frozen=True):
 
     @property
     def has_no_impact(self) -> bool:
-        """Whether the verdict shows no correctness problem. Unlike `clean`, this ignores how much work was served."""
+        """Whether the batch had no violations. This is the first of the two conditions of `clean`."""
         # An inconclusive (VACUOUS) run counts too: a successful mitigation can prevent the failure from being triggered
         # at all.
         return self.verdict == "PASS" or (self.verdict == "VACUOUS" and not self.violations)
 
     @property
     def invalid(self) -> bool:
-        """Whether the result is invalid: an overloaded host, an ERROR, or a baseline batch that was not clean."""
+        """Whether the batch cannot be scored: an overloaded host, an ERROR verdict, or an unclean baseline batch."""
         return self.host_overloaded or self.verdict == "ERROR" or (not self.affected and not self.clean)
 
 
@@ -98,7 +101,8 @@ def describe_batch(batch: BatchResult) -> str:
 class ActionOutcome(StrEnum):
     """What an action achieved, where that matters for the score and the batches do not show it.
 
-    A repair is an action in a lab drill. It sends a simulated crew, which succeeds only if the diagnosis is right.
+    A *repair* is an action in drills about a node or network fault in a Raft cluster. It sends a simulated crew, which
+    takes some time and succeeds only if the diagnosis is right.
     """
 
     NONE = ""
@@ -136,7 +140,7 @@ class ActionRecord(msgspec.Struct, frozen=True):
 
     @property
     def description(self) -> str:
-        """Describe the action for a timeline: `mitigate fencing=on (applied immediately)`, after any `[actor]`."""
+        """The action as text, such as `[ann] mitigate fencing=on (applied immediately)` if ann is the actor."""
         has_free_text = self.action.verb in _FREE_TEXT_VERBS
         command = command_name(self.action.verb) + (":" if has_free_text else "")
         actor = f"[{self.actor}]" if self.actor else ""
@@ -158,7 +162,7 @@ class Remark(msgspec.Struct, frozen=True):
 
     @property
     def description(self) -> str:
-        """Describe the remark for a timeline: `instructor hint: check w1`, after any `[actor]`."""
+        """The remark as text, such as `[bob] instructor hint: check w1` if bob is the actor."""
         text = f"instructor {self.kind}: {self.text}"
         return f"[{self.actor}] {text}" if self.actor else text
 
@@ -183,7 +187,7 @@ class Rubric(msgspec.Struct, frozen=True):
         detail_question: The question that completes the diagnosis, about a fact that only the logs show, such as the
             affected node. Empty if this drill asks none.
         fixes: The known sets of changes that fix the incident.
-        helpful: The changes that are known to reduce the impact, belong to a fix or complete an action item.
+        helpful: The changes that are known to reduce the impact, belong to a fix or complete a post-mortem action item.
         harmful: The changes that were measured to increase the impact when made alone.
         neutral: The changes that were measured to have no effect when made alone.
     """
@@ -208,8 +212,8 @@ class DrillLog(msgspec.Struct, frozen=True):
         rules: The version of the scoring rules.
         rubric: The facts about the incident that version 2 of the scoring rules uses.
         pauses: The periods that do not count towards any response time.
-        is_basic_script: Whether a script ran the drill without pinning individual lines, answering the detail question,
-            setting a severity or posting a status update.
+        is_basic_script: Whether the actions came from a script instead of a trainee, and that script used none of the
+            following: pins of individual lines, an answer to the detail question, a severity, a status update.
         team: The participants of a team drill; unset in a solo drill.
     """
 
@@ -292,7 +296,10 @@ def last_diagnosis(actions: Sequence[ActionRecord]) -> ActionRecord | None:
 
 
 def current_pins(actions: Sequence[ActionRecord]) -> dict[str, ActionRecord]:
-    """Return the pins that were not removed, oldest first. A key is a line (`4:ledger/payd:12`) or a log file."""
+    """Return the actions that pinned evidence and were not undone, oldest first.
+
+    Each key identifies the evidence: a log line, such as `4:ledger/payd:12`, or a whole log file.
+    """
     pins: dict[str, ActionRecord] = {}
     for record in actions:
         if record.action.verb == Verb.PIN:
@@ -325,7 +332,7 @@ def recovered_at(log: DrillLog, affected_batches: Sequence[BatchResult]) -> floa
 
 
 def is_resolve_accepted(affected_batches: Sequence[BatchResult], at_s: float) -> bool:
-    """Return whether the console accepts a `resolve` at that time: the latest completed batch must be clean."""
+    """Return whether the trainee may resolve the incident at `at_s`: the latest completed batch must be clean."""
     completed = [batch for batch in affected_batches if batch.ended_s <= at_s]
     return bool(completed) and completed[-1].clean
 

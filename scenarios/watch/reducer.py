@@ -1,15 +1,18 @@
 """Builds the dashboard's snapshot of an incident run (`RunView`) from the messages that the run sends.
 
-Most messages carry a batch of records, which are new JSON lines from one of the run's files. For example, a `charged`
-record from `ledger/payd.jsonl` adds 1 to its order's row in the table, and puts a mark on the timeline.
+Most messages carry a batch of new *records* from one of the run's log files. A record is one line of JSON, so a
+parameter that holds a record is named `line`. The dashboard shows the records in a table, counters, curves and a
+timeline. For example, a `charged` record from `ledger/payd.jsonl` adds 1 to a cell in its order's row of the table, and
+puts a mark on the timeline.
 
 The file determines what a record updates:
 - `phases.jsonl`, `supervisor.jsonl` and `faults.jsonl` update the run's phase, its processes and its faults.
-- Files in `ledger/`, `history/` and `trace/` update the table, counters and curves that the incident spec defines.
+- Files in `ledger/` (a service's actions), `history/` (a client's requests) and `trace/` (a process's internal events)
+  update the table, counters and curves that the incident spec defines.
 
-A column of the table either summarizes records, for example by counting them, or shows which of several stages a row
-has reached (`scenarios.spec.view`). A parameter named `part` is the summarizing column, or the stage, that matched the
-record.
+The spec has two ways to fill a column of the table (`scenarios.spec.view`). A plain `Column` aggregates records, for
+example by counting them. Alternatively, the column lists `ColumnStage`s, such as "sent" and "paid", and shows the stage
+that a row reached last. A `Cell` is a value with a timestamp: a table cell, a counter or a point of a curve.
 
 This module does not validate records. They are validated when the verdict is computed.
 """
@@ -105,7 +108,7 @@ def _apply_each_line(
     batch: RecordLines,
     apply_line: Callable[[run_view.RunView, dict[str, Any]], run_view.RunView],
 ) -> run_view.RunView:
-    """Apply `apply_line` to each line that has a timestamp, and advance the snapshot's time. Skip other lines."""
+    """Call `apply_line` for each record that has a timestamp, and advance the snapshot's time. Skip the others."""
     for line in batch.lines:
         if isinstance(line.get("mono_ns"), int):
             run = apply_line(run, line)
@@ -197,7 +200,7 @@ def _update_active_fault(
 
 
 def _apply_records(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
-    """Update the table, counters, timeline and curves with lines of a ledger, history or trace file."""
+    """Update the table, counters, timeline and curves with records of a ledger, history or trace file."""
     view = run.view
     columns = [(i, column) for i, column in enumerate(view.column) if concerns_file(column, batch.file)]
     counters = [(i, counter) for i, counter in enumerate(view.counter) if concerns_file(counter, batch.file)]
@@ -340,7 +343,10 @@ def _insert_slot(slots: tuple[int, ...], slot: int) -> tuple[int, ...]:
 def _cell_after_record(
     part: Column | ColumnStage, kind: str, previous: run_view.Cell | None, line: dict[str, Any], at_ns: int
 ) -> run_view.Cell:
-    """Return the cell after applying one record. `previous` is None for a new cell."""
+    """Return a cell's new content after a record of type `kind`, which matched the column or stage `part`.
+
+    `previous` is None for a new cell.
+    """
     if isinstance(part, ColumnStage):
         if previous is not None and at_ns < previous.at_ns:
             return previous
@@ -353,9 +359,10 @@ def _cell_after_record(
 def _is_timeline_event(
     part: Column | ColumnStage, key: str, row: str, line: dict[str, Any], previous_values: dict[str, tuple[str, str]]
 ) -> bool:
-    """Return whether a record gets a mark on the timeline. Gauge readings and unchanged states get none.
+    """Return whether a record that matched the column or stage `part` gets a mark on the timeline.
 
-    The state is remembered in `previous_values[key]` for the next call.
+    A record gets no mark if it only reports a gauge, or repeats the previous `row` and value. To detect repeats, the
+    function stores both in `previous_values[key]`, where `key` identifies the file, the record type and the column.
     """
     if isinstance(part, Column) and parse_show(part)[0] != "newest":
         return True  # an aggregate, such as a count or sum, marks every record
@@ -369,7 +376,7 @@ def _is_timeline_event(
 
 
 def _aggregate_cell(column: Column, previous: run_view.Cell | None, line: dict[str, Any], at_ns: int) -> run_view.Cell:
-    """Apply the column's `show` function to one more record."""
+    """Add one record to a cell, using the column's aggregate function (`show`), such as count or sum."""
     function, name = parse_show(column)
     newest_ns = max(at_ns, previous.at_ns if previous is not None else 0)
     old = previous.value if previous is not None else None
@@ -399,7 +406,7 @@ def _clear_if_retracted(
 
 
 def _append_trace_events(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
-    """Add a batch of trace lines to the most recent trace events."""
+    """Add a batch of trace records to the most recent trace events."""
     name = batch.file.partition("/")[2].removesuffix(".jsonl")
     marks = [
         run_view.TraceEvent(record_time_ns(line), name, str(line["event"]), _format_fields(line))
@@ -416,7 +423,7 @@ def _append_trace_events(run: run_view.RunView, batch: RecordLines) -> run_view.
 
 
 def _record_proxy_link(run: run_view.RunView, proxy: str, batch: RecordLines) -> run_view.RunView:
-    """Record which link a proxy serves, from its trace."""
+    """If the batch shows that `proxy` started as a network proxy, store the two processes that it connects."""
     ends = [
         (str(line.get("src", "")), str(line.get("dst", "")))
         for line in batch.lines
@@ -443,7 +450,7 @@ def _format_fields(line: dict[str, Any]) -> str:
 
 
 def _record_window_times(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
-    """Add the times at which the batch's records start or end the period in which a fault causes violations."""
+    """Store the times at which the batch's records open or close the window in which a fault causes violations."""
     window = run.description.window if run.description is not None else None
     if window is None:
         return run

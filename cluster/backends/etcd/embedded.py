@@ -1,6 +1,7 @@
 """Runs faultline's own Raft cluster in place of etcd, as the key-value store of an incident.
 
-The incident runner starts and signals the node processes. This module receives their telemetry and tracks their state,
+A *backend* is a service that an incident depends on, and the incident runner controls a backend's servers through a
+`Group`. The runner starts and signals the node processes. `RaftGroup` receives their telemetry and tracks their state,
 so that the runner can ask, for example, which process is the leader now.
 
 Each node has two names: a node ID inside the cluster (`n1`), and a process name in the incident (`kv1`). This module
@@ -53,9 +54,9 @@ from cluster.telemetry.events import (
 from cluster.telemetry.roster import build_roster
 from cluster.workload.run_clock import to_run_time_us
 
-# The attributes of a backend module, as documented in `cluster.backends.group.Kind`. The user may replace this cluster
-# with an external etcd, which needs the gRPC client aetcd. That client is not preloaded, as gRPC is not fork-safe.
-REQUIRED_PACKAGES = ("aetcd",)
+# Every backend module defines the following five constants (see `cluster.backends.group.Kind`).
+REQUIRED_PACKAGES = ("aetcd",)  # a gRPC client, needed only if the user replaces this cluster with an external etcd
+# Imported before the processes are forked. aetcd is left out, because gRPC is not fork-safe.
 PRELOAD_MODULES = ("cluster.node.process", "cluster.backends.etcd.raft_client")
 URL_FORMAT = ETCD
 CHECK_FUNCTION = "cluster.backends.etcd.etcd_client:check"
@@ -67,14 +68,14 @@ _FAULT_CONFIRM_TIMEOUT_S = 5.0
 
 
 def prepare(spec: GroupSpec, trace: Trace) -> RaftGroup:
-    """Create the group. Raise `UsageError` for an invalid policy or invalid timers."""
+    """Create the group without starting it. Raise `UsageError` if `spec.options` has invalid settings or timers."""
     return RaftGroup(spec, trace, build_policy(spec.options, spec.scale))
 
 
 class RaftGroup(Group):
     """The nodes of the Raft cluster, as the incident runner controls them."""
 
-    injects_link_faults = True
+    injects_link_faults = True  # the nodes apply network faults themselves
 
     def __init__(self, spec: GroupSpec, trace: Trace, policy: Policy) -> None:
         self._spec = spec
@@ -112,7 +113,7 @@ class RaftGroup(Group):
         self._collector.close()
 
     def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
-        """Return the launch parameters for a node's next process, which reuses the node's data directory."""
+        """Return the launch parameters for a node's next process, which reuses its data directory. `urls` is unused."""
         node = self._node_of_process[name]
         self._epochs[node] += 1
         data_dir = self._spec.folder / name
@@ -153,6 +154,7 @@ class RaftGroup(Group):
     # ---- process states and roles -------------------------------------------------------------------------------
 
     def on_process_report(self, report: Report) -> None:
+        """Record that a node's process has started, stopped, continued or exited."""
         node = self._node_of_process[report.name]
         match report:
             case Started(pid=pid, at_us=at_us):
@@ -169,7 +171,7 @@ class RaftGroup(Group):
                 pass
 
     def resolve(self, role: str) -> tuple[str, ...]:
-        """Return the processes that have a role such as `leader`, according to the running nodes' latest reports."""
+        """Return the processes that have a role such as `leader`, according to the running nodes' telemetry."""
         return tuple(self._process_of_node[node] for node in resolve((role,), build_roster(self._event_hub.view)))
 
     def _emit_process_state(self, node: NodeId, at_us: Micros, state: str, reason: str) -> None:
@@ -178,6 +180,7 @@ class RaftGroup(Group):
     # ---- faults -------------------------------------------------------------------------------------------------
 
     async def apply(self, links: tuple[LinkFault, ...]) -> None:
+        """Make `links` the new fault plan, and wait until every running node has confirmed it."""
         own = tuple(
             msgspec.structs.replace(
                 link, source=self._node_of_process[link.source], target=self._node_of_process[link.target]
@@ -211,7 +214,7 @@ class RaftGroup(Group):
             if nodes[node].process == "up" and self._plan_versions[node] < self._plan.version
         ]
 
-    # ---- what the nodes report ----------------------------------------------------------------------------------
+    # ---- telemetry ----------------------------------------------------------------------------------------------
 
     @property
     def nodes(self) -> tuple[NodeId, ...]:
@@ -219,6 +222,7 @@ class RaftGroup(Group):
 
     @property
     def clients(self) -> tuple[str, ...]:
+        """Always empty: the incident's own processes are the clients, and they send no telemetry here."""
         return ()
 
     def epoch(self, name: str) -> int:
@@ -231,7 +235,7 @@ class RaftGroup(Group):
         self._emit_process_state(event.node, event.at_us, "up", "serves")
 
     def _on_event(self, event: Event) -> None:
-        """Write role, fault plan and state reports to the node's trace file, and wake `_wait_for_event`."""
+        """Write role, fault plan and state events to the node's trace file, and wake `_wait_for_event`."""
         match event:
             case RoleReported():
                 fields = {

@@ -1,10 +1,12 @@
-"""`RecordedRun`: gives the debugger a live or recorded lab through the same interface as a simulated run.
+"""`RecordedRun`: lets the debugger query a lab (a real local cluster) through the same interface as a simulated run.
 
-The run's *trace* is its ordered list of events, numbered as *steps*. The `merging` module builds the trace from the
-nodes' reports.
+The lab may be running now, or be read from a recording. Either way, the debugger sees a *trace*: an ordered list of
+what has happened, numbered as *steps*. The `merging` module builds the trace from two inputs:
+- *Reports*, in which each node describes its own activity, such as the messages that it handled.
+- *Lab events*, which concern the cluster, such as the start of a fault.
 
 Invariants:
-- Only recorded steps exist: a query never advances the cluster.
+- A query sees only the steps that have already happened. It never advances the cluster.
 - Memory is bounded: while the cluster runs, the older half of a full trace is discarded. Steps keep their numbers.
 """
 
@@ -26,10 +28,10 @@ STEPS_MAX: Final = 100_000  # a few minutes of a typical lab, or about 60 MB of 
 
 
 class RecordedRun(LoggedRun):
-    """A recorded or live lab run, as a `DebuggableRun`.
+    """The trace of one lab. It implements the debugger's `DebuggableRun` interface.
 
-    Queue the nodes' trace reports with `add_reports` and the lab's events with `add_event`. `merge_until` then orders
-    them by time and appends them to `trace`.
+    Queue reports with `add_reports` and lab events with `add_event`. `merge_until` then orders them by time and appends
+    them to `trace`.
 
     Args:
         opened: The lab's opening event, which gives the start time, the nodes and the injected bugs.
@@ -54,7 +56,7 @@ class RecordedRun(LoggedRun):
 
     @property
     def gap_warning(self) -> str:
-        """A one-line warning if trace records were dropped, or ""."""
+        """A one-line warning if reports were dropped under load, or ""."""
         return (
             f"{self._dropped_count:,} trace records were dropped under load: some causes are missing"
             if self._dropped_count

@@ -1,10 +1,13 @@
 """The state that the components of one ring store node share: its rows, the ring, timers and pending output.
 
+The *ring store* is a leaderless replicated store in the style of Cassandra.
+
 The node does no I/O. It handles one input at a time (a *step*) and returns *effects* for its runtime to perform. For
 example, `NodeState.send` only appends a `Send` effect to `NodeState.effects`.
 
 The data of one key is a *row*, which maps columns to timestamped values, called *cells*. A deleted value leaves a cell
-called a *tombstone*. Keys are hashed onto a ring, and `Placement` divides that ring into numbered *ranges*.
+called a *tombstone*. Keys are hashed to positions on a circle. The *ring* (`Ring`) lists the member nodes, and
+`Placement` uses it to divide the circle into numbered *ranges*.
 
 Invariant: cells enter `NodeState.rows` only once they are durable, so no read returns data that a crash could lose.
 """
@@ -67,7 +70,7 @@ class Rows:
         return new
 
     def keys_in_range(self, after: int, end: int) -> list[str]:
-        """Return the keys whose ring positions are in (after, end]. The bounds need not be those of a current range."""
+        """Return the keys whose positions are in the interval (after, end], which need not be a numbered range."""
         if after < end:
             return [key for key in self._rows if after < token_of(key) <= end]
         return [key for key in self._rows if token_of(key) > after or token_of(key) <= end]
@@ -78,7 +81,7 @@ class Rows:
         self.rebuild_leaf_hashes(self._placement)
 
     def purge(self, key: str, column: str, stamp: int) -> None:
-        """Remove a tombstone, unless it has since been overwritten."""
+        """Remove the tombstone with the timestamp `stamp`, unless it has since been overwritten."""
         before = self.get(key)
         cell = before.get(column)
         if cell is None or cell.value is not None or cell.stamp != stamp:
@@ -192,6 +195,7 @@ class NodeState:
         self.effects.append(SendReply(token, reply))
 
     def trace(self, event: str, **fields: Any) -> None:
+        """Emit a diagnostic event, as a `Trace` effect."""
         self.effects.append(Trace(event, fields))
 
     def update_ring(self, members: Iterable[tuple[NodeId, Member]]) -> bool:
@@ -219,7 +223,10 @@ class NodeState:
         wipe: bool = False,
         ring: tuple[tuple[NodeId, Member], ...] = (),
     ) -> None:
-        """Emit a `Persist` effect with the keyword arguments as its fields, and call `callback` once it is durable."""
+        """Request an atomic disk write, and call `callback` once it is durable.
+
+        The keyword arguments say what to write. They are the fields of the `Persist` effect, and are documented there.
+        """
         write = Persist(self.next_id(), rows, hints, deleted_hints, purged_tombstones, removed, wipe, ring)
         self._persisting[write.token] = (write, callback)
         self.effects.append(write)

@@ -1,9 +1,13 @@
-"""Carries the workload's requests to the servers, through an adapter or a built-in etcd or Redis client.
+"""Carries the workload's requests to the servers under test, such as the members of an etcd cluster.
 
-Requests and responses are Maelstrom messages, so that `cluster.maelstrom.clients.Clients` can record the history. An
-*adapter* is a user's program that translates these messages to a server's own protocol.
+The workload (`cluster.maelstrom.clients.Clients`) sends its requests as JSON messages in Maelstrom's format, and
+records the responses in the history. For each server, one of two components translates these messages to the server's
+own protocol:
+- A *built-in client*, which exists for etcd and Redis.
+- An *adapter*, a user's program that exchanges messages on stdin and stdout. It must first acknowledge `init`.
 
-Invariant: no network fault applies to these requests, even if they are sent to a server's proxy port.
+Invariant: no network fault applies to these requests, even if they pass through a proxy that injects faults into the
+traffic between servers.
 """
 
 from __future__ import annotations
@@ -32,11 +36,11 @@ _BUILT_IN: dict[str, type[KvClient]] = {"etcd": EtcdClient, "redis": RedisClient
 class Gateway:
     """Sends the workload's requests to the servers, and calls `on_response` after each response.
 
-    The requests come from the attribute `clients`, an instance of `Clients`. `clients.ready` holds the servers that are
-    ready and whose adapter, if they have one, has acknowledged `init`.
+    The gateway creates the workload's `Clients` (the attribute `clients`), and implements their `Transport` protocol:
+    `has_duplicated`, `next_id` and `send`. Problems are reported to `outbox`.
     """
 
-    has_duplicated = False
+    has_duplicated = False  # the gateway never delivers a message twice
 
     def __init__(
         self,
@@ -74,6 +78,7 @@ class Gateway:
             self._requests[message.src] = self._tasks.create_task(self._execute(message))
 
     def set_server_ready(self, node: NodeId, is_ready: bool) -> None:
+        """Record whether a server is ready. The workload uses it once its adapter, if it has one, is ready too."""
         if is_ready:
             self._ready_servers.add(node)
         else:
@@ -83,7 +88,10 @@ class Gateway:
         self._update_ready(node)
 
     def expire(self, init_timeout_us: Micros) -> None:
-        """Time out requests and adapter handshakes, and close the connections of abandoned requests."""
+        """Time out overdue requests and close their connections.
+
+        Also report each adapter that has not acknowledged `init` within `init_timeout_us`.
+        """
         self.clients.time_out_overdue()
         for name in [name for name in self._requests if not self.clients.is_pending(name)]:
             self._requests.pop(name).cancel()
@@ -103,6 +111,7 @@ class Gateway:
             self.disconnect_adapter(node)
 
     def _update_ready(self, node: NodeId) -> None:
+        # `clients.ready` holds the servers that are ready and whose adapter, if they have one, has acknowledged `init`.
         has_client = node in self._built_in or (node in self._adapters and self._adapters[node].is_ready)
         if has_client and node in self._ready_servers:
             self.clients.ready.add(node)
@@ -119,6 +128,7 @@ class Gateway:
     # ---- built-in clients -------------------------------------------------------------------------------------------
 
     async def _execute(self, request: Message) -> None:
+        """Send a request through the server's built-in client, and pass the response to the workload."""
         body = await self._built_in[request.dest].execute(decode_body(request))
         del self._requests[request.src]
         line = build_line(request.dest, request.src, {**body, "in_reply_to": request.header.msg_id})
@@ -156,4 +166,5 @@ class Gateway:
         self._update_ready(node)
 
     def _report_adapter(self, node: NodeId, text: str, severity: Severity = Severity.VIOLATION) -> None:
+        """Report a problem with the adapter of `node`."""
         self._outbox.report_problem(node, f"adapter {severity}", f"adapter of {self._names[node]}: {text}", severity)

@@ -4,8 +4,10 @@ The nodes are either programs that use the Maelstrom protocol, or servers such a
 *router*, carries their traffic and runs the clients. The checks use what the router observes, never a node's own
 assessment of its safety.
 
-The main check verifies the client history, for example for linearizability (see `history_checks`). The constants below
-name the other checks. A run is *vacuous* if it proves nothing, for example because too few operations succeeded.
+The main check verifies the client history, for example for linearizability (see `history_checks`). The other checks are
+`PROTOCOL`, `NO_CRASHES`, `AVAILABILITY` and `ELECTION_SAFETY`. Each check's status is published as an event.
+
+A run is *vacuous* if it proves nothing, for example because too few operations succeeded.
 """
 
 from __future__ import annotations
@@ -36,22 +38,27 @@ PROTOCOL: Final = "protocol"  # violated if a Maelstrom node breaks the protocol
 NO_CRASHES: Final = "no crashes"  # violated if a server crashes
 AVAILABILITY: Final = "availability"  # optional; violated if too small a share of the operations succeeds
 ELECTION_SAFETY: Final = "election safety"  # violated if two leaders are observed in one term
-NEMESIS: Final = "nemesis"  # not a check: the issuer name of randomly injected faults
+
+# Each fault names its *issuer* in `FaultBegan.by`. This is the issuer of randomly injected faults.
+NEMESIS: Final = "nemesis"
 SUCCESSES_MIN: Final = 10  # a run with fewer successful operations is vacuous
 
 _PARTITION_KINDS = ("cut", "isolate", "reject")
 _CHECK_BY_SEVERITY = {Severity.VIOLATION: PROTOCOL, Severity.TWO_LEADERS: ELECTION_SAFETY, Severity.CRASH: NO_CRASHES}
 _READ_OPERATIONS = ("read", "poll", "list_committed_offsets")
-# The prefix of the issuer name of a fault that an `every` command repeats.
+# The `every` command injects a fault periodically. The issuer of such a fault starts with this prefix.
 _EVERY_CLIENT_PREFIX = repetition_client_name(0).removesuffix("0")
 _LATENCIES_MAX = 2_000_000
-_WITNESS_LINES_MAX = 60
+_WITNESS_LINES_MAX = 60  # a witness is the part of the history that proves a violation
 # If a larger share of the operations times out in a run without faults, the nodes are too slow for the request rate.
 _OVERLOAD_RATIO = 0.1
 
 
 class OwnCheckers(LiveCheckers):
-    """The checks of one run. It inherits the operation counters of `LiveCheckers`, but none of its checks."""
+    """The checks of one run.
+
+    The base class checks faultline's built-in nodes. This class reuses its operation counters, but none of its checks.
+    """
 
     def __init__(
         self, options: OwnSpec, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock
@@ -128,6 +135,7 @@ class OwnCheckers(LiveCheckers):
             self._emit_problem_statuses(now_us())
 
     def tick(self, now: Micros, read_us: Micros | None = None) -> None:
+        """Publish the current status of the checks. `read_us` is unused here; only the base class needs it."""
         if self._options.workload and not self._is_finishing:
             self._emit_status(self._check.name, self._check.status(), now)
         self._emit_problem_statuses(now)
@@ -143,6 +151,7 @@ class OwnCheckers(LiveCheckers):
         return checked
 
     def _emit_problem_statuses(self, now: Micros) -> None:
+        """Publish the status of the checks that `report_problem` can fail."""
         counts = self._count_checked()
         for check in dict.fromkeys((*counts, *self._violations)):
             checked = counts.get(check, 0)
@@ -158,7 +167,7 @@ class OwnCheckers(LiveCheckers):
     # ---- the end of the run -----------------------------------------------------------------------------------------
 
     async def finish(self) -> None:
-        """Run the final checks, and emit their statuses and `RunChecked`."""
+        """Run the final checks, and publish their statuses and the run's summary (`RunChecked`)."""
         self._is_finishing = True
         result = await asyncio.to_thread(self._check.finish)
         now = now_us()
@@ -219,6 +228,7 @@ class OwnCheckers(LiveCheckers):
         return None
 
     def _build_notes(self, result: FinalResult) -> tuple[str, ...]:
+        """Return caveats about the result, for example that the run ended before any fault was injected."""
         notes = []
         if self._options.nemesis and not self._has_nemesis_acted and result.status.state == OK:
             notes.append("the run ended before the nemesis injected a fault; use a longer --for")

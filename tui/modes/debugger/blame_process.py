@@ -1,8 +1,8 @@
 """Runs the debugger's `blame` command in a worker process, because it is slow and must be cancelable.
 
-`blame` reruns a simulation many times to find the step at which an injected bug caused the violation. The simulation is
-deterministic, so the worker can rebuild the debugger's run from the run's `Setup` alone. The worker exits when its
-parent process does.
+`blame` reruns a simulation many times to find the step at which an injected bug caused an invariant violation. The
+simulation is deterministic, so the worker can rebuild the debugger's run from the simulation's parameters (`Setup`)
+alone. The worker exits when its parent process does.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ class BlameWorker:
         return reply.answer
 
     def cancel(self) -> bool:
-        """Cancel the search. Return whether one was running."""
+        """Cancel `blame` by killing the worker. Return whether `blame` was running."""
         if self._is_searching and not self._is_cancelled:
             self._is_cancelled = True
             if self._process is not None and self._process.returncode is None:

@@ -2,7 +2,7 @@
 
 For example, the user selects a vote and presses `c` to jump to the vote request that caused it.
 
-The screen shows a *run*, which is a simulation, a recording or a live cluster. The run's events are numbered as
+The screen shows a *run*, which is a simulation, a recording or a live cluster (a *lab*). Its events are numbered as
 *steps*. A simulated run can have *branches*: alternative continuations, such as one in which a message is dropped.
 
 The screen has three panes:
@@ -13,7 +13,8 @@ The screen has three panes:
 `faultline debug` shows this screen on its own. The dashboard shows it as its *timeline tab*.
 
 Invariants:
-- Every change to a run is submitted as a `faultline debug --do` command. Navigation needs no command.
+- A key that changes the run does so through a *debugger command*, such as `drop m7`, which the user could also type or
+  pass to `faultline debug --do`. A key that only moves the selection needs no command.
 - If a key has no effect, a one-line *notice* below the diagram says why. The next key clears the notice.
 """
 
@@ -214,12 +215,12 @@ class DebuggerController(Controller):
         return ui
 
     def resync(self) -> None:
-        """Discard the timeline tab's history and collect it anew, because a suspended dashboard misses messages."""
+        """Restart the timeline tab's message collection after the dashboard was suspended and missed messages."""
         if self._timeline is not None:
             self._timeline.restart_trace()
 
     def click(self, click: Click) -> None:
-        """Select the clicked row of the diagram, and open it after a double click."""
+        """Select the clicked row of the diagram. A double click also acts like the enter key."""
         if click.pane == "diagram":
             for pane in self._dashboard.row_panes("diagram"):
                 self._select_row_at_line(click.line - 1, pane.content_height)
@@ -233,7 +234,7 @@ class DebuggerController(Controller):
         return self._lab_controller.title() if self._state.is_timeline_tab else APP_NAME
 
     def before_key(self) -> None:
-        """Clear the notice of the previous key and cancel any pending search."""
+        """Clear the notice of the previous key, and cancel any queued jump to a search match."""
         self._search.cancel_queued_jumps()
         self.show_notice("")
 
@@ -459,6 +460,7 @@ class DebuggerController(Controller):
         return commands.complete_command(text, self._view.branch.nodes, is_live=self._view.is_live)
 
     def _explain_command(self, text: str) -> tuple[PreviewLine, ...]:
+        """Return the usage hints for a partly typed command."""
         return commands.usage_hints(text, is_live=self._view.is_live)
 
     def run_command(self, line: str, *, focus_output: bool = False) -> None:

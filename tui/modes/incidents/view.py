@@ -30,7 +30,7 @@ from tui.state import ModeView
 SIDES = ("broken", "canonical")
 # The verdict of each side if the incident and its fix both reproduce.
 EXPECTED_VERDICTS = {"broken": "FAIL", "canonical": "PASS"}
-# Pane numbers (`UiState.pane`) on the run screen. Panes 1 and 2 are the run panels.
+# Pane numbers (`UiState.pane`) on the screen that shows the two runs. Panes 1 and 2 each show one side.
 TIMELINE_PANE = 3
 COMPARISON_PANE = 6
 RUN_OVERHEAD_S = 1.5  # typical overhead of starting servers and processes and running the oracle
@@ -203,7 +203,7 @@ class IncidentView(ModeView, frozen=True):
         return bool(self.running_sides or self.queued_sides)
 
     def accepts_commands(self, side: str) -> bool:
-        """Return whether a side's run accepts commands. It stops accepting them when its workload ends."""
+        """Return whether a side's run accepts commands, such as a setting change. It does until its workload ends."""
         run = self.runs.get(side)
         return side in self.running_sides and not (run is not None and (run.is_over or run.phase == "ending"))
 
@@ -254,7 +254,7 @@ class IncidentView(ModeView, frozen=True):
 
     @property
     def answers_to_repeat(self) -> tuple[str, ...] | None:
-        """The user's fault choices in a manual broken run, for rerunning both sides. None means the planned faults."""
+        """The user's fault choices in the manual broken run, to repeat on both sides. None means the planned faults."""
         run = self.runs.get("broken")
         answers = run.answers if run is not None else ()
         # Use the planned faults if there were no prompts, or if the user accepted every planned fault. Also use them if
@@ -302,7 +302,7 @@ class IncidentView(ModeView, frozen=True):
         )
 
     def current_values(self, side: str) -> dict[str, str]:
-        """Return the settings that a user's change applies to: those of the side's active run, or else its next run."""
+        """Return the setting values that the user can edit now: those of the side's active run, else its next run."""
         if self.accepts_commands(side) and side in self.runs and self.runs[side].settings:
             return self.runs[side].settings
         return {
@@ -316,7 +316,7 @@ class IncidentView(ModeView, frozen=True):
         return setting.values_after(self.current_values(side).get(setting.name, setting.broken_value), tried)
 
     def shown_values(self, side: str) -> dict[str, str]:
-        """Return the settings of a side's displayed run, even a finished one, or the defaults if it has no run."""
+        """Return the setting values of a side's displayed run, even a finished one, or the defaults if it has none."""
         run = self.runs.get(side)
         if run is not None and run.settings:
             return run.settings
@@ -348,10 +348,10 @@ class IncidentView(ModeView, frozen=True):
         return next(seeds, 0)
 
     def settings_to_carry_over(self, side: str, setting_name: str) -> dict[str, str]:
-        """Return the parts of the minimal fix that a side's last manual run used, to keep them for its next run.
+        """Return the settings to keep from a side's last manual run when the user changes `setting_name`.
 
-        This lets the user complete the fix one setting at a time. The result is empty unless `setting_name`, the
-        setting that the user is changing now, also belongs to the fix.
+        This lets the user build up the minimal fix one setting at a time. For example, if the fix is `a=on b=on`, the
+        last run used `a=on` and the user now changes `b`, the result is `{"a": "on"}`.
         """
         run = self.runs.get(side)
         minimal_fix = (
@@ -364,7 +364,7 @@ class IncidentView(ModeView, frozen=True):
             or not run.is_over
             or not run.answers
             or self.overrides.get(side)  # the user has already chosen settings for the next run
-            or setting_name not in minimal_fix
+            or setting_name not in minimal_fix  # the user is not working on the fix
         ):
             return {}
         return {name: value for name, value in minimal_fix.items() if run.settings.get(name) == value}
@@ -399,7 +399,7 @@ class IncidentView(ModeView, frozen=True):
         return self.incident.settings if self.incident is not None else ()
 
     def urgent_parts(self) -> tuple[object, ...]:
-        """Return the parts whose changes are painted immediately, even with reduced motion."""
+        """Return the values whose change triggers an immediate repaint, even if the user has reduced the frame rate."""
         runs = tuple((side, tuple(run.processes)) for side, run in self.runs.items())
         return self.incident, runs, self.differences is None
 

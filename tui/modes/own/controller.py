@@ -1,4 +1,8 @@
-"""Key handling for the Live and Faults screens of user-supplied nodes. Commands are handled as in the built-in lab."""
+"""Handles the dashboard's keys when the cluster consists of a user's own nodes instead of faultline's built-in ones.
+
+The base class, `LabController`, handles typed commands and most keys of the Live and Faults screens. This module adds
+two scrollable panes (a node's stderr and the checker's results), and a key that ends the run with the final checks.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +31,7 @@ _ROWS_TO_COPY_BY_PANE = {"nodes": inspector.rows, "links": links.rows, "checker"
 
 
 class OwnController(LabController):
+    # Shown if the user types a debugger command, such as `why`, outside the timeline (the debugger's screen).
     debugger_query_hint = "Press 4 to open the timeline, then type :why."
 
     def __init__(self, context: Context) -> None:
@@ -46,7 +51,7 @@ class OwnController(LabController):
             self._dashboard.request_quit()
 
     def start_trace(self) -> None:
-        """Start collecting messages for the timeline."""
+        """Start collecting the messages between nodes, for the timeline."""
         self._context.controller(DebuggerMode).collect_trace()
 
     def _quit_on_failure(self, batch: tuple[Event, ...]) -> None:
@@ -103,9 +108,10 @@ class OwnController(LabController):
             ui = ui.changed(OwnState, stderr_scroll=0, stderr_until_us=0)
         return super().reconcile(before, ui)
 
-    # ---- text for the shell -----------------------------------------------------------------------------------------
+    # ---- clipboard, title and quit ----------------------------------------------------------------------------------
 
     def row_text(self) -> str:
+        """Return the text to copy for the selection in the focused pane."""
         pane = self._dashboard.focused_pane()
         if pane == "stderr":
             return self.pane_text(1)
@@ -119,6 +125,7 @@ class OwnController(LabController):
         return "\n".join(line.text for line in stderr.visible_lines(self._store.view, self._store.ui)[-lines:])
 
     def title(self) -> str:
+        """Return the terminal title, with the workload and the run's status."""
         view = self._store.view
         if view.lab is None:
             return APP_NAME

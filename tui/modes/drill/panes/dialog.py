@@ -1,9 +1,12 @@
-"""The console's dialogs: diagnose, mitigate, hint, resolve, severity, the service overview and the list of pins.
+"""Renders the dialogs of the on-call console, the screen on which a trainee handles the incident of a drill.
 
-A dialog never reveals whether a diagnosis is correct or whether a mitigation will work.
+In the dialogs, the trainee diagnoses the incident, mitigates it by changing a setting, requests a hint, sets the
+severity and resolves the incident. Two more dialogs show an overview of the service and the trainee's evidence.
 
-The *detail* is the part of a diagnosis that only the logs show, such as the affected order.
-A *pin* is a log line that the trainee has attached as evidence.
+A diagnosis consists of a root cause, chosen from a list, and a *detail* that only the logs show, such as the affected
+order. The trainee may add a free-text *summary*, and *pin* log lines as evidence.
+
+Invariant: a dialog never reveals whether a diagnosis is correct or whether a mitigation will work.
 """
 
 from __future__ import annotations
@@ -72,6 +75,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _diagnosis_rows(view: DrillView, index: int, width: int, *, is_selected: bool) -> list[Row]:
+    """Render the root cause at `index` in the list of choices."""
     root_cause = view.root_causes[index]
     is_submitted = index == view.diagnosis_index
     lead = f"{'▸' if is_selected else ' '}{CHOICE_LETTERS[index]} {'●' if is_submitted else ' '} "
@@ -141,7 +145,7 @@ def _setting_rows(
 
 
 def _resolve_rows(view: DrillView, width: int) -> list[Row]:
-    """Render the resolve dialog, with the recent batch results and a checklist of the response."""
+    """Render the resolve dialog: the results of recent batches (workload runs), and the trainee's checklist."""
     last = view.completed_batches[-5:]
     batches: list[Span] = [(" Recent batches  ", "dim")]
     for batch in last:
