@@ -5,7 +5,8 @@ already held 5. The checker therefore starts one *run* of the replay for each ca
 that finds a violation, and reports a violation only if no run remains.
 
 A *position* is the index of an invocation or completion in the history. An operation *observes* a value if it is a read
-that returns the value, or a compare-and-set (CAS) that expects it.
+that returns the value, or a compare-and-set (CAS) that expects it. A *record* is one invocation or completion.
+The type `State` is the register's value.
 """
 
 from __future__ import annotations
@@ -27,10 +28,10 @@ _SLICE_STEPS = 10_000
 
 
 class RegisterChecker:
-    """The resumable check of one register. Call `advance` until `state` is set.
+    """The resumable check of one register. Call `advance` until `state` holds a result.
 
     Attributes:
-        state: "" while undecided, then "ok", "violated" or "unknown".
+        state: The result: "ok", "violated" or "unknown". It is "" while the register is undecided.
         position: For "violated", the position at which the history stops being linearizable. For "unknown", the
             position of a suspected violation that could not be proven; it is not positive if there is none.
         valid_initial_values: The initial values from which the history checked so far is linearizable.
@@ -61,6 +62,7 @@ class RegisterChecker:
 
     @property
     def steps(self) -> int:
+        """The work done so far: the search steps that `KeyHistory` has taken in all runs."""
         return self._steps_of_dropped_runs + sum(run.history.step_counter.steps for run in self._runs)
 
     @property
@@ -68,7 +70,7 @@ class RegisterChecker:
         return tuple(start for run in self._runs for start in run.initial_values)
 
     def advance(self, steps: int) -> None:
-        """Continue for about `steps` search steps or history records, whichever comes first."""
+        """Continue until about `steps` more search steps have been taken, or that many records have been replayed."""
         limit = self.steps + steps
         if len(self._runs) == 1:
             steps = self._advance_single_run(steps)
@@ -87,7 +89,7 @@ class RegisterChecker:
     def _advance_single_run(self, steps: int) -> int:
         """Do the work of `advance` faster, in the usual case that only one run remains.
 
-        Return the unused `steps` at the end of the history, and 0 before it.
+        Return the part of `steps` that `advance` may still use, which is 0 unless the history has ended.
         """
         history = self._runs[0].history
         begins = self._invocations
@@ -141,18 +143,20 @@ class RegisterChecker:
             self._drop_refuted_runs()
 
     def _forget_operations(self, numbers: list[int]) -> None:
+        """Remove operations with an unknown outcome from every run, once they can no longer affect the result."""
         for run in self._runs:
             for number in numbers:
                 run.history.forget(number)
 
     def _finish(self) -> None:
+        """Decide the result after the last completion."""
         for run in self._runs:
             run.history.advance(0, is_final=True)
         self._drop_refuted_runs()
         self.state = self.state or OK
 
     def _drop_refuted_runs(self) -> None:
-        """Drop the violated runs, recording the furthest position that any of them reached."""
+        """Drop the runs that found a violation, and record the furthest position that any of them reached."""
         if any(run.history.state == UNKNOWN for run in self._runs):
             self.state = UNKNOWN
             self.position = max(run.history.violated_us for run in self._runs)
@@ -166,7 +170,7 @@ class RegisterChecker:
             self.state = VIOLATED
 
     def _merge_equal_runs(self) -> None:
-        """Merge the runs that have reached the same state, because they cannot differ again."""
+        """Merge the runs whose replays have become equivalent, because they cannot differ again."""
         # This makes additional initial values cost nothing after the first write.
         kept: list[_CandidateRun] = []
         for run in self._runs:

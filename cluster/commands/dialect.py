@@ -1,13 +1,13 @@
 """Defines which targets and settings an operator's command may name in each kind of lab.
 
-A *target* is what a command acts on, such as `n1` or `leader` in `crash leader`. All labs share one command syntax, but
-they accept different targets and settings. Each such variant is a `Dialect`:
+A *target* is what a command acts on, such as `n1` or `leader` in `crash leader`. The command syntax is always the same,
+but labs accept different targets and settings. Each such variant is a `Dialect`:
 - `LAB` is for the built-in nodes. A target is a node, numbered from n1, or a role such as `leader`.
 - `OWN_LAB` is for node programs that the user supplies. It also accepts n0.
 - `server_dialect` is for real servers, such as etcd, that the user declares in a *server file*. It also accepts the
   servers' names.
-- `incident_dialect` is for an *incident run*, which is an on-call exercise. A target is one of the incident's
-  processes.
+- `incident_dialect` is for an *incident run*, which reproduces a known failure with application processes instead of a
+  lab. A target is one of those processes.
 
 The parser in `grammar` also uses the dialect to decide which verbs are available.
 """

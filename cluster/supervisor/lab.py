@@ -1,5 +1,8 @@
 """Assembles the parts of one lab, and implements the operations that span them: open, add a node, wipe and reset.
 
+A *lab* is a cluster of real processes. Its *parts* are objects that each manage one concern, such as the processes,
+the faults or the workload. They publish events through the *event hub*.
+
 Each part receives its collaborators in its constructor and has no reference to the `Lab`.
 """
 
@@ -37,7 +40,13 @@ from cluster.telemetry.roster import find_running_leader
 class Lab:
     """The parts of a live lab. It injects no fault by itself: `CommandExecutor` drives it.
 
+    Args:
+        location: The lab's paths, ports and secret on this machine.
+        children: Starts and stops the lab's processes.
+        record_history: Receives each line of the history of client operations.
+
     Attributes:
+        members_type, workload_type: The classes of two parts, which a subclass can replace.
         kept: Whether the lab keeps running after the last operator detaches.
         ending: Whether shutdown has begun.
     """
@@ -92,19 +101,20 @@ class Lab:
         )
 
     def announce(self) -> None:
-        """Emit `LabOpened` and the initial state."""
+        """Emit `LabOpened` and the initial state, without starting any process."""
         self.event_hub.emit(self._build_opened_event())
         if self.kept:
             self.event_hub.emit(LabKept(now_us()))
         self.faults.publish_plan()
 
     def open(self) -> None:
-        """Emit `LabOpened` and start the voters. `startup.complete` starts the other processes."""
+        """Call `announce` and start the Raft voters. `cluster.supervisor.startup.complete` starts the rest later."""
         self.announce()
         for node in self.members.voters:
             self.members.start_node(node, "started")
 
     def handle_process_report(self, report: Report) -> None:
+        """Handle the report that a process has started, stopped, continued or exited."""
         self.fleet.handle_report(report)
 
     def handle_event(self, event: Event) -> None:
@@ -160,6 +170,6 @@ class Lab:
         self.faults.cancel_expiry()
 
     def save_committed(self) -> None:
-        """Save the commit index for the next lab on this data directory, if the data outlives the lab."""
+        """Save the commit index for the next lab that uses this data directory. Do nothing if it is temporary."""
         if self._spec.data_dir:
             self._committed.save()

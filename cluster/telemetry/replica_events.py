@@ -1,7 +1,8 @@
 """Converts the protocol events of a node's `Replica` to telemetry events, identically for live and simulated nodes.
 
-A `Replica` is the node's state machine.
-`at_us` is true time, unaffected by the node's clock skew.
+A `Replica` is the node's protocol state machine. Telemetry events are what the lab's checkers and the dashboard read.
+
+In every function, `at_us` is the time of the event without the node's injected clock skew.
 """
 
 from __future__ import annotations
@@ -71,10 +72,12 @@ def _convert_storage_stall(node: NodeId, at_us: Micros, e: StorageStalled) -> ev
 
 
 def _convert_suspicion(node: NodeId, at_us: Micros, e: VerdictChanged) -> events.NodeEvent:
+    """Convert the failure detector's decision to mark a peer down, or up again."""
     return events.SuspicionChanged(node, at_us, e.subject, e.convicted, _to_tenths(e.phi), e.detector, e.silence_us)
 
 
 def _convert_shadow_suspicion(node: NodeId, at_us: Micros, e: ShadowConvicted) -> events.NodeEvent:
+    """Convert a suspicion by a *shadow* detector: one that runs only for comparison and marks no peer down."""
     return events.ShadowSuspicion(node, at_us, e.subject, e.detector, e.silence_us)
 
 
@@ -83,6 +86,7 @@ def _convert_rumour(node: NodeId, at_us: Micros, e: RumourReceived) -> events.No
 
 
 def _convert_applied_digest(node: NodeId, at_us: Micros, e: AppliedDigest) -> events.NodeEvent:
+    """Convert the hash of the entries that the node has applied, which a checker compares between nodes."""
     return events.DigestReported(node, at_us, e.index, e.term, e.digest)
 
 
@@ -91,7 +95,7 @@ def _convert_leader_commit(node: NodeId, at_us: Micros, e: LeaderCommitted) -> e
 
 
 def _ignore_vote_heard(node: NodeId, at_us: Micros, e: VoteHeard) -> None:
-    """Report nothing: the voter has already reported this vote."""
+    """Report nothing when a candidate receives a vote response, because the voter has already reported its vote."""
 
 
 _CONVERTERS: dict[type, Callable[[NodeId, Micros, Any], events.NodeEvent | None]] = {

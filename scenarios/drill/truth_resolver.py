@@ -8,6 +8,9 @@ result is a `GroundTruth` with:
 - Details: the correct answers to a follow-up question, such as "w1" for the affected node.
 - Impact: the customer impact in the incident's own unit, such as orders charged twice.
 
+The type `Evidence` is not evidence in this sense: it is one violation. A violation names its *subjects*, such as an
+order ID, and *cites* the log lines that prove it.
+
 Invariant: only log lines that the trainee can see count as evidence, or are used to find a detail.
 """
 
@@ -34,7 +37,7 @@ LineId = tuple[str, int]  # a log file such as "ledger/payd", and a line number
 
 
 def find_ground_truth(spec: IncidentSpec, outcome: Outcome) -> GroundTruth:
-    """Return the ground truth of a finished run. It is empty if the run failed or its records are damaged.
+    """Return the ground truth of a finished run. It is empty if the verdict is ERROR or the records are damaged.
 
     This reads all of the run's records, so call it in a thread.
     """
@@ -131,6 +134,7 @@ class TruthResolver:
                 yield file, number
 
     def _mentions_subject(self, record: SourceRecord) -> bool:
+        """Return whether a field of the record holds the subject of a violation."""
         payload = record.line.get("value")
         fields = record.line | (payload if isinstance(payload, dict) else {})
         return any(isinstance(value, str) and value in self._subjects for value in fields.values())
@@ -164,7 +168,7 @@ class TruthResolver:
     # ---- record selection
 
     def _select_lines(self, selection: RecordSelection) -> list[LineId]:
-        """Return the selected lines in time order."""
+        """Return, in time order, the lines that a `selection` from the spec describes."""
         source = parse_conditioned_source(selection.source)
         groups: dict[str, list[LineId]] = {}
         for line, record in self._lines.items():
@@ -197,6 +201,7 @@ class TruthResolver:
     # ---- detail and impact
 
     def _find_details(self, detail: DetailQuestion) -> Iterable[str]:
+        """Return the correct answers to the follow-up question `detail`."""
         if detail.source:
             return (
                 value for line in self._select_lines(detail) for value in _field_values(self._lines[line], detail.field)
@@ -224,7 +229,7 @@ class TruthResolver:
         return tuple(dict.fromkeys(name for detail in details for name in (detail, raft_names.get(detail, detail))))
 
     def _violations_for_rule(self, rule: str) -> list[Evidence]:
-        """Return the violations of the type `rule`, or all violations if `rule` is empty."""
+        """Return the violations of the oracle's rule named `rule` (not an evidence rule), or all if `rule` is empty."""
         return [violation for violation in self._violations if rule in ("", violation.rule)]
 
     def _count_impact(self, unit: ImpactUnit) -> int | None:
@@ -244,6 +249,7 @@ class TruthResolver:
 
 
 def _parse_citations(violations: Iterable[Evidence]) -> Iterator[LineId]:
+    """Yield the log lines that the violations cite."""
     for violation in violations:
         for location in violation.records:
             file, _, number = location.partition(".jsonl:")
@@ -252,7 +258,7 @@ def _parse_citations(violations: Iterable[Evidence]) -> Iterator[LineId]:
 
 
 def _field_values(record: SourceRecord, name: str) -> list[str]:
-    """Return a field's value, or each item of a list, as text. "process" is the process that wrote the record."""
+    """Return a field's value, or each item of a list, as text. The field "process" is the record's writer."""
     value = record.process if name == "process" else field(record.line, name)
     if value is None:
         return []

@@ -76,9 +76,10 @@ class Orchestrator:
 
     Args:
         workload: The input generated from the seed, which replaces `$workload` in process arguments.
-        supervisor_file, faults_file, phases_file: The files `supervisor.jsonl`, `faults.jsonl` and `phases.jsonl`.
+        supervisor_file, faults_file, phases_file: The record files for process state changes (`supervisor.jsonl`),
+            injected faults (`faults.jsonl`) and phase changes (`phases.jsonl`).
         failpoints: The failpoints that an operator may arm.
-        freeze_options: Enables freezing. None for a run that cannot be frozen.
+        freeze_options: The options for freezing the run, which pauses its processes and its clock. None disables it.
         waits_for_go: Whether to delay the workload until an attached UI sends the command `GO`.
     """
 
@@ -319,6 +320,7 @@ class Orchestrator:
         return True
 
     def _on_rules_applied(self, injector: str, version: int) -> None:
+        """Note that the component named `injector` has applied this `version` of the rules for network faults."""
         self._timeline.on_rules_applied(injector, version)
         self._state_changed.set()
 
@@ -350,6 +352,7 @@ class Orchestrator:
         )
 
     def _resolve_target(self, target: str) -> tuple[str, ...]:
+        """Return the processes that a fault's target names, such as the servers of a backend."""
         return self._environment.proxies.servers_by_backend.get(target) or self._environment.servers.resolve_target(
             target
         )
@@ -414,9 +417,10 @@ class Orchestrator:
         """Return the clients that have not finished, including those that have not started."""
         return {proc.name for proc in self._spec.processes if proc.client} - self._done
 
-    # ---- messages and process reports -------------------------------------------------------------------------------
+    # ---- messages from processes and reports from the zygote --------------------------------------------------------
 
     def _handle_message(self, message: control.ProcessMessage) -> None:
+        """Handle a message from an application process or a proxy."""
         match message:
             case control.Hello(name=name):
                 self._send_changed_settings(name)
@@ -446,6 +450,7 @@ class Orchestrator:
         self._state_changed.set()
 
     def _handle_trace_event(self, event: str, process: str) -> None:
+        """Trigger the faults and start the processes that wait for `process` to report `event`."""
         self._timeline.on_trace_event(event, process)
         if self._ending:
             return  # processes still send trace events while they shut down
@@ -454,6 +459,7 @@ class Orchestrator:
                 self._start_app_process(proc)
 
     def _defer_report(self, report: Report) -> None:
+        """Handle a report from the zygote in the next iteration of the event loop."""
         # A trace event sent before the process stopped or exited may be read in this same loop iteration. Handle it
         # first, because it may trigger the fault that explains this report.
         asyncio.get_running_loop().call_soon(self._handle_report, report)

@@ -6,6 +6,9 @@ messages, and from lab events such as faults.
 The trace is a sequence of numbered *steps*. A step in which a node or a client does something is a *turn*. For example,
 a logged message from n1 to n2 becomes two turns: one in which n1 sends it, and one in which n2 receives it.
 
+Every turn and message in the trace has a *kind*, which is its label. A message's kind is normally the type in its body.
+A *routine* message is one that the debugger's diagram may collapse into a summary row.
+
 Invariant: in the trace, every message is sent before it is delivered or lost.
 """
 
@@ -39,17 +42,17 @@ from cluster.text.plaintext import mask_controls
 
 LabEvent = FaultBegan | FaultEnded | FreezeChanged | CheckStatusChanged | ProcessChanged | RoleReported
 
-# A turn that receives a message is labeled with the message's type. These are the labels of other turns.
+# A turn that receives a message has the message's kind. These are the kinds of other turns.
 SEND_INPUT_KIND: Final = "(send)"  # the turn sends messages
 ROLE_INPUT_KIND: Final = "(role)"  # the turn changes a node's role
-# Placeholder message types.
+# Placeholder kinds for messages.
 NO_TYPE: Final = "(no type)"  # for a message without a type
 OTHER_TYPES: Final = "(other)"  # for each new type after the limit on distinct types is reached
-# A message type is *frequent* if it was sent this many times per node, on average, within `ROUTINE_WINDOW_US`.
+# A message between nodes is routine if its kind was sent this often per node, on average, within `ROUTINE_WINDOW_US`.
 ROUTINE_MESSAGES_PER_NODE: Final = 3
 ROUTINE_WINDOW_US: Final[Micros] = 3 * SECOND
 
-# Labels that have a special meaning in a trace. A message type with such a name is put in quotes.
+# Kinds that have a special meaning in a trace. A message type with such a name is put in quotes.
 _RESERVED_KINDS: Final = (
     turns.START,
     turns.RECORD,
@@ -68,6 +71,7 @@ class TraceBuilder:
     """Appends messages and lab events to `trace`. They must be added in time order.
 
     `zero_us` is the time at which the lab opened, on the host's monotonic clock. Times in the trace count from it.
+    A `machine_us` parameter is a time on the host's clock.
     """
 
     def __init__(self, nodes: Sequence[NodeId], zero_us: Micros) -> None:
@@ -84,6 +88,7 @@ class TraceBuilder:
         self._is_frozen = False
 
     def _next_step(self, machine_us: Micros) -> tuple[int, Micros]:
+        """Allocate the next step, and return its number and its time in the trace."""
         self.times.append(max(self.times[-1], machine_us - self._zero_us))
         return len(self.times) - 1, self.times[-1]
 
@@ -96,6 +101,10 @@ class TraceBuilder:
         trigger: int = 0,
         changed: tuple[FieldChange, ...] = (),
     ) -> None:
+        """Add a turn that sends nothing.
+
+        `trigger` is the ID of the message that it receives, or 0. `changed` lists its changes to the node's state.
+        """
         step, at_us = self._next_step(machine_us)
         self.trace.add(Turn(step, at_us, node, kind, trigger or -step, input, changed, (), (), ()))
 
@@ -107,6 +116,7 @@ class TraceBuilder:
         self._add_send_turn(records[0].sent_us, messages, is_edit=False)
 
     def _add_send_turn(self, machine_us: Micros, messages: Sequence[ObservedMessage], *, is_edit: bool) -> None:
+        """Add a turn that sends `messages`. With `is_edit`, it resends a message whose body an operator has edited."""
         step, at_us = self._next_step(machine_us)
         sender = self._register_participant(messages[0].record.sender)
         kind = self._kind_of(messages[0].record)
@@ -127,7 +137,7 @@ class TraceBuilder:
         )
 
     def add_message_update(self, record: MessageRecord) -> None:
-        """Add a message's edit, delivery or loss, unless the trace already has it."""
+        """Add a message's delivery, loss or edit by an operator, unless the trace already has it."""
         traced = self.trace.find_message(record.id)
         if traced is None:
             # The router logged only the delivery or the loss, so add the turn that sent the message first.
@@ -157,12 +167,13 @@ class TraceBuilder:
         self.trace.add(LostMessage(record.id, *self._next_step(record.changed_us), where, cause, fault))
 
     def _register_participant(self, name: str) -> str:
+        """Add a sender or receiver to `participants`, and return its name there. All clients share one name."""
         participant = name if name in self._nodes or name in OTHER_PARTICIPANTS else CLIENTS
         self.participants.add(participant)
         return participant
 
     def _kind_of(self, record: MessageRecord) -> str:
-        """Return the name under which the message's type is traced, and register it if it is new."""
+        """Return the message's kind, and register the kind if it is new."""
         name = mask_controls(record.type) or NO_TYPE
         if name in _RESERVED_KINDS:
             name = f'"{name}"'
@@ -174,7 +185,7 @@ class TraceBuilder:
         return name
 
     def _is_routine(self, record: MessageRecord) -> bool:
-        """Count a new message, and return whether the debugger's diagram may collapse it."""
+        """Count a new message, and return whether it is routine."""
         # Always show a message that an operator has sent, held or changed.
         if record.is_manual:
             return False
@@ -216,6 +227,7 @@ class TraceBuilder:
     def _add_external(
         self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged, previous_state: str = ""
     ) -> None:
+        """Add a lab event as a step that is not a turn. `previous_state` is a process's state before its change."""
         step, at_us = self._next_step(event.at_us)
         self.trace.add(ExternalEvent(step, replace(event, at_us=at_us), previous_state))
 

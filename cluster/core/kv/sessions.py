@@ -1,9 +1,15 @@
-"""The server side of client sessions, which deduplicate retried writes (thesis §6.3). `retries` is the client side.
+"""The server side of client sessions, which deduplicate retried writes (thesis §6.3).
+
+A client opens a session and gives each write a *sequence number*, which it reuses when it retries the write. Each write
+also acknowledges the replies that the client has received. The module `retries` implements the client side.
+
+The parameters `index` and `now_us` are the index and the leader's timestamp of the log entry that is being applied.
 
 Invariants:
-- Only the first entry with a given (session, sequence number) is executed. Duplicates get its cached reply.
+- Only the first log entry with a given (session, sequence number) is executed. Duplicates get its cached reply.
 - A reply is cached until the client acknowledges it.
-- A write in an expired session gets "unknown", never "fail", because it may be a retry of an executed write.
+- A write in an expired session gets the outcome "unknown". "fail" would promise that it had no effect, but it may be a
+  retry of an executed write.
 - Sessions end deterministically, from the log alone: they are closed, time out on the leader's clock, or are evicted
   (least recently used first) when a limit is reached.
 """
@@ -18,7 +24,7 @@ from cluster.core.kv.ops import NO_SESSION, InSession, Page, Reply, TxnResponse,
 from cluster.core.types import SECOND, Micros
 
 SESSIONS_MAX = 1_024
-# An idle client sends `KeepSession` well within this time.
+# An idle client sends a keep-alive (`KeepSession`) well within this time.
 SESSION_TTL_US: Micros = 60 * SECOND
 # Limit on the total size of cached replies. Beyond it, whole sessions are evicted. Dropping single replies instead
 # would break the deduplication of retries.

@@ -3,6 +3,10 @@
 A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run. The *router* is the process
 that proxies the servers' traffic and runs the workload clients. An *adapter* is a user's program that translates the
 workload's requests for a server.
+
+Each server has a node ID, such as `n1`, and a name from the server file. A *launch* describes how to start a process:
+its entry point (`module:function`), the encoded argument for that function, and its log file. The `epoch` of a launch
+increases at each restart of the process.
 """
 
 from __future__ import annotations
@@ -25,11 +29,11 @@ from cluster.telemetry.view import LINE_CHARS_MAX
 
 
 class ServerMembers(OwnMembers):
-    """Assigns ports and data directories to the servers.
+    """Assigns ports and data directories to the servers, and builds the launch of each process.
 
     Attributes:
-        servers: The servers, with their placeholders expanded.
-        adapters: The node of each adapter, by the adapter's process name.
+        servers: The servers by node ID, with the placeholders for ports and directories filled in.
+        adapters: The node ID of each adapter's server, by the adapter's process name.
     """
 
     def _register_processes(self) -> None:
@@ -56,6 +60,7 @@ class ServerMembers(OwnMembers):
         )
 
     def display_name(self, process: str) -> str:
+        """Return the name of a process for display, with the server's name in place of its node ID."""
         if process in self.adapters:
             return adapter_process_name(self.display_name(self.adapters[process]))
         return self.servers[process].name if process in self.servers else process
@@ -93,6 +98,7 @@ class ServerMembers(OwnMembers):
     def _build_launch(
         self, process: str, node: NodeId, epoch: int, command: tuple[str, ...], setup: ServerSetup | None
     ) -> tuple[str, bytes, Path]:
+        """Build the launch of a server or an adapter. `setup` has a server's environment and files; None otherwise."""
         spec = LaunchSpec(
             node=node,
             epoch=epoch,
@@ -117,6 +123,7 @@ class ServerMembers(OwnMembers):
 
 
 def _describe_client(server: Server) -> str:
+    """Return the kind of client that the workload uses for a server, with its address if any; "" if there is none."""
     if server.client is None:
         return ""
     return f"{server.client.kind}://{server.client.address}" if server.client.address else server.client.kind

@@ -7,7 +7,12 @@ The items come from two sources:
 - Further items are generated from what happened. There is one for each change by the responder (the trainee) that no
   recommended item covers. Others ask for a missing fix, a missing alert or the remediation of customer impact.
 
-If a recommended setting was measured to worsen the impact on its own, its item explains that.
+An `ActionItem` is an item as the spec recommends it. A `FollowUp` is an item as the post-mortem shows it, from either
+source. A *setting* is usually the text `NAME=VALUE`.
+
+The *measured effects* (`facts.drill.effects`) say how each setting on its own changes the incident's impact. They also
+give the *minimal fix*, the smallest set of settings that ends the impact. If a recommended setting worsens the impact
+on its own, its item explains that.
 """
 
 from __future__ import annotations
@@ -30,7 +35,7 @@ _KINDS_BY_URGENCY = ("mitigate", "remediate", "prevent", "detect")
 
 
 class FollowUp(msgspec.Struct, frozen=True):
-    """An action item. `settings` are the `SETTING=VALUE` changes that complete it."""
+    """An action item. `kind` is one of `_KINDS_BY_URGENCY`, and `settings` are the changes that complete the item."""
 
     kind: str
     text: str
@@ -66,6 +71,7 @@ def list_untracked_remedies(facts: IncidentFacts) -> list[str]:
 
 
 def _recommended_items(facts: IncidentFacts) -> list[ActionItem]:
+    """Return the spec's action items, or else items built from its suggested fixes that name a setting."""
     drill = facts.spec.drill
     if drill.action_items:
         may_need_remediation = facts.impacted_batches or facts.is_impact_unknown
@@ -124,6 +130,7 @@ def _unmitigated_setting(facts: IncidentFacts, name: str) -> str:
 
 
 def _settings_in_effect(facts: IncidentFacts, responder_settings: Iterable[str]) -> set[str]:
+    """Return the value of every setting at the end of the drill, each as `NAME=VALUE`."""
     final = {setting.name: _unmitigated_setting(facts, setting.name) for setting in facts.spec.settings}
     final |= {setting.partition("=")[0]: setting for setting in responder_settings}
     return set(final.values())
@@ -132,6 +139,7 @@ def _settings_in_effect(facts: IncidentFacts, responder_settings: Iterable[str])
 def _build_follow_up(
     facts: IncidentFacts, item: ActionItem, in_effect: set[str], responder_settings: list[str]
 ) -> FollowUp:
+    """Convert a recommended item, with notes on which of its settings were applied."""
     missing = [setting for setting in item.settings if setting not in in_effect]
     applied = [setting for setting in item.settings if setting in responder_settings]
     done = bool(item.settings) and not missing
@@ -213,7 +221,10 @@ def _find_rolled_back_decoy(facts: IncidentFacts, setting: str) -> str:
 
 
 def _follow_ups_for_missing_fix(facts: IncidentFacts, accounted_for: set[str]) -> Iterator[FollowUp]:
-    """Yield the rest of the minimal fix if the service has not recovered and no other item asks for it."""
+    """Yield an item for the missing part of the minimal fix, if the service has not recovered.
+
+    `accounted_for` has the settings that are not missing: those in effect, and those that another item asks for.
+    """
     fix = facts.drill.effects.minimal_fix if facts.drill.effects is not None else ()
     missing = tuple(setting for setting in fix if setting not in accounted_for)
     if missing and facts.impacted_batches and not facts.recovery_batches:
@@ -229,7 +240,7 @@ def _follow_ups_for_remediation(facts: IncidentFacts, items: list[FollowUp]) -> 
 
 
 def _follow_up_for_lab_fault(facts: IncidentFacts) -> FollowUp:
-    """Return the item for repairing a lab drill's fault.
+    """Return the item for repairing the fault in a drill that runs on the Raft lab instead of an incident.
 
     Restarting or replacing a node can restore the service, but only a repair completes this item.
     """
