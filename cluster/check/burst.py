@@ -5,9 +5,12 @@ The live checker normally tracks every way in which the history so far can be li
 linearization is usually easy, and this module does that with a depth-first search (Wing & Gong 1993, with Lowe's
 memoization).
 
-The search linearizes one operation at a time. An operation is *eligible* to be next once every operation that succeeded
-before its invocation is linearized. A write may also be linearized as *hidden*: it is placed just before the latest
-linearized write, which overwrites it.
+The search appends one operation at a time to a partial linearization. An operation is *eligible* to be next once every
+operation that completed successfully before its invocation has been appended.
+
+A write that was already pending before the burst may have a second option. If it overlapped a write that the
+configuration has linearized, it may have taken effect just before that write and been overwritten at once. Such a
+*hidden* write counts as linearized, but leaves the register's value unchanged.
 
 Sets of operations are bit masks. A *position* is an index into the burst's invocations and completions.
 """
@@ -25,7 +28,10 @@ NEVER = 1 << 62  # the completion position of an operation that has not succeede
 
 # The record type ("invoke", "ok", "fail" or "info") and its operation.
 HistoryEvent = tuple[str, Op]
-# A partial linearization: (the linearized operations, the register's value, the operations that can still be hidden).
+# A partial linearization, as `(done, state, maybe_hidden)`:
+# - `done`: the set of linearized operations.
+# - `state`: the register's value after them.
+# - `maybe_hidden`: the set of writes that can still be hidden, and of reads that could have observed a hidden write.
 SearchNode = tuple[int, Value, int]
 
 
@@ -190,7 +196,10 @@ class Burst:
         return wanted
 
     def _with_hidden_write(self, done: int, state: Value, maybe_hidden: int, op: Op, bit: int) -> SearchNode:
-        """Linearize the write `op` as hidden, along with the reads of its value that are in `maybe_hidden`."""
+        """Return the search node that follows `(done, state, maybe_hidden)` if the write `op` is hidden.
+
+        `bit` is the mask of `op`. The reads of its value that are in `maybe_hidden` are linearized with it.
+        """
         linearized = bit | (self._pending_reads_of.get(op.value, 0) & maybe_hidden)
         return done | linearized, state, maybe_hidden & ~linearized
 

@@ -1,4 +1,8 @@
-"""A complete Raft node: Raft, the key-value store, gossip and failure detection behind `Replica.handle`.
+"""A complete node: Raft, the key-value store, gossip and failure detection behind `Replica.handle`. Performs no I/O.
+
+`handle` takes one *input*, such as a message or a timer tick, and returns *effects* for the caller to perform, such as
+sends and disk writes. Inside, each step of Raft or gossip returns its output as a `Ready` (`GossipReady`), as in etcd.
+A *token* is the number that identifies a client request and routes its reply.
 
 Invariants:
 - A write gets "ok" only after it is committed and applied locally, and "fail" only if it definitely had no effect.
@@ -76,7 +80,8 @@ from cluster.core.raft.ready import (
 )
 from cluster.core.types import PENDING_PROPOSALS_MAX, Micros, NodeId, Rng, Role, sorted_by_number
 
-# Rumours rotate through this many gossip keys per node, so a new one overwrites the oldest.
+# A *rumour* is a test value that an operator spreads by gossip. Each node keeps this many of its own rumours, and a new
+# one overwrites the oldest.
 RUMOURS_MAX = 8
 RUMOUR_CHARS_MAX = 200
 # The gossip key under which a leader publishes its term, so that non-voters can redirect clients to it.
@@ -86,14 +91,18 @@ LEADER_KEY = "raft/leader"
 class Replica:
     """The state machine of one node.
 
-    `members` lists all nodes, and `voters` the initial Raft voters. `generation` must increase on every restart, so
-    that gossip peers notice the restart. `hard`, `entries`, `snapshot` and `base` are the state recovered from disk
-    (see `Raft`). `dice` is the random number generator.
+    Args:
+        members: All nodes. Each takes part in gossip, but not necessarily in Raft.
+        voters: The initial Raft voters.
+        dice: The random number generator.
+        generation: A number that must increase on every restart, so that gossip peers notice the restart.
+        hard, entries, snapshot: The Raft hard state, log entries and snapshot that were recovered from disk.
+        base: The index and term of the entry before `entries`.
 
     Attributes:
-        raft: The Raft state machine. On a node that only gossips, it is None until the first Raft message arrives.
+        raft: The Raft state machine. On a node outside the Raft group, it is None until the first Raft message arrives.
         due_us: The time at which the next `Tick` is due.
-        advanced_heartbeats: The nodes whose generation or heartbeat the latest `FromGossip` input advanced.
+        advanced_heartbeats: The nodes for which the latest gossip message carried a newer generation or heartbeat.
     """
 
     def __init__(
@@ -206,6 +215,7 @@ class Replica:
         self._process_gossip_ready(ready, now, effects)
 
     def _on_order(self, input: Order, now: Micros, effects: list[Effect]) -> None:
+        """Execute an operator's command: transfer leadership, change the membership, or start a rumour."""
         if input.verb == "transfer":
             self._submit_to_raft(TransferLeadership(input.argument), now, effects)
         elif input.verb in MEMBERSHIP_VERBS:
@@ -234,6 +244,7 @@ class Replica:
         self._refresh_deadline()
 
     def _on_pause(self, input: Froze, now: Micros, effects: list[Effect]) -> None:
+        """Notify the failure detector and Raft that this node's own process was paused."""
         self.detector.record_local_pause(input.gap_us, now)
         self._refresh_deadline()
         self._step_raft(input, now, effects)
@@ -291,12 +302,13 @@ class Replica:
             self._step_raft(ReadIndex(self._last_read_context, getattr(operation, "mode", "") == LEASE), now, effects)
 
     def _fail(self, error: str) -> Reply:
+        """Build a "fail" reply that includes the node to redirect the client to."""
         return Reply("fail", error=error, leader=self.leader_hint)
 
     # ---- Raft ------------------------------------------------------------------------------------------------
 
     def _step_raft(self, input: RaftInput, now: Micros, effects: list[Effect], tokens: Sequence[int] = ()) -> None:
-        """Step Raft and process its `Ready`. For a proposal, `tokens` holds each command's `FromClient.token`."""
+        """Pass `input` to Raft and process its `Ready`. For a proposal, `tokens` has the token of each write."""
         raft = self.raft
         if raft is None:
             if type(input) is not FromPeer:
@@ -348,6 +360,7 @@ class Replica:
         self._step_raft(Compact(self.store.applied, data), now, effects)
 
     def _track_proposals(self, ready: Ready, tokens: Sequence[int], effects: list[Effect]) -> None:
+        """Remember the tokens of the writes if Raft accepted the proposal, or fail the writes if it rejected it."""
         if ready.accepted is not None:
             self._proposals.add(ready.accepted[0], tokens)
         elif ready.rejection:

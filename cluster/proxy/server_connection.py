@@ -1,9 +1,10 @@
-"""One connection through the proxy of a server: applies the faults of its two links, and counts its traffic.
+"""One TCP connection through the proxy in front of a server: applies network faults, and counts the traffic.
 
-The *caller* is the process that connected to the proxy. A *link* is one direction between the caller and the server.
+The *caller* is the process that connected to the proxy. A *link* is one direction between the caller and the server,
+and has its own faults and counters. An *end* (`RelayEnd`) is the proxy's socket to the caller or to the server.
 
 Invariants:
-- A fault applies to the direction in which bytes flow, whichever side dialed.
+- A fault applies to the direction in which bytes flow, whichever side opened the connection.
 - A half-close or a reset reaches the other side after the data that preceded it.
 - The server does not see a connection that was both opened and closed during a partition.
 """
@@ -20,10 +21,12 @@ from cluster.proxy.relay import Relay, RelayEnd
 
 
 class ServerConnection(Relay):
-    """A relay between a caller and a server.
+    """Forwards bytes between a caller and a server. The base class `Relay` queues the data and calls the hooks below.
 
-    `links` are the links from the caller to the server and back. `dial` starts a task that connects the given protocol
-    to the server and returns whether it succeeded. `on_closed` is called once.
+    Args:
+        links: The link from the caller to the server, and the link back.
+        dial: Starts a task that connects the given end to the server. The task's result is whether it succeeded.
+        on_closed: Called once, after the connection has closed.
     """
 
     def __init__(
@@ -43,7 +46,7 @@ class ServerConnection(Relay):
         self._count_opened()
 
     def move_to(self, links: tuple[Link, Link]) -> None:
-        """Switch the connection to other links, because its caller has been identified as a different process."""
+        """Switch to the links of another caller, because the connection was first attributed to the wrong process."""
         self.forward.counters.connections -= 1
         self.forward.counters.open_connections -= 1
         self.forward, self.backward = links
@@ -93,6 +96,7 @@ class ServerConnection(Relay):
         return not end.outgoing.full
 
     def received_eof(self, end: RelayEnd) -> bool:
+        """Forward a half-close, or reset the connection if a partition has kept it from the server. Return True."""
         if self._dialing is None:
             # On a real network the handshake would have timed out. Keeping such connections would let the retries
             # during a long partition exhaust the connection limit.
@@ -104,6 +108,7 @@ class ServerConnection(Relay):
         return True
 
     def finish(self, end: RelayEnd) -> None:
+        """Pass the other side's reset, close or half-close on to `end`, which has been sent all queued data."""
         if self.opposite(end).has_failed:
             end.abort()
         elif end.has_received_eof or not self.opposite(end).is_open:
@@ -112,6 +117,7 @@ class ServerConnection(Relay):
             end.write_eof()
 
     def closed(self) -> None:
+        """Clean up after both ends have closed. Repeated calls do nothing."""
         if self._is_closed:
             return
         self._is_closed = True

@@ -1,10 +1,10 @@
-"""Expands the placeholders of a server file, such as `{data}` and `{peer.proxy}`.
+"""Expands the placeholders in a *server file*, the TOML file that describes real servers, such as etcd, for a lab.
 
-Only a dotted name in braces is a placeholder. Other braces, as in JSON or in the regular expression `a{2,3}`, are
-literal, and `{{name}}` stands for the text `{name}`.
+A *placeholder* is a name in braces, and the name may contain dots. For example, `{data}` is the server's data
+directory, and `{peer.proxy}` is the port of the proxy in front of its port named "peer". Other braces, as in JSON or in
+the regular expression `a{2,3}`, are literal, and `{{name}}` stands for the text `{name}`.
 
-A *server file* is a TOML file that describes real servers, such as etcd, for a lab to run. The servers that come from
-one `[server.NAME]` table form a *group*.
+The servers that come from one `[server.NAME]` table form a *group*.
 
 Invariant: substituted values are never expanded again.
 """
@@ -27,12 +27,17 @@ _PLACEHOLDER = re.compile(rf"\{{(?P<escaped>\{{{_NAME}\}})\}}|\{{(?P<name>{_NAME
 
 
 def expand_servers(file: ServerFile, allocations: Mapping[NodeId, Allocation], run_id: str) -> tuple[Server, ...]:
-    """Return the servers with every placeholder replaced. Raise `ServerFileError` for an unknown placeholder."""
+    """Return the servers with every placeholder replaced. Raise `ServerFileError` for an unknown placeholder.
+
+    `allocations` holds each server's data directory and port numbers, and `run_id` is the value of `{run_id}`.
+    """
     expander = _Expander(file, allocations, run_id)
     return tuple(map(expander.expand_server, file.servers))
 
 
 class _Expander:
+    """Expands the placeholders of one file. In its methods, `key` is the TOML key to name in an error message."""
+
     def __init__(self, file: ServerFile, allocations: Mapping[NodeId, Allocation], run_id: str) -> None:
         self._file = file
         self._expanded_chars = 0
@@ -95,6 +100,7 @@ class _Expander:
         return replace(client, address=self._expand(server, "client", client.address), command=command)
 
     def _expand(self, server: Server, key: str, template: str, *, is_pattern: bool = False) -> str:
+        """Replace the placeholders in `template`. If it is a regular expression (`is_pattern`), escape the values."""
         values = self._values[server.node]
 
         def substitute(found: re.Match[str]) -> str:
@@ -110,6 +116,7 @@ class _Expander:
         return _PLACEHOLDER.sub(substitute, template)
 
     def _count(self, server: Server, key: str, chars: int) -> None:
+        """Add `chars` to the size of the expanded file, and raise `ServerFileError` if that exceeds the limit."""
         self._expanded_chars += chars
         if self._expanded_chars > SERVER_EXPANDED_CHARS_MAX:
             raise self._error(server, key, f"the expanded file exceeds {SERVER_EXPANDED_CHARS_MAX:,} characters")
@@ -135,5 +142,6 @@ class _Expander:
 
 
 def _port_values(allocation: Allocation, prefix: str) -> dict[str, str]:
+    """Return the values of a server's `PORT` and `PORT.proxy` placeholders, with `prefix` before each name."""
     direct = {f"{prefix}{name}": str(port) for name, port in allocation.ports.items()}
     return direct | {f"{prefix}{name}.proxy": str(port) for name, port in allocation.proxy_ports.items()}

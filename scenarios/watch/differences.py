@@ -1,13 +1,14 @@
 """Compares the broken and fixed runs of an incident, and summarizes what the fix changed.
 
-The dashboard shows each run as a table with counters (`scenarios.spec.view`). `compare_runs` reduces the two tables to
-a few lines, such as "ten orders: charges 2 → 1".
+The dashboard shows each run as a *table*, for example with one row per order, and as *counters*, which are single
+values for the whole run (`scenarios.spec.view`). `compare_runs` reduces these to a *summary* of a few rows, such as
+"ten orders: charges 2 → 1".
 
-The comparison uses each value's rank, which is bad, neutral or good, according to the tests in the incident spec. A
-value improved if it ranks higher in the fixed run. The summary is built in three steps:
-1. Keep the decisive columns: those in which some value improved and none got worse.
-2. Keep the rows that improved in a decisive column.
-3. Merge rows that have similar values into one line.
+The incident spec gives conditions, called *tests*, under which a value is good or bad. They determine the value's
+*rank*: bad, neutral or good. A value improved if it ranks higher in the fixed run. The summary is built in three steps:
+1. Keep the *decisive* columns: those in which some value improved and none got worse.
+2. Keep the table rows that improved in a decisive column.
+3. Merge table rows that have similar values into one summary row.
 
 The module also ranks and formats single values for the dashboard.
 """
@@ -22,7 +23,7 @@ from scenarios.spec.view import Column, evaluate_test, format_value, parse_show
 from scenarios.watch.run_view import Cell, RunView
 
 VALUE_CHARS_MAX = 20
-ROWS_MAX = 5  # if a summary has more lines than this, lines that differ only in their numbers are merged too
+ROWS_MAX = 5  # with more summary rows than this, those that differ only in their numbers are merged too
 
 
 class Value(msgspec.Struct, frozen=True):
@@ -40,7 +41,7 @@ class Change(msgspec.Struct, frozen=True):
 
 
 class Row(msgspec.Struct, frozen=True):
-    """One line of the summary, which stands for a group of similar table rows.
+    """One summary row, which stands for a group of similar table rows.
 
     Attributes:
         names: The IDs of the table rows, such as order IDs.
@@ -150,7 +151,7 @@ def _with_reference_columns(columns: Sequence[Column], decisive_indexes: Sequenc
 
 
 def _improved_rows(runs: tuple[RunView, RunView], row_names: list[str], column_index: int) -> list[str]:
-    """Return the rows that improved in a column, or [] if any row got worse in it."""
+    """Return the table rows that improved in a column, or [] if any got worse. `runs` is (broken, fixed)."""
     ranks = {
         name: (rank_of_cell(runs[0], name, column_index), rank_of_cell(runs[1], name, column_index))
         for name in row_names
@@ -172,7 +173,7 @@ def _compare_cell(runs: tuple[RunView, RunView], row_name: str, column_index: in
 
 
 def _neutralize_fixed_value(runs: tuple[RunView, RunView], broken: Value, fixed: Value) -> Change:
-    """Pair two values. If only the fixed value is bad and its run passed anyway, rank that value as neutral."""
+    """Build a `Change`. A value that became bad is ranked neutral if the fixed run passed: it did no harm."""
     passed = runs[1].outcome is not None and runs[1].outcome.verdict == "PASS"
     harmless = passed and fixed.rank < 0 <= broken.rank
     return Change(broken, msgspec.structs.replace(fixed, rank=0) if harmless else fixed)
@@ -187,7 +188,7 @@ def _similarity_key(change: Change) -> tuple[object, ...]:
 
 
 def _merge_into_ranges(rows: Sequence[Row]) -> list[Row]:
-    """Merge rows that differ only in their numbers, and show the numbers as ranges."""
+    """Merge summary rows that differ only in their numbers, and show the numbers as ranges."""
     similar: dict[tuple[object, ...], list[Row]] = {}
     for row in rows:
         values = (side for change in row.changes for side in (change.broken, change.fixed))
@@ -250,7 +251,8 @@ def _compare_totals(runs: tuple[RunView, RunView]) -> dict[str, Change]:
 
 
 def _should_omit_counter(column: Column, broken: Cell, fixed: Cell) -> bool:
-    """Return whether a counter that shows a state is empty in either run, or got worse in the fixed run."""
+    """Return whether to omit a counter from the summary: it is empty in either run, or the fix made it worse."""
+    # This applies only to counters that show a state (`Column.stage`).
     if not (format_cell(broken.value) and format_cell(fixed.value)):
         return True
     return rank_of(column, fixed.compared) < rank_of(column, broken.compared)

@@ -1,4 +1,7 @@
-"""The attach server of an incident run: streams the run's records from the first line and executes commands.
+"""The Unix socket server through which clients, such as the dashboard, attach to a running incident.
+
+The run writes its records (logs and histories) to files. The server streams these files to each client from the first
+line, and executes the client's commands, such as `pause w1`.
 
 Invariants:
 - The record files are the only backlog, so a slow client costs the run no memory.
@@ -34,14 +37,14 @@ _FINAL_SEND_TIMEOUT_S = 2.0
 
 
 class RunAttachServer(AttachServer["_ClientConnection"]):
-    """The clients that watch one run.
+    """Serves the clients that are attached to one run.
 
     Args:
         work_dir: The run's private directory, which holds the socket.
         records_dir: The directory of the record files.
         description: The first message to each client.
         execute: Executes a command line and returns the response text, or raises `UsageError`.
-        frozen_ns: Returns how long the current freeze has lasted.
+        frozen_ns: Returns how long the whole run has been frozen (suspended), or 0 if it is not frozen now.
     """
 
     def __init__(
@@ -112,7 +115,10 @@ class _ClientConnection(FramedConnection[CommandRequest]):
         self._tail: Tail | None = None
 
     def send_new_records(self) -> bool:
-        """Send the next batch of records and the time, unless the client is busy. Return whether there were records."""
+        """Send the next unsent records and the run's current time. Return whether there were any records.
+
+        Send nothing while the client's write buffer is full.
+        """
         if self._tail is None or self.busy:
             return False
         batches = self._tail.read_new()

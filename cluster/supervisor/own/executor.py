@@ -1,4 +1,4 @@
-"""Executes commands against a lab of user-supplied nodes.
+"""Executes operator commands, such as `put` or `hold`, against a lab of user-supplied nodes.
 
 The *router* is the process that carries the messages between the nodes and runs the workload clients. Commands that
 concern messages or clients are forwarded to it.
@@ -26,7 +26,7 @@ _DEFAULT_RATE = 20.0  # operations per second, if the `workload` command turns o
 
 
 class OwnExecutor(CommandExecutor):
-    """Adds the commands for user-supplied nodes, and rejects those that the run's phase or workload does not allow."""
+    """Adds the commands for user-supplied nodes, and rejects those that the run cannot execute."""
 
     _lab: OwnLab
 
@@ -56,6 +56,7 @@ class OwnExecutor(CommandExecutor):
         return super()._dispatch(command, issuer, text)
 
     def _check_phase(self, command: BaseCommand) -> None:
+        """Raise `UsageError` if the run's phase (such as starting, running or finished) does not allow `command`."""
         phase = self._lab.phase
         if phase == RUNNING or isinstance(command, model.Keep):
             return
@@ -68,6 +69,7 @@ class OwnExecutor(CommandExecutor):
         raise UsageError("the run has finished: use 'get' or 'send' to inspect the nodes, or start a new run")
 
     def _check_client_operation(self, command: model.Put | model.Get) -> None:
+        """Raise `UsageError` if this `put` or `get` cannot run, for example because the workload is not key-value."""
         workload = self._lab.options.workload
         if workload != "lin-kv":
             raise UsageError(f"'{command.verb}' needs the lin-kv workload, not {workload}: use 'send' instead")
@@ -81,12 +83,17 @@ class OwnExecutor(CommandExecutor):
         return self._lab.router.request(partial(RunCommand, text=command.canonical()))
 
     async def _await_operation(self, pending: asyncio.Future[Response]) -> CommandResult:
+        """Wait for the router's response (`pending`) to a `put` or `get`. Raise `CommandFailed` if it failed."""
         response = await pending
         if not response.is_ok:
             raise CommandFailed(response.text)
         return CommandResult(CommandOutcome.DONE, response.text, response.value)
 
     async def _intercept(self, command: BaseCommand, pending: asyncio.Future[Response], issuer: str) -> str:
+        """Wait for the router's response (`pending`) to a command that intercepts messages, such as `hold`.
+
+        If the command interfered with the traffic, record it as an intervention by the client `issuer`.
+        """
         response = await pending
         if not response.is_ok:
             raise UsageError(response.text)
@@ -96,7 +103,10 @@ class OwnExecutor(CommandExecutor):
         return response.text
 
     async def _step(self) -> str:
-        """Deliver one message in a frozen lab, and resume only its receiver, until that node is idle again."""
+        """Execute `step`, which advances a frozen (fully paused) lab by one message.
+
+        Deliver the message, resume its receiver until that node is idle, and pause the node again.
+        """
         lab = self._lab
         async with self._step_lock:
             if not lab.leases.frozen:

@@ -1,15 +1,16 @@
 """Picks the fault of a lab drill from a seed, and builds the drill's plan and incident spec around that fault.
 
-In the lab drill, the trainee diagnoses an undisclosed fault in a five-node Raft cluster. A fault (`LabFault`) is a kind
-of fault (`FaultKind`) on particular nodes, such as a stalled disk on n2. The trainee picks the root cause from a list
-of choices, one for each of several kinds.
-
-Earlier versions of faultline offered one choice per fault instead of one per kind. These former choices are still
-built, because saved drills and drill scripts refer to them.
+In the lab drill, the trainee diagnoses an undisclosed fault in a five-node Raft cluster. Terms:
+- A *kind* (`FaultKind`) is a type of failure, such as a stalled disk.
+- A *fault* (`LabFault`) is a kind on particular nodes, such as a stalled disk on n2.
+- A *choice* is one of the root causes from which the trainee picks. It names a type of failure, not one fault.
+- A *former choice* names one particular fault. Earlier versions of faultline offered these, and they are still built
+  because saved drills and drill scripts refer to them.
+- A *diagnosis* is the incident spec's entry for a choice, which says whether it is right, and if not, why.
 
 Invariants:
-- Only faults that a trainee can notice and tell apart are included. A slow disk, lossy link or skewed clock on one
-  node is excluded, because Raft masks such a fault.
+- Only faults that a trainee can notice and tell apart are included. A slow disk, lossy link or skewed clock on one node
+  is excluded, because Raft masks such a fault.
 - The same seed and level give the same drill.
 """
 
@@ -37,8 +38,8 @@ from scenarios.spec.processes import ProcessSpec
 
 LAB = "lab"  # used in place of an incident slug
 NODES: tuple[NodeId, ...] = ("n1", "n2", "n3", "n4", "n5")
-# One-off operations, such as replacing a node, are presented as settings. Choosing a value runs the operation, but the
-# setting keeps showing this value.
+# The trainee runs a one-off operation by changing a setting: for example, `replace=n2` replaces the node n2. Such a
+# setting stores nothing, and always shows `IDLE_VALUE`.
 IDLE_VALUE = "no"
 INVESTIGATION_HINT = (
     "Compare the nodes: gaps in logging, replication lag, disk latency, peer RTT and suspicion by peers."
@@ -247,7 +248,11 @@ def pick_fault(seed: int) -> LabFault:
 
 
 def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
-    """Plan a lab drill. `batches` limits the number of batches; 0 uses the level's default."""
+    """Plan a lab drill at the difficulty `level`.
+
+    `batches` limits the number of batches, the periods of workload into which a drill is divided. 0 uses the level's
+    default.
+    """
     fault = pick_fault(seed)
     difficulty = LEVELS[level]
     rng = random.Random(f"{seed}/{LAB}/{level}")
@@ -293,7 +298,8 @@ def _former_wrong_choices(fault: LabFault, rng: random.Random) -> list[Choice]:
 
 
 def _plausible_faults(nodes: tuple[NodeId, ...]) -> list[LabFault]:
-    """Return a fault on `nodes` for each kind that can be described for that many nodes, even if never injected."""
+    """Return the faults on `nodes` that can serve as former choices, including some that no drill injects."""
+    # A kind qualifies if it has a root cause text for this number of nodes.
     return [LabFault(name, nodes) for name, kind in KINDS.items() if len(nodes) == 1 or kind.plural_text]
 
 

@@ -1,8 +1,10 @@
-"""The controller of the incident screens: handles keys and commands in the catalog and on the run screen.
+"""Handles the keys and commands of the two incident screens: the catalog of incidents, and the run screen.
 
-A slug is an incident's name. A side is a variant of the selected incident: "broken", or "canonical" for the fixed one.
-In a manual run, the run freezes before each planned fault and the user chooses what to inject. `IncidentRuns` loads and
-starts the runs.
+Terms:
+- A *slug* is an incident's name.
+- A *side* is a variant of the selected incident: "broken", or "canonical" for the fixed one.
+- A *run* is one execution of a side. `IncidentRuns` starts runs and loads stored ones.
+- A *manual run* stops before each planned fault, and asks the user which fault to inject, if any.
 
 Invariants:
 - A command is not reported as done until the run responds.
@@ -37,7 +39,7 @@ if TYPE_CHECKING:
     from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 
 SCREENS = ("incidents", "run")
-TABLE_PANES = (*SIDES, "differences")  # the panes whose table scrolls when zoomed
+TABLE_PANES = (*SIDES, "differences")  # the panes whose table scrolls when the pane is zoomed (maximized)
 EDITOR_PROMPT_KIND = "write:"  # identifies the prompt for typing into a collaborative editor
 EDITOR_PROMPT_HINT = "Press space or enter to send each word, or esc to stop typing."
 
@@ -117,6 +119,7 @@ class IncidentController(Controller):
         return f"{APP_NAME}: {text}" if text else APP_NAME
 
     def background_title(self) -> str:
+        """Return a terminal title that overrides `title` while a run is in progress, or ""."""
         running = self._view.running_view
         if running is None or running.incident is None:
             return ""
@@ -142,10 +145,11 @@ class IncidentController(Controller):
     # ---- navigation -------------------------------------------------------------------------------------------------
 
     def enter(self) -> None:
-        """Show the catalog. When entering from another mode while a manual run waits for input, show that run."""
+        """Switch to this mode and show the catalog, or the run screen if a manual run is waiting for the user."""
         running = self._view.running_view
         if self._store.ui.screen not in SCREENS:
             self._store.set_ui_fields(status=StatusText())  # the last action belongs to the previous mode
+            # This applies only when coming from another mode, so that the user can still leave the run screen.
             if running is not None and running.awaits_input:
                 self._store.dispatch(SelectionChanged("slug", running.slug))
                 self._load_selected_incident()
@@ -291,6 +295,7 @@ class IncidentController(Controller):
         self._dashboard.run_in_background(self.runs.load_stored_runs(self._state.slug), "look")
 
     def _move_selection(self, field: str, choices: tuple[str, ...], offset: int) -> None:
+        """Move the selection that the `IncidentState` attribute `field` holds by `offset` places within `choices`."""
         current = getattr(self._state, field)
         if choices:
             index = choices.index(current) + offset if current in choices else 0
@@ -327,6 +332,7 @@ class IncidentController(Controller):
         }
 
     def _open_selection(self) -> None:
+        """Show the run screen for the incident that is selected in the catalog."""
         self._show_screen("run")
         if self._view.differences is not None:
             self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=COMPARISON_PANE))
@@ -406,7 +412,7 @@ class IncidentController(Controller):
         )
 
     def _answer_fault_prompt(self, answer: str, status_text: str) -> None:
-        """Answer a manual run's fault prompt, and show `status_text` as the last action."""
+        """Send `answer` (inject or skip the fault) to a waiting manual run. Show `status_text` in the status line."""
         self.runs.send_command(self._state.slug, self._state.side, answer)
         self._store.set_ui_fields(status=StatusText(f"{status_text} ({variant_name(self._state.side)})", status_text))
 
@@ -435,7 +441,7 @@ class IncidentController(Controller):
     # ---- prompts ----------------------------------------------------------------------------------------------------
 
     def _open_editor_prompt(self) -> None:
-        """Open a prompt for typing into a collaborative editor. Each word is sent as soon as it is complete."""
+        """Open a prompt for typing into an editor process of a collaborative editing incident, word by word."""
         if name := self._state.editor:
             self._store.dispatch(
                 r.PromptOpened(Prompt(EDITOR_PROMPT_KIND, f"{name} writes:", "", hints(EDITOR_PROMPT_HINT)))

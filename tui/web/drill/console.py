@@ -50,7 +50,7 @@ class BrowserConsole:
 
     Attributes:
         size: The columns and rows of the screen, at least 80 by 24.
-        on_change: Called after a change that affects only this console, such as a key press or a toast.
+        on_change: Called after a change that affects only this console, such as a key press or a temporary message.
         on_bell: Called when an alert needs the user's attention.
     """
 
@@ -89,7 +89,7 @@ class BrowserConsole:
             self._handle.refresh()
 
     def leave_waiting_room(self) -> None:
-        """Replace the introduction with the role's first screen, because the drill has started."""
+        """Replace the introduction, which is shown until the drill starts, with the first screen for this role."""
         self.sync()
         self._controller.leave_waiting_room()
 
@@ -138,7 +138,7 @@ class BrowserConsole:
             self.press("paste", " ".join(text.split())[: max(0, LINE_CHARS_MAX - len(prompt.value))])
 
     def click(self, column: int, line: int) -> None:
-        """Run the action under a click in the key row, or focus the pane under it."""
+        """Handle a mouse click: in the footer, run the action of the clicked key; elsewhere, focus the pane."""
         self._begin_input()
         ui = self.store.ui
         if ui.prompt is None and line == self.size[1] - 1:
@@ -158,11 +158,12 @@ class BrowserConsole:
         self._end_input()
 
     def _begin_input(self) -> None:
+        """Prepare for an input event: update the state, and clear the toast (the temporary message)."""
         self.sync()
         self._toast = ()
 
     def _end_input(self) -> None:
-        """Keep a full-screen text, such as the help, from scrolling past its end, and request a frame."""
+        """Finish an input event: limit the scroll offset of a full-screen text, and request a redraw."""
         state = self.store.ui.of(TeamState)
         # If the offset passed the end of the text, scrolling back would have no effect at first.
         for box in self.row_panes(state.page) if state.top and state.page != "watch" else ():
@@ -198,6 +199,8 @@ class BrowserConsole:
 
     # ---- the `Dashboard` protocol -----------------------------------------------------------------------------------
 
+    # `copy`, `request_quit`, `submit` and `confirm` do not apply in a browser, and only show a message.
+
     def show_toast(self, text: str, *, bad: bool = False) -> None:
         if self._toast_timer is not None:
             self._toast_timer.cancel()
@@ -216,6 +219,7 @@ class BrowserConsole:
         self._spawn(work)
 
     def open(self, what: str, *arguments: object) -> None:
+        """Open the overlay named `what`. Only "help" is available in a browser."""
         if what == "help":
             self._controller.open_page("help")
         else:
@@ -231,6 +235,7 @@ class BrowserConsole:
         return find_focused_pane(self.store.ui)
 
     def row_panes(self, name: str) -> list[PaneBox]:
+        """Return the layout boxes of the pane `name`, or [] if it is not on the screen."""
         bands = self.screen.arrange(self._view, self.store.ui, self.size)
         return [box for band in bands for box in band if box.name == name]
 
@@ -250,4 +255,5 @@ class BrowserConsole:
         raise NotImplementedError("the drill's controller uses no timers")
 
     def _reject(self, what: str) -> None:
+        """Show that the feature or command `what` is not available in a browser."""
         self.show_toast(f"{what}: {UNAVAILABLE}", bad=True)
