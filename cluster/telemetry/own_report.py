@@ -1,4 +1,9 @@
-"""The verdict and the JSON report of a run of user-supplied nodes."""
+"""Derives the verdict of a run of user-supplied nodes, and builds the run's JSON report.
+
+The *verdict* is an exit code with a reason. It depends on the results of the script's lines and of the checks,
+including the *final checks* of the complete client history. A run is *vacuous* if it proves nothing even though no
+check failed, for example because no operation succeeded.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +21,7 @@ from cluster.telemetry.traffic import FAILED
 from cluster.telemetry.view import ClusterView
 
 _UNFINISHED = (CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE, CommandOutcome.CANCELLED)
+# The fields that are copied from the report of a built-in lab (`Reporter.document`).
 _SHARED_FIELDS = (
     *("run", "version", "seed", "nodes", "ready_ms", "leader_ms", "leaders", "faults", "unexpected_exits", "script"),
     *("other_commands", "expectations", "ops", "unavailable_ms", "unavailable_total_ms", "closed", "clean_exit"),
@@ -25,11 +31,13 @@ _SHARED_FIELDS = (
 def derive_own_verdict(
     view: ClusterView, line_results: Sequence[LineResult], *, is_interactive: bool = False, environment_error: str = ""
 ) -> RunVerdict:
-    """Return the exit code and its reason.
+    """Return the verdict of the run.
 
-    `line_results` has one result per script line. `environment_error` describes an environment failure, or is "".
-    With `is_interactive`, the user may quit at any time, so unfinished script lines and missing final checks do not
-    make the result unknown.
+    Args:
+        line_results: One result per script line.
+        is_interactive: Whether the user may quit at any time. If so, unfinished script lines and missing final checks
+            do not make the verdict "unknown".
+        environment_error: A description of an environment failure, or "".
     """
     traffic = view.traffic
     if traffic.phase == FAILED:
@@ -55,14 +63,14 @@ def derive_own_verdict(
 
 
 def verdict_name(view: ClusterView, exit_code: int) -> str:
-    """Return "pass", "violation", "vacuous", "unknown" or "error"."""
+    """Return the report's name for a verdict's exit code: "pass", "violation", "vacuous", "unknown" or "error"."""
     if exit_code == ExitCode.UNKNOWN and view.traffic.result is not None and view.traffic.result.vacuous:
         return "vacuous"
     return {0: "pass", 1: "violation", 2: "error", 4: "error"}.get(exit_code, "unknown")
 
 
 def build_own_document(reporter: Reporter, verdict: RunVerdict, exit_code: int) -> dict[str, Any]:
-    """Return the headless report as JSON-compatible data."""
+    """Return the JSON report as a dict."""
     view = reporter.view
     lab = view.lab
     assert lab is not None, "a session begins with `LabOpened`"

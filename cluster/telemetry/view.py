@@ -1,11 +1,17 @@
 """Defines `ClusterView`, the immutable state of a lab at one moment. Every screen is drawn from it.
 
-A view is built from events, and only by `fold(view, event)`. It keeps what really happened apart from what the nodes
-report. For example, after n1 is killed, its process is "down", while its last report may still say that it is the
-leader. Every collection in a view is bounded and keeps its newest items.
+A view is built from events, and only by `fold(view, event)`. It stores each node's actual state separately from its
+reported state. For example, after n1 is killed, its process is "down", while its last report may still say that it is
+the leader. Every collection in a view is bounded and keeps its newest items.
 
 Timestamps are in *machine time*, the host's monotonic clock. Fields named `lab_us` are in *lab time*, which stops while
 the user freezes the lab and runs slower in slow motion.
+
+Terms:
+- A *freeze* stops the whole lab, whereas a *pause* is a fault that stops one node.
+- A *client* is a process that is attached to the lab, such as a dashboard. It is not a client of the workload.
+- A *verdict* is a failure detector's decision to start or stop suspecting a peer.
+- A *tuning* is a set of gossip and failure detector settings, which the `tune` command changes.
 """
 
 from __future__ import annotations
@@ -79,7 +85,7 @@ class NodeView(msgspec.Struct, frozen=True):
     # From the node. `state` is None until the first report, and goes stale after a pause or crash.
     state: NodeState | None = None
     cpu_percent: float = 0.0  # of one core, over the last interval
-    frozen_us: Micros = 0  # the length of the last pause that the node detected from a jump in its clock
+    frozen_us: Micros = 0  # the length of the last pause (not freeze) that the node detected from a jump in its clock
     warning_count: int = msgspec.field(default=0, name="complaints")  # the number of warnings that it reported
     last_warning: str = msgspec.field(default="", name="last_complaint")
     # The node's counts of dropped messages, by peer, when the current partition started.
@@ -184,7 +190,7 @@ class LogLine(msgspec.Struct, frozen=True):
     node: NodeId  # "" for the lab itself
     kind: str
     text: str
-    fault: int = 0
+    fault: int = 0  # the ID of the fault that the line is about, or 0
     subject: NodeId = ""  # the node that a suspicion concerns
     pid: int = 0  # the process that the line is about, or 0
     public_text: str = ""  # `text` without PIDs and user names; "" if it contains none
@@ -320,7 +326,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     closed: str = ""  # why the lab ended, "" while it runs
     clean: bool = True  # whether the shutdown was orderly
     totals: Totals = Totals()  # the counters at the last sample in `series`
-    speeds: tuple[Speed, ...] = ()  # changes to the pace of lab time, oldest first
+    speeds: tuple[Speed, ...] = ()  # changes in the speed of lab time, oldest first
     # "role leader" if the lab will freeze when the next leader is elected, and otherwise "".
     freeze_condition: str = msgspec.field(default="", name="until")
     commit_progress: CommitProgress = msgspec.field(default=CommitProgress(), name="waiting")

@@ -1,6 +1,8 @@
-"""Tab completion and inline help for the command line at which a drill's trainee types actions and queries.
+"""Tab completion and inline help for the commands that a trainee types during an on-call drill.
 
-The functions are pure. The commands are those of `drill --lines` and of scripts (see `actions` and `queries`).
+A command is either an *action*, which is recorded in the drill, such as `restart w1`, or a *query*, which only displays
+something, such as `ps`. The modules `actions` and `queries` define them. `drill --lines` and scripts use the same
+commands. The functions here are pure.
 """
 
 from __future__ import annotations
@@ -47,7 +49,7 @@ def complete_line(
         spec: Supplies the settings and values for `mitigate`.
         plan: Supplies the candidate root causes, whose letters complete `diagnose`.
         processes: The process names for `log` and `restart`.
-        files: The log files for `pin`.
+        files: The log files for `pin`, which attaches a log line as evidence.
     """
     verb, space, rest = text.partition(" ")
     if not space:

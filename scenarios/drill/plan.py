@@ -7,8 +7,11 @@ A plan has three parts:
 - Choices: the candidate root causes from which the trainee picks.
 - Releases: setting changes that the trainee did not make, like deployments by another team.
 
-Some incidents are caused by a release, and others by an injected fault. A plan can also have decoys: releases that were
-measured to have no effect. Decoys teach that a recent change is not necessarily the cause.
+There are two kinds of release:
+
+- A *trigger release* causes the incident. The incident spec has two sets of settings, its *fixed* and *broken*
+  variants, and this release changes a setting from fixed to broken. An incident that an injected fault causes has none.
+- A *decoy* was measured to have no effect. Decoys teach that a recent change is not necessarily the cause.
 """
 
 from __future__ import annotations
@@ -47,7 +50,7 @@ class Choice(msgspec.Struct, frozen=True):
 FALSE_ALARM_TEXT = "False alarm from an oversensitive alert threshold"
 # Existing drill scripts select this choice by the wording in `formerly`, so that wording must never change.
 FALSE_ALARM = Choice(FALSE_ALARM_ID, FALSE_ALARM_TEXT, formerly=("no customer is harmed: the alarm is too tight",))
-_STORED_FIXED_VARIANT = "cured"  # the value of `drill.before` if a release starts the incident
+_STORED_FIXED_VARIANT = "cured"  # the name of the fixed variant in `DrillSpec.baseline_variant`
 
 
 class Level(msgspec.Struct, frozen=True):
@@ -94,11 +97,11 @@ class Plan(msgspec.Struct, frozen=True):
     Attributes:
         choice_texts: The texts of `choices`.
         root_cause: The text of the true root cause.
-        releases: The decoys.
+        releases: The decoys only. The other releases are in `trigger_releases`.
         choices: The candidate root causes, in display order.
         root_cause_id: The id of the true root cause.
         former_choices: The root causes that older faultline versions offered for this seed. Only scripts select them.
-        trigger_releases: The ids of the releases that cause the incident; empty if a fault causes it.
+        trigger_releases: The ids of the trigger releases; empty if a fault causes the incident.
     """
 
     slug: str
@@ -136,7 +139,7 @@ class Plan(msgspec.Struct, frozen=True):
 
 
 def baseline_uses_fixed_variant(spec: IncidentSpec) -> bool:
-    """Return whether a release starts the incident, by switching from the spec's fixed settings to its broken ones."""
+    """Return whether the baseline batches use the fixed variant, so that trigger releases start the incident."""
     return spec.drill.baseline_variant == _STORED_FIXED_VARIANT
 
 
@@ -155,7 +158,8 @@ def plan_incident_drill(
         others: Other incidents. Their root causes serve as wrong choices if `spec` has too few of its own.
         batches: The maximum number of batches; 0 uses the level's default.
         harmless: The `SETTING=VALUE` changes that may serve as decoys.
-        helpful: The `SETTING=VALUE` changes that were measured to reduce the impact.
+        helpful: The `SETTING=VALUE` changes that were measured to reduce the impact. They identify the trigger
+            releases.
     """
     rng = random.Random(f"{seed}/{spec.slug}/{level}")
     baseline_batches = rng.randint(2, 4)
@@ -169,7 +173,7 @@ def plan_incident_drill(
     )
     borrowed = [Choice.from_diagnosis(other.drill.root_cause, f"{other.slug}/") for other in similar]
     sampled = random.Random(f"{seed}/{spec.slug}/{level}/choices").sample(own, len(own))
-    # Earlier releases offered the wrong diagnoses that have a former wording, or all of them in a spec that has none.
+    # Earlier versions offered the wrong diagnoses that have a former wording, or all of them in a spec that has none.
     former_own = [choice for choice in own if choice.formerly] or own
     choices, former_choices = shuffle_choices(
         [correct, *sampled, FALSE_ALARM, *borrowed][: difficulty.choice_count],
@@ -206,7 +210,7 @@ def shuffle_choices(
 
 
 def _trigger_settings(spec: IncidentSpec, helpful: Sequence[str]) -> list[str]:
-    """Return the names of the settings whose release causes the incident; empty if a fault causes it."""
+    """Return the names of the settings that trigger releases change; empty if a fault causes the incident."""
     if not baseline_uses_fixed_variant(spec):
         return []
     released = [setting for setting in spec.settings if setting.fixed != setting.broken]

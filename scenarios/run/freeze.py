@@ -3,10 +3,11 @@
 A freeze stops the run's processes together with its clock. No lease, timeout or delay elapses, and the records exclude
 the frozen time. A freeze is not a pause: a pause is a fault that stops one process while the rest of the run continues.
 
-The user, called the operator here, can freeze the run with the command `FREEZE` and continue it with `RESUME`.
+The user, called the *operator* here, can freeze the run with the command `FREEZE` and continue it with `RESUME`. (Each
+command that is written in capitals here is a constant that holds the command's text.)
 
-A manual run also freezes whenever a fault from the incident spec is due. For example, just before it would pause the
-worker w1, the run freezes and opens a question: should this fault be injected? Any of these answers resumes the run:
+A *manual run* also freezes whenever a fault from the incident spec is due. For example, just before it would pause the
+worker w1, the run freezes and opens a *question*: should this fault be injected? Any of these answers resumes the run:
 - `AS_PLANNED` injects the fault, as an unattended run would.
 - `NO_FAULT` skips the fault.
 - A fault command, such as `kill w1`, injects that fault instead.
@@ -34,7 +35,7 @@ from scenarios.run.servers import Servers
 from scenarios.watch.messages import AS_PLANNED, FREEZE, NO_FAULT, RESUME
 
 ANSWER_TIMEOUT_S = 600.0
-# Commands that run without answering the open question. This `resume` ends the pause of one process, not the freeze.
+# Commands that do not count as an answer. The command "resume" is not `RESUME`: it ends the pause of one process.
 _COMMANDS_KEEPING_QUESTION_OPEN = ("set", "type", "heal", "resume")
 
 
@@ -43,7 +44,7 @@ class FreezeOptions(msgspec.Struct, frozen=True):
 
     Attributes:
         clock: The path of the file through which the processes share the run's clock (`cluster.clock.lab_clock`).
-        answers: Answers to use, in order, instead of freezing the run to ask the operator. None to ask the operator.
+        answers: Predefined answers to the questions, in order, so that the run need not freeze. None asks the operator.
         is_manual: Whether each fault from the spec opens a question. If false, only `FREEZE` freezes the run.
     """
 
@@ -111,9 +112,11 @@ class RunFreezer:
         return bool(self._steps)
 
     def prompt_operator(self, steps: tuple[FaultStep, ...], process: str = "") -> None:
-        """Open a question about the faults in `steps`, which are due. If a question is already open, add them to it.
+        """Open a question about faults that are due. If a question is already open, add them to it.
 
-        `process` names the process that triggered these faults and stops itself to wait for the answer, if any.
+        Args:
+            steps: The due faults, as the timeline has scheduled them.
+            process: The process that triggered these faults and stops itself to wait for the answer, or "".
         """
         first = not self._steps
         # A fault with `in_turn` in the spec affects several processes in sequence, with one step for each. The operator
@@ -138,7 +141,7 @@ class RunFreezer:
         self._record_phase("stands", asks=pending_faults)
 
     def handles_command(self, text: str) -> bool:
-        """Return whether a command belongs to `answer`: `FREEZE`, `RESUME`, or any command while a question is open."""
+        """Return whether the caller must pass this command to the method `answer` instead of executing it."""
         return self.has_open_question or text in (FREEZE, RESUME)
 
     def _set_frozen(self, *, frozen: bool) -> str:
@@ -184,7 +187,7 @@ class RunFreezer:
         self.answer(self._answers.pop(0) if self._answers else NO_FAULT)
 
     def answer(self, text: str) -> str:
-        """Execute a command that `handles_command` accepted, and return the text to show to the operator.
+        """Execute `FREEZE`, `RESUME`, or any command while a question is open. Return the text for the operator.
 
         If the command answers the open question, the run resumes. If it raises `UsageError`, the question stays open.
         """
@@ -232,5 +235,5 @@ class RunFreezer:
 
 
 def _in_turn_series_key(step: FaultStep) -> tuple[str, str, str]:
-    """Return a key that identifies a fault regardless of its target, to recognize its repeats on other processes."""
+    """Return a key that is shared by the steps of a fault that affects several processes in turn."""
     return (step.fault.do, step.fault.on, step.fault.reason)

@@ -1,10 +1,17 @@
-"""The claims about gossip: heartbeats, keys and rumors. Each is one checkable line of a `why` answer.
+"""The claims about gossip: heartbeats, keys and rumors.
 
-`node` is the node whose state a claim describes, and `subject` the node that this state is about. The field `message`
-is a message id, or 0 if the trace does not record that the message was sent.
+The debugger's `why` command explains an event with a list of *claims*. A claim is one statement, such as "n1 received a
+newer heartbeat of n2", that can be checked against the *trace*, the recording of the run.
 
 Each node publishes a state: a heartbeat number and a set of keys. Its *generation* identifies one start of its process,
-a *version* orders the changes within a generation, and a *tombstone* is the record of a deleted key.
+a *version* orders the changes within a generation, and a *tombstone* is the record of a deleted key. A *rumor* is a
+text that is given to one node in order to watch it spread.
+
+Conventions:
+- Every claim has a `step`, the number of one event of the run, which the docstrings below call "this step".
+- In a claim with both fields, `node` holds a copy of the state that `subject` publishes.
+- `message` is a message id, or 0 if the trace does not record that the message was sent.
+- `selected_message` is the id of the message that the debugger selects for a claim.
 """
 
 from __future__ import annotations

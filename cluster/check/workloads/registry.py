@@ -1,4 +1,8 @@
-"""Selects and runs the checker of a workload."""
+"""Maps the name of each workload to its checker, and runs that checker on a history of client operations.
+
+A *workload* is a kind of test, named as in Maelstrom. In "g-set", for example, clients add elements to a set and read
+it. The checkers of transactional workloads also need the *consistency models* to verify, such as serializability.
+"""
 
 from __future__ import annotations
 
@@ -15,17 +19,19 @@ from cluster.check.workloads.sets import check_set
 from cluster.check.workloads.txn.checker import check_list_append, check_rw_register
 from cluster.check.workloads.unique_ids import check_unique_ids
 
+# Takes the history and the names of the consistency models.
 Checker = Callable[[Sequence[Operation], Sequence[str]], Result]
 
 
 class Workload(NamedTuple):
-    """The operation names (`f`) of a workload, and its checker, which also receives the consistency models."""
+    """The names of the operations that a workload allows (`functions`), such as "add", and its checker."""
 
     functions: tuple[str, ...]
     check: Checker
 
 
 def _without_models(check: Callable[[Sequence[Operation]], Result]) -> Checker:
+    """Adapt a checker that takes no consistency models to the `Checker` signature."""
     return lambda operations, _models: check(operations)
 
 
@@ -45,8 +51,8 @@ WORKLOADS = {
 def check_workload(name: str, operations: Sequence[Operation], consistency: Sequence[str] = ()) -> Result:
     """Check a history, given in invocation order, with the checker of `WORKLOADS[name]`.
 
-    `consistency` applies to transactions and defaults to strict serializability. Operations that are still pending
-    count as indefinite. Raise `Malformed` if an operation or a value does not fit the workload.
+    `consistency` names the consistency models, and defaults to strict serializability. An operation that is still
+    pending may or may not have taken effect. Raise `Malformed` if an operation or a value does not fit the workload.
     """
     workload = WORKLOADS[name]
     for operation in operations:

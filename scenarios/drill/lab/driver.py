@@ -8,9 +8,10 @@ change settings and restart processes, so three further operations are presented
 - `replace` replaces a node with a new one.
 
 The cluster runs continuously, but is scored in fixed periods called batches. Baseline batches come before the fault,
-and affected batches after it. Each batch has two measures. Its violation count is the number of seconds in which an
-alert was firing. Its served share is its throughput relative to the best baseline batch, and a low share counts as
-impact even without violations.
+and affected batches after it. Two numbers measure the customer impact of a batch:
+
+- Its *violation count* is the number of seconds in which an alert was firing.
+- Its *served share* is its throughput relative to the best baseline batch. A low share counts even without violations.
 """
 
 from __future__ import annotations
@@ -54,12 +55,19 @@ RESTART_DOWNTIME = "300ms"
 
 
 class LabDriver:
-    """The `Driver` for a lab drill on five nodes. `spec` and `plan` come from `scenarios.drill.lab.faults`.
+    """Implements the `Driver` protocol, which runs a drill's batches, for a lab drill on five nodes.
 
-    With `requires_detail` (difficulty levels 2 and 3), a repair works only if the trainee also names the faulty nodes.
+    Args:
+        spec, plan: The drill's definition, from `scenarios.drill.lab.faults`.
+        scale: The factor by which the durations of batches and repairs are multiplied.
+        journal: Records the drill's alerts and the trainee's actions.
+        observer: Turns the cluster's state into the logs and metrics that the trainee sees.
+        monitor: Decides which alerts are firing.
+        requires_detail: Whether a repair works only if the trainee also names the faulty nodes, as at difficulty levels
+            2 and 3.
     """
 
-    needs_comparison = False
+    needs_comparison = False  # `unmitigated_violations` needs no extra batch to measure its result
 
     def __init__(
         self,
@@ -109,6 +117,7 @@ class LabDriver:
         return self._monitor.states
 
     def observe(self, *, live: bool = False) -> BatchObservation:
+        """Return what the trainee can see of the current batch. `live` is ignored."""
         return self._observer.snapshot()
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
@@ -223,7 +232,10 @@ class LabDriver:
             await asyncio.sleep(FAULT_STEP_INTERVAL_S)
 
     async def unmitigated_violations(self) -> int:
-        """Return the length of a batch in seconds: an unmitigated fault keeps an alert firing throughout."""
+        """Return the violation count that a batch would have without any mitigation.
+
+        This is the batch's length in seconds, because the fault would keep an alert firing throughout.
+        """
         return round(self._batch_s)
 
     # ---- commands

@@ -4,7 +4,11 @@ Do not change these rules: saved drills must keep their scores.
 
 The score has five parts: customer impact, recovery, diagnosis, evidence and acknowledgement of the page.
 
-A batch is one run of the service's workload; it is affected if it ran after the incident started.
+A *batch* is one run of the service's workload. It is:
+- *Affected* if it ran after the incident started.
+- *Preventable* if it is affected and started after the trainee should have acknowledged the page. Only these batches
+  count towards the score for customer impact.
+- *Unmitigated* if it is affected and ran without any mitigation. Its violation count is the reference for the impact.
 """
 
 from __future__ import annotations
@@ -80,7 +84,8 @@ def score_drill(log: DrillLog, drill: DrillSpec) -> Score:
 
 
 def _pinned_files(log: DrillLog) -> list[str]:
-    """Return the pinned files. A drill that began under these rules and was resumed later can also have line pins."""
+    """Return the log files that the trainee pinned, that is, attached as evidence."""
+    # A drill that began under these rules and was resumed later can also have pins of single lines.
     return [line.file if (line := LineId.parse(target)) else target for target in current_pins(log.actions)]
 
 
@@ -103,7 +108,7 @@ def _seconds_since(at_s: float | None, since_s: float) -> float | None:
 
 
 def preventable_batches(log: DrillLog, drill: DrillSpec) -> list[BatchResult]:
-    """Return the affected batches that started after the ack target time, or all of them if no alert fired."""
+    """Return the valid batches that were preventable. If no alert fired, every affected batch was."""
     from_s = log.alerts[0].at_s + drill.target_detect_s * log.target_multiplier if log.alerts else 0.0
     return [batch for batch in log.batches if batch.affected and not batch.invalid and batch.began_s >= from_s]
 

@@ -8,7 +8,7 @@ A schedule is a sequence of *events*. Under serializability, each transaction is
 is two: its start, which does the reads, and its commit, which does the writes. An event can run when both of these
 hold:
 - Its predecessors in the dependency graph have run.
-- For each key that it writes, all other readers of the key's current value have run.
+- It overwrites no value that another event still has to read.
 """
 
 from __future__ import annotations
@@ -32,7 +32,9 @@ def find_schedule(
 ) -> bool:
     """Return whether a schedule was found. False does not prove that there is none.
 
-    `order` adds constraints on the order of transactions: "process" (per client), "realtime" or "" (none).
+    Args:
+        unordered: For each key, the writes whose order is not fully known. The search has to choose their order.
+        order: Additional constraints on the order of transactions: "process" (per client), "realtime" or "" (none).
     """
     events = _Events(graph, order, is_snapshot_isolation)
     if any(find_cyclic_components(dict(enumerate(events.successors)))):
@@ -45,7 +47,8 @@ def find_schedule(
 class _Events:
     """The events of a history and their constraints.
 
-    Events read and write numbered *slots*. Each key has one slot for its value, and one that serves as its write lock.
+    Events read and write numbered variables, called *slots*. Each key has a slot for its value. It also has a lock
+    slot, which keeps two writers of the key from overlapping under snapshot isolation.
 
     Attributes:
         reads: The slots that each event reads.
@@ -81,9 +84,11 @@ class _Events:
             self._set_deadline(transaction.node, transaction.operation.completed_at)
 
     def _set_deadline(self, node: int, position: int) -> None:
+        """Set the deadline of both events of the transaction `node` to the history index `position`."""
         self.deadlines[node] = self.deadlines[node + self._commit_offset] = position
 
     def add_key(self, unordered: UnorderedWrites) -> None:
+        """Create the slots of one key, and record which events read and write them."""
         if len(unordered.writers) < 2:
             return
         slot = len(self.initial_readers)
@@ -146,7 +151,11 @@ class _Search:
         return all(not readers or slot in reads for slot, readers in self._events.writes.get(event, ()))
 
     def _choose_next_event(self, resume_at: int | None) -> int | None:
-        """Return the index in `_ready` of the next event to try, or None at a dead end."""
+        """Return the index of the next event to try, or None at a dead end.
+
+        Indexes refer to `_ready`, the list of events whose predecessors have all run. After backtracking, `resume_at`
+        is the index of the event that was undone. Otherwise it is None.
+        """
         if resume_at is None:
             if self._fingerprint in self._failed:
                 return None
