@@ -193,11 +193,13 @@ class Lab:
             self._client.terminate()
 
     def _started(self) -> LabClient:
+        """Return the connection to the lab, which may have stopped. Raise `UsageError` if it was never started."""
         if self._client is None:
             raise UsageError("the lab has not started: use it inside `async with faultline.Lab(...) as lab`")
         return self._client
 
     def _running(self) -> LabClient:
+        """Return the connection to the lab. Raise an error unless the lab is running, in the current event loop."""
         client = self._started()
         if client.is_stopping:
             raise UsageError(
@@ -323,12 +325,10 @@ class Lab:
             await self._heal(client, request)
 
     async def _heal(self, client: LabClient, request: int) -> None:
-        """End the fault that the command numbered `request` started, if any.
-
-        If the caller was cancelled, the command's response may not have arrived yet.
-        """
+        """End the fault that the command numbered `request` started, if any."""
         if client.is_stopping or client.has_ended:
             return
+        # If the caller was cancelled, the command's response may not have arrived yet.
         fault_id = (await client.wait_for_response(request)).fault
         if fault_id in client.view.faults:
             await self.run(f"heal {fault_id}")
@@ -383,7 +383,7 @@ def _require_same_loop(client: LabClient) -> None:
 
 @contextmanager
 def _forgetting(client: LabClient, request: int) -> Iterator[int]:
-    """Keep the response to `request` until the block ends."""
+    """Yield the request number `request`, and discard the stored response to it when the block ends."""
     try:
         yield request
     finally:
@@ -408,6 +408,7 @@ async def _wait(client: LabClient, condition: Callable[[], object], timeout_s: f
 
 
 async def _wait_until_applied(client: LabClient, command: str) -> None:
+    """Wait until the current set of faults is in effect. `command` is named in the error on timeout."""
     await _wait(client, client.are_faults_applied, _APPLY_TIMEOUT_S, f"{command!r} did not take effect")
 
 

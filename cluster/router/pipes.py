@@ -1,4 +1,9 @@
-"""The router's ends of one node process's stdin, stdout and stderr. No operation blocks."""
+"""The router's ends of one node process's stdin, stdout and stderr. No operation blocks.
+
+The *router* is the process that carries the messages of user-supplied nodes: it reads them from the sender's stdout,
+and writes them to the receiver's stdin. If a node *floods* the router with messages, the router stops reading from that
+node for a while.
+"""
 
 from __future__ import annotations
 
@@ -15,17 +20,19 @@ from cluster.router.launcher import Handover
 
 # The most bytes to transfer per pipe and loop iteration, so that a flooding node delays the others only briefly.
 READ_BYTES_MAX: Final = 16 * 1024
-FLOOD_READ_BYTES_MAX: Final = 1024  # the read limit for a node that was under backpressure in the last second
+FLOOD_READ_BYTES_MAX: Final = 1024  # the read limit for one second after reading from a flooding node resumes
 WRITE_BYTES_MAX: Final = 64 * 1024
-# Each write to stdin is remembered, to measure the age of unread input. After this many new writes, those that the node
-# has already read are forgotten.
+# `NodePipes` keeps a log of its writes to stdin, to measure the age of unread input. After this many new writes, it
+# removes those that the node has already read.
 _WRITES_KEPT_MAX = 1_024
 
 
 class NodePipes:
-    """The pipes of one node process.
+    """The pipes of the node process that `handover` identifies.
 
-    The router also keeps the read end of stdin, because some operating systems report a pipe's unread bytes only on the
+    `descriptors` are the read and write ends of stdin, and the read ends of stdout and stderr.
+
+    The router keeps the read end of stdin, because some operating systems report a pipe's unread bytes only on the
     read end.
     """
 
@@ -58,7 +65,7 @@ class NodePipes:
         return data
 
     def _forget_read_writes(self) -> int:
-        """Keep only the writes that are at least partly unread. Return the number of unread bytes."""
+        """Remove the writes that the node has fully read from the log of writes. Return the number of unread bytes."""
         unread_bytes = count_unread_bytes(self._stdin_read)
         while self._writes and self._writes_bytes - len(self._writes[0][1]) >= unread_bytes:
             self._writes_bytes -= len(self._writes.popleft()[1])

@@ -1,7 +1,8 @@
 """The router's main loop: moves data between the nodes' pipes, the engine and the supervisor.
 
 The *router* is the process that carries all messages of the nodes, which are user-supplied programs. The *engine*
-(`cluster.maelstrom.engine`) is the pure logic that routes their messages; this module does its I/O.
+(`cluster.maelstrom.engine`) is the pure logic that routes their messages; this module does its I/O. The
+*supervisor* is the process that controls the lab. Reports for it wait in the engine's *outbox* until they are flushed.
 
 Invariants:
 - The router has one thread, and never blocks on a node. Writes to the supervisor do block, so that unsent reports
@@ -68,7 +69,10 @@ def run(payload: bytes) -> None:
 
 
 class Router:
-    """Polls the nodes' pipes and the supervisor's socket, and drives the `Engine`."""
+    """Polls the nodes' pipes and the supervisor's socket, and drives the `Engine`.
+
+    Each new node process connects to `listener` to pass its pipes to the router.
+    """
 
     def __init__(self, spec: control.RouterSpec, listener: socket.socket, supervisor: socket.socket) -> None:
         self._spec = spec
@@ -115,6 +119,7 @@ class Router:
         self._shut_down()
 
     def _watch(self, descriptor: int, callback: Callable[[], object], events: int = selectors.EVENT_READ) -> None:
+        """Call `callback` whenever the descriptor is ready for `events`."""
         self._selector.register(descriptor, events, callback)
 
     def _read_clock(self) -> None:
@@ -122,6 +127,7 @@ class Router:
         self._clock.lab_us = self._lab_clock.now(machine_us)
 
     def _timeout_s(self) -> float:
+        """Return how long the loop may wait for I/O before other work is due."""
         wait_us = self._tick_due_us - self._clock.machine_us
         # During a freeze that the engine has not been notified of yet, this underestimates the wait, which is harmless.
         if (due_us := self._engine.next_due_us) is not None:
@@ -131,6 +137,7 @@ class Router:
         return max(0, wait_us) / SECOND
 
     def _handle_ready(self, timeout_s: float) -> None:
+        """Wait up to `timeout_s` for I/O, and call the callback of each descriptor that is ready."""
         ready = self._selector.select(timeout_s)
         self._read_clock()
         for key, _ in ready:
@@ -174,6 +181,7 @@ class Router:
                 self._outbox.send(control.Response(request))
 
     def _poll_quiescence(self, wait: QuiescenceWait) -> None:
+        """Respond to the supervisor once the awaited node has processed all its input, or the wait has timed out."""
         now = self._clock.machine_us
         if now < wait.due_us:
             return
@@ -231,11 +239,12 @@ class Router:
         self._engine.forget_process(node)
 
     def _disconnect(self, pipes: NodePipes) -> None:
-        """Close a process's stdin and stdout. It may still write to stderr."""
+        """Stop routing for a process, and close its stdout too. It may still write to stderr."""
         self._stop_routing(pipes)
         os.close(pipes.stdout)
 
     def _stop_routing(self, pipes: NodePipes) -> None:
+        """Stop carrying a process's messages, and close its stdin."""
         node = pipes.node
         if node not in self._throttled:
             self._selector.unregister(pipes.stdout)
@@ -247,6 +256,7 @@ class Router:
         self._engine.disconnect(node)
 
     def _write_input(self) -> None:
+        """Call `_write_stdin` for each node that has new input and whose stdin is not full."""
         writable = self._network.writable
         while writable:
             node = writable.pop()
@@ -254,6 +264,7 @@ class Router:
                 self._write_stdin(self._pipes[node])
 
     def _write_stdin(self, pipes: NodePipes) -> None:
+        """Write one node's pending input. If the pipe fills up, continue when it is writable again."""
         node = pipes.node
         inbox = self._network.inboxes[node]
         if data := pipes.write(inbox.buffer, self._clock.machine_us):
@@ -268,6 +279,7 @@ class Router:
             self._selector.unregister(pipes.stdin)
 
     def _apply_backpressure(self) -> None:
+        """Stop reading from the nodes that the engine has throttled, and resume reading from those it has released."""
         self._network.release_throttled()
         throttled = self._network.throttled.keys() & self._pipes.keys()
         for node in throttled - self._throttled:
@@ -315,6 +327,7 @@ class Router:
         )
 
     def _with_process_state(self, traffic: NodeTraffic) -> NodeTraffic:
+        """Add a node's unread input, CPU usage and memory usage to its traffic counters."""
         pipes = self._pipes.get(traffic.node)
         if pipes is None:
             return traffic

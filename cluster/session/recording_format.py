@@ -8,7 +8,8 @@ The type tag identifies the content:
 - "hist": lines of the client history.
 - "turns": a batch of the debugger's *trace*, which lists the inputs that the nodes handled.
 
-An event or frame of an unknown type is not damage. It comes from a newer release, and is skipped and reported.
+A frame is *damaged* if its checksum is wrong or it cannot be decoded. An event or frame that merely has an unknown type
+comes from a newer release, and is skipped and reported.
 """
 
 from __future__ import annotations
@@ -73,7 +74,7 @@ def wrap_in_history_frame(frame: bytes) -> bytes:
 
 
 def with_checksum(frame: bytes) -> bytes:
-    """Append a CRC-32 to a frame. Return the frame unchanged if that would exceed the size limit."""
+    """Append a CRC-32 to a frame. Return the frame unchanged if it would then exceed `FRAME_BYTES_MAX`."""
     length = len(frame) - HEADER_BYTES + _CHECKSUM_BYTES
     if length > FRAME_BYTES_MAX:
         return frame
@@ -92,7 +93,7 @@ def _is_checksum_valid(body: bytes) -> bool:
 class FrameContent(msgspec.Struct, frozen=True):
     """The decoded content of a frame: events, client history, or a batch of the debugger's trace.
 
-    `unknown_types` has the type name of each item that this version skipped.
+    `unknown_types` has the type name of each item that this release skipped.
     """
 
     events: tuple[Event, ...] = ()
@@ -118,7 +119,8 @@ def decode_frame(body: bytes) -> FrameContent | None:
     return FrameContent(history_lines=message.lines) if isinstance(message, History) else None
 
 
-# The type tags of the control messages and of the events that this version knows.
+# The type tags of the frames and of the events that this release knows. A frame is encoded as a `ControlMessage`, the
+# type of the messages that a running lab sends.
 KNOWN_MESSAGE_TAGS: Final = frozenset(str(kind.__struct_config__.tag) for kind in get_args(ControlMessage))
 KNOWN_EVENT_TAGS: Final = frozenset(str(kind.__struct_config__.tag) for kind in get_args(Event))
 _TYPE_TAG: Final = re.compile(r"[a-z][a-z0-9+-]{1,30}\Z")
@@ -158,7 +160,7 @@ def _unknown_type_name(raw: msgspec.Raw, known: frozenset[str]) -> str:
 
 
 def differ_in_one_bit(name: str, other: str) -> bool:
-    """Check whether two names differ in exactly one bit."""
+    """Return whether two type tags differ in exactly one bit, so that one may be a corrupted copy of the other."""
     differing = [a ^ b for a, b in zip(name.encode(), other.encode(), strict=False) if a != b]
     return len(name) == len(other) and len(differing) == 1 and differing[0].bit_count() == 1
 

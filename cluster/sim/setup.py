@@ -53,12 +53,13 @@ CLOCK_FAULTS = ("skew", "drift")
 STEPS_DEFAULT = 20_000
 STEPS_MAX = 1_000_000_000
 CLIENTS_MAX = 1_000
-# The current version of the rules for running scripts. A saved run is replayed with the version that it stores, or with
-# version 1 if it stores none.
+# The current revision of the rules for running `Setup.script`. A saved run must replay exactly, so it uses the revision
+# that it stores, or revision 1 if it stores none.
 SCRIPT_REVISION = 2
-# The current version of the rules for gossip commands. Version 2 made two changes:
+# The current revision of the rules for the commands that affect gossip: `rumour` spreads a test value, and `tune`
+# changes settings. Revision 2 made two changes:
 # - The commands `rumour`, `tune` and `undo` take effect in `Setup.schedule`.
-# - A `rumour` command makes the run gossip as often as a live lab does.
+# - A `rumour` or `tune` command makes the run gossip as often as a live lab does.
 GOSSIP_REVISION = 2
 _ELECTION_US_MIN: Micros = 3  # the heartbeat interval is a third of this, and must be positive
 _GOSSIP_US: Micros = SECOND
@@ -79,12 +80,13 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
         steps: The number of simulation steps during which faults are injected.
         faults: The fault kinds that the seed may generate.
         mistakes: The names of the injected bugs.
-        schedule: Explicit faults ("at 1.2 crash leader for 300ms"), or None to generate them from the seed.
+        schedule: The faults to inject ("at 1.2 crash leader for 300ms"), or None to generate them from the seed.
         clients: The number of clients, or 0 to derive it from the seed.
         think_us: A client's typical pause between operations, or 0 to derive it from the seed.
         calm: Use a fast, uniform network and fast disks instead of random ones.
         election_us: The range of the election timeout, or None for that of the Raft paper.
-        script: Additional user commands, timed from the election of the first leader.
+        script: The user's commands, which run in addition to the faults of `schedule`. Their times count from the
+            election of the first leader.
         overrides: Debugger actions. For example, "before 877 drop m906" drops message 906 before step 877.
         tuning: Initial gossip and failure detector settings, from `--set`.
         gossip_checks: Test gossip too: every node keeps setting and deleting its own gossip keys, and all nodes must
@@ -178,9 +180,9 @@ def runs_gossip_checks(setup: Setup) -> bool:
 
 
 def uses_live_gossip_rate(setup: Setup) -> bool:
-    """Return whether the nodes gossip as often as in a live lab, which is the case if the run depends on gossip.
+    """Return whether the simulated nodes gossip as often as real ones.
 
-    Other runs gossip a tenth as often, which saves steps.
+    They do if the run tests, tunes or otherwise depends on gossip. Other runs gossip a tenth as often, to save steps.
     """
     if runs_gossip_checks(setup) or setup.tuning or any(" suspected " in line for line in setup.script):
         return True
@@ -263,6 +265,7 @@ def sample_environment(setup: Setup) -> SimEnvironment:
 
 
 def _are_clocks_unfaulted(setup: Setup) -> bool:
+    """Return whether the run has none of the `CLOCK_FAULTS`."""
     sampled = _sample_fault_kinds(setup) if setup.schedule is None else setup.schedule
     return not any(clock in line for line in (*sampled, *setup.script) for clock in CLOCK_FAULTS)
 

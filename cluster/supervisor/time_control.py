@@ -1,4 +1,8 @@
-"""Freezes, resumes and slows down a whole lab: its clock, its processes and its fault deadlines."""
+"""Freezes, resumes and slows down a whole lab: its clock, its processes and the end times of its faults.
+
+In a *frozen* lab, the clock and the processes are stopped. A lab can also freeze at a *breakpoint*, which stops a node
+just before it handles a message that the user is waiting for.
+"""
 
 from __future__ import annotations
 
@@ -16,8 +20,12 @@ from cluster.telemetry.events import Event, FreezeChanged, RoleReported
 class TimeControl:
     """Controls *lab time*, the shared clock on which nodes and clients measure all durations.
 
+    Args:
+        leases: The active faults, with the time at which each ends.
+
     Attributes:
-        freeze_at: "role leader" if the lab must freeze when the next leader is elected, and otherwise "".
+        freeze_at: The event at which the lab freezes next, or "" for none. The only such event is "role leader", the
+            election of a leader.
     """
 
     def __init__(
@@ -48,6 +56,7 @@ class TimeControl:
         self._event_hub.emit(FreezeChanged(at_us, True))
 
     def ensure_frozen(self) -> None:
+        """Freeze the lab unless it is already frozen."""
         if not self._leases.frozen:
             self.freeze()
 
@@ -59,7 +68,7 @@ class TimeControl:
     def resume(self, freeze_at: str = "") -> None:
         """Resume the clock, and every process that is not paused by a fault.
 
-        If `freeze_at` is "role leader", the lab freezes again when the next leader is elected.
+        `freeze_at` is the event at which to freeze again, as in the attribute of that name.
         """
         self.freeze_at = freeze_at
         if self._leases.frozen:
@@ -70,26 +79,23 @@ class TimeControl:
         self._event_hub.emit(FreezeChanged(now_us(), False, freeze_at))
 
     def resume_dropping(self, nodes: tuple[NodeId, ...]) -> None:
-        """Resume, and make each of `nodes` drop the message at which its breakpoint stopped it."""
+        """Resume the lab. Each of `nodes` is at a breakpoint, and drops its message instead of handling it."""
         self._drop_at = nodes
         self.resume()
 
     def resume_clock(self) -> None:
-        """Restart the clock and postpone the fault deadlines by the length of the freeze. Signal no process."""
+        """Resume only the clock, not the processes. The faults' end times move by the length of the freeze."""
         at_us = now_us()
         self._clock.set_speed(round(self._leases.pace * REAL_TIME_SPEED), at_us)
         for lease in self._leases.thaw(at_us):
             self._faults.announce(lease)
 
     def set_pace(self, pace: float) -> None:
-        """Set the speed of lab time for all processes. A `pace` of 1.0 is real time.
-
-        The active faults are sent to the nodes again, which makes the nodes reschedule their timers.
-        """
+        """Set the speed of lab time for all processes. A `pace` of 1.0 is real time."""
         at_us = now_us()
         if not self._leases.frozen:
             self._clock.set_speed(round(pace * REAL_TIME_SPEED), at_us)
         for lease in self._leases.set_pace(pace, at_us):
             self._faults.announce(lease)
-        self._faults.reconcile()
+        self._faults.reconcile()  # sends the active faults again, which makes the nodes reschedule their timers
         self._clients.set_rate(self._clients.rate_per_client)

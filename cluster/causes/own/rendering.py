@@ -1,6 +1,10 @@
-"""Renders the claims about user-supplied nodes (the lines of a `why` answer) as English text.
+"""Renders the debugger's explanations of a user's own program as English text.
 
-Importing this module registers its functions with `causes.rendering`. A turn is one node's handling of one input.
+The debugger answers `why` with *claims*, one per line, whose types are in `causes.own.claims`. Each private function
+here formats one of those types. Importing this module registers them with the generic functions of `causes.rendering`.
+
+A *turn* is one node's handling of one input. A user's node does not report its role, so whether it is the leader is
+inferred from its messages.
 """
 
 from __future__ import annotations
@@ -21,23 +25,26 @@ from cluster.telemetry.turns import Turn
 
 
 def leadership_of(turn: Turn) -> Leadership | None:
-    """Return the change of leadership in a turn, if it has one."""
+    """Return whether the node became or ceased to be the leader in a turn, and in which term. None if neither."""
     role = turn.change("role")
     term = turn.change("term")
     return None if role is None or term is None else Leadership(role.after == "leader", int(term.after or 0))
 
 
 def describe_leadership(turn: Turn) -> str:
+    """Describe a turn's change of leadership, such as "acts as leader of term 3"."""
     return describe_effect_list(leadership_of(turn))
 
 
 @message_details.register
 def _raw_details(message: RawSummary) -> str:
+    """Return the start of the message's body, marked "manual" if an operator sent or changed the message."""
     return f"{message.body}, manual" if message.is_manual else message.body
 
 
 @pending_state.register
 def _raw_pending_state(message: RawSummary) -> str:
+    """Describe a message that has been neither received nor lost."""
     return "not delivered yet"  # it may be held or in flight
 
 
@@ -50,11 +57,13 @@ def _leadership(effects: Leadership) -> list[str]:
 
 @input_text.register
 def _role_evidence(input: RoleEvidence, node: NodeId) -> str:
+    """Describe the observation from which a node's role was inferred."""
     return f"{node} {input.evidence}"
 
 
 @input_text.register
 def _origin(input: Origin, node: NodeId) -> str:
+    """Describe why a message was sent."""
     message = f"m{input.message}"
     match input.kind:
         case "client":
@@ -78,6 +87,7 @@ def _fault_dropped(claim: FaultDropped) -> str:
 
 @render.register
 def _node_observed(claim: NodeObserved) -> str:
+    """Describe the state of a node's process, and its leadership if it has any."""
     return f"{claim.node}  {claim.process}" + (
         f", {describe_effect_list(claim.leadership)}" if claim.leadership else ""
     )

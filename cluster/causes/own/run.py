@@ -1,10 +1,11 @@
 """`ObservedRun`: gives the debugger a live or recorded lab of user-supplied nodes.
 
-The nodes are *observed* from outside, through the log of the *router*, the process that relays their messages. A *step*
-is one numbered event of the trace, and *machine time* is the host's monotonic clock.
+The nodes are *observed* from outside, through the log of the *router*, the process that relays their messages. The
+router's log and the lab's events, such as faults, are merged into a *trace*: the sequence of numbered *steps* that the
+debugger navigates. *Machine time* is the host's monotonic clock.
 
 Invariants:
-- Steps are in time order, although the router reports messages later than the supervisor reports faults.
+- Steps are in time order. The router's log arrives later than the lab's events, so both are queued and sorted first.
 - Memory is bounded: while the lab runs, the older half of a full trace is discarded. Steps keep their numbers.
 """
 
@@ -41,7 +42,7 @@ STEPS_MAX: Final = 100_000  # a message takes up to two steps: its sending, and 
 BROADCAST_SPAN_US: Final[Micros] = 5 * MS
 # An upper bound on the interval between two batches of the router's message log.
 _LOG_INTERVAL_US: Final[Micros] = 100 * MS
-# Used as the message ID in a `_SortKey`, to sort an event after all messages with the same time.
+# A message ID above all real ones. In a `_SortKey`, it sorts a lab event after all messages with the same time.
 _AFTER_ALL_MESSAGES: Final = 1 << 62
 
 # The sort key of a queued entry: (time, message ID, 0 for sending or 1 for a later state). The ID orders messages with
@@ -59,7 +60,7 @@ class ObservedRun(LoggedRun):
     Attributes:
         over: Whether the lab has ended. The trace of an ended lab is never trimmed.
         reported_us: The machine time up to which the router has reported all messages.
-        undelivered: The traced messages that are held or in flight, by ID.
+        undelivered: The traced messages that are in flight, or that an operator holds back, by ID.
         untraced_count: The number of messages that were above the router's rate limit, and so are not traced.
     """
 
@@ -93,6 +94,7 @@ class ObservedRun(LoggedRun):
         return f"{self.untraced_count:,} messages above the rate limit are not traced" if self.untraced_count else ""
 
     def add_event(self, event: Event) -> None:
+        """Queue a lab event, or the batch of the router's log that the event carries."""
         match event:
             case traffic.MessagesLogged():
                 self.untraced_count += event.skipped
@@ -151,6 +153,7 @@ class ObservedRun(LoggedRun):
             self._builder.add_event(entry)
 
     def _trim(self) -> None:
+        """Discard the older half of the trace."""
         self._trimmed_to_step = self.steps_available - self._steps_max // 2
         self._builder.trace = self.trace.trimmed_to(self._trimmed_to_step, self.opened.nodes)
         for record in self.undelivered.values():

@@ -3,8 +3,9 @@
 A pre-vote is a voter's statement that it would vote for the node. Without this rule, a partitioned node keeps raising
 its term, and deposes a healthy leader when it reconnects.
 
-The monitor counts the pre-votes that the voters report. Reports can be late or lost, so it reports a violation only if
-the missing reports could not complete the majority.
+Each voter reports the pre-votes that it grants, and the monitor counts them. A report can be late or lost. An election
+is therefore a violation only if it lacks a majority even when every voter whose report may be missing is counted in its
+favour.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from cluster.telemetry.events import (
     VoteReported,
 )
 
-# A killed process may lose its reports from this long before its death.
+# If a process is killed, the reports that it made within this time before its death may be lost.
 REPORT_LOSS_WINDOW_US: Micros = SECOND
 
 
@@ -60,7 +61,7 @@ class PreVoteQuorum(Monitor):
         self._voters = dict.fromkeys(event.voters)
 
     def _on_membership_reported(self, event: MembershipReported) -> None:
-        """Keep the smallest quorum so far, because a candidate may still use an earlier configuration."""
+        """Update the quorum size. Keep the smallest so far, because a candidate may use an earlier configuration."""
         halves = [half for half in event.membership.voter_sets if half]
         self._quorum = min([self._quorum, *(len(half) // 2 + 1 for half in halves)])
         self._voters |= dict.fromkeys(voter for half in halves for voter in half)
@@ -93,7 +94,10 @@ class PreVoteQuorum(Monitor):
         return violation
 
     def _check_pre_votes(self, election: RoleReported, now: Micros) -> Violation | None:
-        """Check one election. Postpone it if late reports could change the result, and skip it if lost ones could."""
+        """Return a violation if the candidate in `election` had too few pre-votes.
+
+        If late reports could change the result, keep the election for a later check. If only lost ones could, skip it.
+        """
         grants = self._pre_votes_granted.get((election.node, election.term), {})
         voters = [voter for voter, at_us in grants.items() if at_us <= election.at_us and voter != election.node]
         missing = self._quorum - 1 - len(voters)

@@ -1,4 +1,8 @@
-"""Parses transactions, indexes their writes, and determines which ones committed."""
+"""Parses the transactions of a client history, and indexes their reads and writes by key.
+
+A transaction is a list of *steps*, such as `[["r", "x", null], ["w", "y", 1]]`, which reads x and writes y. Its result
+repeats the steps, with the values that were read. A transaction is *acknowledged* if its outcome is `ok`.
+"""
 
 from __future__ import annotations
 
@@ -12,12 +16,13 @@ from cluster.check.workloads.values import identify, identify_all, is_array, mal
 
 
 class Transaction(msgspec.Struct, eq=False, gc=False):
-    """A transaction. Keys and values are in hashable form (see `values.identify`).
+    """A transaction. Its keys and values have been converted from JSON to hashable form by `values.identify`.
 
     Attributes:
-        node: The transaction's index in the history, and its node in the dependency graph.
+        node: The transaction's index in the history, which also numbers its node in the dependency graph.
         writes: The values written to each key, in order.
-        is_committed: Whether it was acknowledged, or its outcome is unknown but a successful read saw its writes.
+        is_committed: Whether it was acknowledged, or its outcome is unknown but a later analysis finds that an
+            acknowledged transaction read its writes.
     """
 
     node: int
@@ -55,9 +60,10 @@ class KeyHistory(msgspec.Struct, gc=False):
 
 
 def parse_transactions(operations: Sequence[Operation], write_name: str) -> tuple[list[Transaction], list[KeyHistory]]:
-    """Parse transactions whose write step is `append` or `w`. Raise `Malformed` for an invalid request or result.
+    """Return the transactions, and the history of each key. Raise `Malformed` for an invalid request or result.
 
-    The value of a read is a tuple of elements for `append`, and a single value or None for `w`.
+    `write_name` is the name of the workload's write step. With "append", each key holds a list, and a read's value is a
+    tuple of elements. With "w", a read's value is a single value or None.
     """
     transactions = []
     keys: dict[Hashable, KeyHistory] = {}
@@ -81,7 +87,7 @@ def parse_transactions(operations: Sequence[Operation], write_name: str) -> tupl
 
 
 def _validate_steps(operation: Operation, write_name: str) -> Sequence[Any]:
-    """Return the steps of the result if the transaction succeeded, and otherwise those of the request."""
+    """Return the steps of the result if the transaction was acknowledged, and otherwise those of the request."""
     request = operation.value
     if not is_array(request) or not all(_is_step(step, write_name) for step in request):
         expected = f'a list of ["r", key, null] and ["{write_name}", key, value] steps'
@@ -100,6 +106,7 @@ def _is_step(step: Any, write_name: str) -> bool:
 
 
 def _matches_request(step: Any, request: Sequence[Any]) -> bool:
+    """Return whether a step of the result corresponds to the step `request` of the request."""
     if not is_array(step) or len(step) != 3 or step[0] != request[0] or identify(step[1]) != identify(request[1]):
         return False
     return step[0] == "r" or identify(step[2]) == identify(request[2])

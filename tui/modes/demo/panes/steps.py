@@ -2,6 +2,9 @@
 
 Each incident has five steps: question, broken run, fixes, fixed run and lesson. A side is one of the two runs:
 "broken", or "canonical" for the fixed variant.
+
+The demo can replay a recorded run instead of running the incident. The indicator then shows a *recording label*, such
+as "recorded 23 Dec 09:12".
 """
 
 from __future__ import annotations
@@ -32,7 +35,7 @@ _NEXT_STEP_TEXTS = {
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render the steps with the current one highlighted, and the recording date if there is one."""
+    """Render the steps with the current one highlighted, and the recording label if there is one."""
     state = ui.of(DemoState)
     view = without_discarded_runs(view, ui)
     current_step = state.step if state.slugs else ""
@@ -49,12 +52,12 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def without_discarded_runs(view: IncidentView, ui: UiState) -> IncidentView:
-    """Return the view with no runs if the demo is discarding them, so that aborted runs show no results."""
+    """Return the view without its runs while they are being aborted for new ones, so that they show no results."""
     return replace(view, runs={}) if ui.of(DemoState).is_discarding_runs else view
 
 
 def _recording_label_if_stored(view: IncidentView) -> str:
-    """Return the recording label if a displayed run was stored before this dashboard started, else ""."""
+    """Return the recording label if a displayed run was recorded before this dashboard started, else ""."""
     return next(
         (
             recording_label(run.description.run_dir)
@@ -113,7 +116,7 @@ def _describe_run_progress(view: IncidentView, side: str) -> Span:
 
 
 def describe_queued_start(view: IncidentView, *, brief: bool = False) -> str:
-    """Describe when a run that is queued behind the broken run will start. `brief` selects a shorter wording."""
+    """Describe when a run that must wait for the broken run will start. `brief` selects a shorter wording."""
     if (broken := view.runs.get("broken")) is not None and broken.is_over and "broken" not in view.queued_sides:
         return "in a moment" if brief else "in a moment, after the broken run's servers stop"
     remaining_s = view.remaining_s("broken")
