@@ -3,11 +3,14 @@
 The diagram has one column per node, and time runs down. Related messages share a row: for example, the four vote
 requests of one broadcast are one row, even if other messages arrived between them.
 
-A trace consists of numbered *steps*, and records each *turn*: one node's handling of one input.
+A trace consists of numbered *steps*. It has three kinds of *record*: a *turn* (one node's handling of one input), a
+lost message, and an external event such as a fault.
 
-A message is *routine* if it has no visible effect on its receiver, and either is of an unimportant kind or arrives
-late. Consecutive rows of routine messages are collapsed into one summary row, a *fold*. The most frequent routine
-messages, such as gossip, are *background* messages, which appear only in folds.
+To keep the diagram short, consecutive rows of *routine* messages are collapsed into one summary row, a *fold*. A
+heartbeat is routine, for example, and so is a vote that arrives after its election was decided. A message that has a
+visible effect on its receiver, such as a role change, is never routine.
+
+The most frequent routine messages, such as gossip, are *background* messages, which appear only in folds.
 
 Invariants:
 - Every received or lost message is in exactly one row.
@@ -61,8 +64,8 @@ class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
         message_kind: The kind of all messages in the row.
         count_by_kind: In a fold, the number of messages of each kind.
         lost_count: In a fold, the number of lost messages.
-        early_role_changes: The role changes, as (node, step), that happen after `step` but are drawn in a row above.
-            This row must already show the new roles.
+        early_role_changes: Role changes, as (node, step), that this row must show although they happen after `step`.
+            They occur when a later message joins a row above this one, and changes its receiver's role there.
         is_background: Whether the row consists of background messages.
     """
 
@@ -103,7 +106,7 @@ def rows_between(rows: Iterable[DiagramRow], first_step: int, last_step: int) ->
 
 
 class _OpenRow:
-    """A mutable row to which more messages can be added."""
+    """A mutable row to which more messages can be added. `index` is its position among all rows, before folding."""
 
     __slots__ = (
         "_cached",
@@ -249,6 +252,8 @@ class Diagram:
             return
         sent = delivery.sent
         kind = protocols.message_kinds[sent.kind]
+        # A message is routine if it has no visible effect, and either is of an unimportant kind or arrives late: when
+        # its receiver no longer has the role that waits for it.
         late = kind.awaited_by not in ("", before)
         is_notable = isinstance(turn.input, Delivered) and turn.input.is_notable
         routine = (protocols.is_routine(sent) or late) and not is_notable and not _has_visible_effect(protocols, turn)
@@ -274,7 +279,8 @@ class Diagram:
     ) -> _OpenRow | None:
         """Extend an existing row of related messages to `turn`, and return it. Return None if no row can be used.
 
-        A response is looked up by `responses_key`, and any other message by `broadcast_key`. The unused key is None.
+        Messages are related if they have the same key. Responses of one kind to one node share a `responses_key`, and
+        the copies of one broadcast share a `broadcast_key`. Each message has one of these keys, and the other is None.
         """
         last_index = self._row_of.get(turn.node, -1)
         row = self._joinable_row(broadcast_key or responses_key, turn.at_us)
@@ -362,7 +368,7 @@ def _has_visible_effect(protocols: ProtocolSet, turn: Turn) -> bool:
 
 
 class _FoldBuilder:
-    """Collapses consecutive routine rows into folds. They wait in a queue until a non-routine row follows."""
+    """Collapses consecutive routine rows into folds. The rows are queued until a non-routine row follows."""
 
     def __init__(self) -> None:
         self._rows: list[DiagramRow] = []

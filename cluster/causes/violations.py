@@ -1,4 +1,8 @@
-"""Lists the invariant violations in a trace, and explains one of them for the debugger's `why violation`."""
+"""Lists the invariant violations in a run's trace, and explains one of them for the debugger's `why violation`.
+
+A *checker* reports a violation with a one-line summary. It may also cite *observations* that prove the violation, such
+as "n1 became leader in term 3". The trace's events are numbered as *steps*.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,7 @@ from cluster.telemetry.violations import ViolationDetail
 
 
 class CitedObservation(Protocol):
-    """A record that a checker cites as evidence: what it saw at which node and time (`check.violation.Observation`)."""
+    """An observation: what a checker saw, at which node and when. `check.violation.Observation` implements this."""
 
     @property
     def node(self) -> NodeId: ...
@@ -30,12 +34,12 @@ class CitedObservation(Protocol):
 
 
 class RecordedViolation(msgspec.Struct, frozen=True):
-    """The first violation that one of the lab's checkers reported.
+    """The first violation that a checker reported in a run.
 
     Attributes:
         evidence: The checker's one-line summary.
-        witness: Supporting lines of text, which are shown if there are no `observations`.
-        observations: The records that the checker cites.
+        observations: The observations that the checker cites.
+        witness: A proof as plain lines of text, which is shown if there are no `observations`.
     """
 
     check_name: str
@@ -62,8 +66,8 @@ def explain_violation(
 
     They are, in order:
     - The checker's summary.
-    - `witnesses`: one claim for each record that the checker cites.
-    - The causes that a protocol finds, or else the causes of the step.
+    - `witnesses`, which are the checker's observations converted to claims.
+    - The causes, according to the protocol (such as Raft) whose invariant was violated, or else the causes of the step.
     - The run's injected bugs, if there are no `witnesses`.
     """
     explainer = trace.protocols.explainer_of_invariant(violation.check_name)

@@ -1,11 +1,13 @@
 """A resumable depth-first search for a linearization (Wing & Gong 1993, with Lowe's memoization of visited nodes).
 
-A *node* is a partial linearization: the set of linearized operations and the key's resulting state. A `StateGraph`,
-from `burst` or `linearizations`, supplies its successors.
-Memory grows with the steps taken, not with the number of possible linearizations.
+The search looks for a valid order of the operations on one key. A *node* of the search is a partial linearization: the
+set of operations ordered so far, and the key's resulting state. A `StateGraph` supplies each node's successors, and the
+modules `burst` and `linearizations` implement it.
+
+A *step* expands one node. Memory grows with the steps taken, not with the number of possible linearizations.
 
 Invariants:
-- True and False are proofs. None means that the search is unfinished.
+- A result of True or False from `Search.advance` is certain. None means that the search is unfinished.
 - The search depends on neither time nor hash order, so a graph takes the same steps on every machine.
 """
 
@@ -22,7 +24,7 @@ class SearchLimitExceeded(Exception):
 
 
 class StepCounter:
-    """A machine-independent measure of work: search nodes expanded, plus linearizations compared in `register`."""
+    """Counts work independently of the machine: search steps, plus the comparisons made by the `register` module."""
 
     __slots__ = ("steps",)
 
@@ -34,7 +36,7 @@ class StateGraph(Protocol[Node]):
     """The graph of partial linearizations that `Search` explores."""
 
     def normalize(self, node: Node) -> Node:
-        """Return the node after applying every operation that needs no branching."""
+        """Return the node after ordering every operation for which the search need not try alternatives."""
 
     def is_complete(self, node: Node) -> bool:
         """Return whether every required operation is linearized."""

@@ -1,13 +1,14 @@
 """Parses scripts: files of timed commands such as `at 3.0 pause leader 2s`.
 
-Times count from the moment when all nodes are up and a leader is known. An `every` line may omit its time, which then
-defaults to 0. Such a line parses to a single `Every` command. `unrolled` expands that command into its repetitions, for
-callers that run a script without a lab.
+Times count from the moment when all nodes are up and a leader is known.
+
+An `every` line repeats a command at an interval. It may omit its start time, which then defaults to 0. The line parses
+to a single `Every` command, which a lab (a live cluster) repeats by itself. Other callers use `unrolled` to expand it.
 
 Invariants:
 - All invalid lines are reported together, each with its file, line, column and reason. An invalid script does not run.
-- Roles are resolved when a line runs, but node names are checked in advance. A node must exist in the lab or be added
-  by a line of the script.
+- A role such as `leader` is resolved to a node when its line runs, but node names are checked in advance. A node must
+  exist in the lab or be added by a line of the script.
 """
 
 from __future__ import annotations
@@ -61,7 +62,13 @@ class ScriptLine(msgspec.Struct, frozen=True):
 def parse_script_lines(
     text: str, name: str = "script", nodes: Sequence[NodeId] = (), dialect: Dialect = LAB
 ) -> list[ScriptLine]:
-    """Parse a script into its lines, in time order. Raises `UsageError` if it is invalid or has no command."""
+    """Parse a script into its lines, in time order. Raise `UsageError` if it is invalid or has no command.
+
+    Args:
+        name: The script's name in error messages.
+        nodes: The nodes of the lab. If it is empty, node names are not checked.
+        dialect: The targets and settings that commands may name: those of a lab, or of an incident run.
+    """
     lines = _parse_lines(text, name, nodes, dialect)
     if not lines:
         raise UsageError(f"{name}: the script has no commands; add a line such as 'at 3 crash leader'")
@@ -71,7 +78,7 @@ def parse_script_lines(
 def parse_script(text: str, name: str = "script", nodes: Sequence[NodeId] = ()) -> list[tuple[Micros, Command]]:
     """Return the commands with their times, in time order. Blank lines and `#` comments are skipped.
 
-    `nodes` are the nodes of the lab, if known. Raises `UsageError` with one line per error.
+    Unlike `parse_script_lines`, this accepts an empty script. Raise `UsageError` with one line per error.
     """
     return [(line.at_us, line.command) for line in _parse_lines(text, name, nodes, LAB)]
 
@@ -116,7 +123,7 @@ def reject_bad_lines(errors: list[str]) -> None:
 
 
 def unrolled(steps: Sequence[tuple[Micros, Command]], until_us: Micros) -> Iterator[tuple[Micros, Command]]:
-    """Return the script with each `Every` expanded into its repetitions before `until_us`, in time order."""
+    """Expand each `Every` in the parsed script `steps` into its repetitions before `until_us`, in time order."""
     commands = [cast("Command", command.command) if isinstance(command, Every) else command for _, command in steps]
     parts = [
         zip(times, itertools.repeat(command))
@@ -126,7 +133,7 @@ def unrolled(steps: Sequence[tuple[Micros, Command]], until_us: Micros) -> Itera
 
 
 def repetition_times(steps: Sequence[tuple[Micros, Command]], until_us: Micros) -> list[Sequence[Micros]]:
-    """Return the times at which each script command runs.
+    """Return the times at which each command of the parsed script `steps` runs. Repetitions end before `until_us`.
 
     As in a lab, an `every` command stops repeating at the next `reset`, or at the next `heal` without arguments.
     """

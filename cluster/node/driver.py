@@ -9,7 +9,7 @@ turns a client's write into messages to its followers and a disk write. The work
 
 Invariants:
 - Effects are performed only here, in the order in which the replica returned them.
-- A violated invariant ends the process before it sends anything else.
+- If the replica fails an internal check, the process ends before it sends anything else.
 """
 
 from __future__ import annotations
@@ -67,13 +67,17 @@ class Driver:
 
     Three clocks are involved, and the name of a variable identifies its clock:
     - `at_us` is the machine's time, as returned by `true_us()`.
-    - `now_us` is lab time, which stops while the lab is frozen.
+    - `now_us` is lab time, which stops while the user has frozen the whole cluster (the *lab*).
     - `now` is the node's own time: lab time with injected skew and drift.
 
     Args:
         epoch: Identifies this process of the node. It increases at each restart.
-        freeze_gap_us: A gap longer than this between two clock readings counts as a process pause.
+        freeze_gap_us: A gap longer than this between two readings of lab time means that this one process was paused.
+            Despite the name, it is unrelated to a freeze of the lab.
+        shim: Applies the *fault plan*, the list of active injected faults, to this node's messages.
+        control: The connection to the lab's supervisor process, which receives the telemetry.
         on_internal_error: Called with an unexpected exception from a step.
+        heartbeat_log: Collects the arrival times of the peers' heartbeats for telemetry, or None.
     """
 
     def __init__(
@@ -172,8 +176,8 @@ class Driver:
     def record(self, sink: ReportSink | None, first_turn_kind: str = RECORD) -> None:
         """Start sending the debugger's trace to `sink`, or stop if it is None. Call this between steps.
 
-        The trace records how the replica handles each input. `first_turn_kind` labels its first record, which holds the
-        current state: pass `START` for a process that has not run a step yet, and `RECORD` otherwise.
+        The trace records how the replica handles each input. It begins with the current state, labeled with
+        `first_turn_kind`: pass `START` for a process that has not run a step yet, and `RECORD` otherwise.
         """
         if self._recorder is not None:
             self.resume(drop_message=False)
@@ -316,7 +320,10 @@ class Driver:
             self._heartbeat_log.record(self._replica.advanced_heartbeats, now)
 
     def _execute_order(self, order: Order, request: int, now: Micros, now_us: Micros) -> None:
-        """Run an operator command and send its result. If no result was requested, log a rejection as a warning."""
+        """Run an operator's command, `order`, and send its result under the number `request`.
+
+        If `request` is 0, send no result, and log a rejection as a warning instead.
+        """
         rejection = ""
         is_transient = False
         try:

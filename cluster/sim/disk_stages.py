@@ -1,6 +1,9 @@
-"""The record types of the simulated disk: the stages of a write, and the state recovered at startup.
+"""Data types of the simulated disk: the stages of a write, and the state recovered at startup.
 
-They are separate from `disk` because that module is compiled with mypyc, which cannot define msgspec structs.
+The disk performs a node's pending writes together (group commit), as a sequence of *stages*. A stage appends to the
+Raft log, saves a snapshot, or deletes old *segments* (the files of the log).
+
+These types are not in `disk` because that module is compiled with mypyc, which cannot define msgspec structs.
 """
 
 from __future__ import annotations
@@ -15,6 +18,7 @@ class RecoveredState(msgspec.Struct, frozen=True):
     """The state that a node reads from disk at startup.
 
     Attributes:
+        hard: Raft's hard state, which includes the term and the vote.
         base: The index and term of the entry before `entries`.
         committed: The index and term of the newest entry that is known to be committed.
     """

@@ -1,6 +1,7 @@
 """Configures the nodes and workload clients of a lab: their addresses, launch parameters and data directories.
 
-`fleet` starts and signals their processes.
+A *lab* is a local cluster. This module decides how each process is launched. The lab's *fleet* (`Fleet`) starts
+and signals the processes, and calls back for new launch parameters at each start.
 """
 
 from __future__ import annotations
@@ -51,12 +52,17 @@ class LabLocation(msgspec.Struct, frozen=True):
 
 
 class Members:
-    """Registers a lab's nodes and workload clients with the fleet, and builds the spec for each process start.
+    """Registers a lab's nodes and workload clients with the fleet, and builds their launch parameters.
+
+    Args:
+        spec: The lab's options.
+        leases: The active faults, which a starting node must apply.
+        nodes, clients: The connections to the running nodes and workload clients.
 
     Attributes:
         ports: The port of every node in the lab, including nodes outside the Raft membership.
         voters: The initial voters.
-        policy: The protocol settings for processes that start from now on. `Tuner` keeps them up to date.
+        policy: The protocol settings for processes that start from now on. `Tuner` updates them after a `tune` command.
     """
 
     def __init__(
@@ -133,6 +139,7 @@ class Members:
         return Path(self._location.nodes_dir) / node
 
     def _build_node_launch(self, node: NodeId, epoch: int) -> tuple[str, bytes, Path]:
+        """Return a node's launch parameters: its entry point, its encoded `NodeSpec` and its log file."""
         spec = NodeSpec(
             node=node,
             epoch=epoch,

@@ -1,8 +1,12 @@
 """The telemetry events that a lab's nodes and supervisor report. Screens, monitors and recordings consume them.
 
-Recordings store each event's tag and field order, and `faultline export` writes its name and field names, so none
-of these may change. If a class is renamed, the module `exported_names` keeps its old name. A renamed field keeps its
-old name through `msgspec.field(name=...)`.
+A *lab* is a local cluster, and its *supervisor* is the process that starts the nodes and injects faults. A *client*,
+such as the dashboard, attaches to the supervisor to receive events and send commands. A node *suspects*, or *convicts*,
+a peer when its failure detector marks that peer down. *Safety evidence* is input for the checks of Raft's invariants.
+
+Recordings store each event's msgspec tag and field order, and `faultline export` writes its name and field names, so
+none of these may change. If a class is renamed, the module `exported_names` keeps its old name. A renamed field keeps
+its old name through `msgspec.field(name=...)`.
 
 Invariants:
 - `at_us` is the machine's monotonic clock, which all processes share, read where the event occurred.
@@ -51,7 +55,7 @@ class Belief(msgspec.Struct, frozen=True, array_like=True, gc=False):
         generation: Identifies the peer's process in gossip. It increases when the peer restarts.
         heartbeat: The newest known value of the peer's heartbeat counter.
         version: The newest known version of the peer's gossip keys.
-        countdown_us: The time until the peer is suspected (convicted) if no heartbeat arrives; 0 if it is already
+        countdown_us: The time until the peer is suspected if no heartbeat arrives; 0 if it is already
             suspected, and -1 if unknown.
     """
 
@@ -260,12 +264,13 @@ class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
     committed: int = 0  # the commit index of the previous lab that used this data directory
     committed_term: int = 0
     tuning: Tuning | None = None  # the starting values; None in a recording from an earlier release
-    kind: str = BUILT_IN  # or `traffic.OWN`, in which case the Raft and gossip fields have no meaning
+    kind: str = BUILT_IN  # or `traffic.OWN` for user-supplied nodes, which use no Raft or gossip field
     workload: str = ""  # of user-supplied nodes, such as "lin-kv"
     program: str = ""  # the command line of user-supplied nodes, for display
     log_dir: str = ""  # where the stderr of user-supplied nodes is kept after the run
     consistency: tuple[str, ...] = ()  # the consistency models to check transactions against; empty for the default
-    # If the lab runs a server file, one entry per node. `program` is then the file's path, and `workload` may be "".
+    # One entry per node if the nodes are real servers, such as etcd. `program` is then the path of the file that
+    # describes them, and `workload` may be "".
     servers: tuple[ServerInfo, ...] = ()
 
 
@@ -302,6 +307,7 @@ class FaultBegan(msgspec.Struct, frozen=True, array_like=True, tag="fault+"):
         text: The command in normalized form, with node names in place of roles such as `leader`.
         requested_text: The command as typed.
         until_us: The deadline, or 0 for none.
+        by: The name of the command's sender.
         changed_us: The time at which targets were removed from an active fault. `at_us` remains the fault's start time.
     """
 
@@ -352,6 +358,7 @@ class CommandDone(msgspec.Struct, frozen=True, array_like=True, tag="cmd"):
 
     Attributes:
         client_name: The name of the client that submitted the command.
+        request: The number by which that client identifies the command.
         text: The command.
         answer: A one-line response for display.
     """
@@ -380,7 +387,7 @@ class CommandDone(msgspec.Struct, frozen=True, array_like=True, tag="cmd"):
 
 
 class AttachmentChanged(msgspec.Struct, frozen=True, array_like=True, tag="seat"):
-    """A client attached to the lab or detached from it."""
+    """A client attached to the lab (if `joined`) or detached from it. An `observer` cannot send commands."""
 
     at_us: Micros
     client_name: str = msgspec.field(name="seat")
@@ -413,8 +420,8 @@ class OpsCounted(msgspec.Struct, frozen=True, array_like=True, tag="ops"):
 class CheckStatusChanged(msgspec.Struct, frozen=True, array_like=True, tag="light"):
     """The status of a check: "ok", "violated" or "unknown".
 
-    `check_name` is "linearizable", "acked" or the name of an invariant. `evidence` explains the status in one line,
-    and `checked` is the number of records (operations or events) that were checked.
+    `check_name` is "linearizable", "acked" (no acknowledged write is lost) or the name of an invariant. `evidence`
+    explains the status in one line, and `checked` is the number of records (operations or events) that were checked.
     """
 
     at_us: Micros
@@ -426,7 +433,7 @@ class CheckStatusChanged(msgspec.Struct, frozen=True, array_like=True, tag="ligh
 
 
 class AckedCounted(msgspec.Struct, frozen=True, array_like=True, tag="acked"):
-    """The result of verifying all acknowledged writes after a heal."""
+    """The result of checking, after the faults were healed, that no acknowledged write was lost."""
 
     at_us: Micros
     acked: int

@@ -1,8 +1,10 @@
 """Plans the runs of `faultline matrix` and formats their results.
 
-The command shows which settings fix an incident. It runs the broken variant, the fixed variant, and the broken variant
-with one setting changed at a time. If the spec's `[matrix]` names two settings (`scenarios.spec.matrix`), every
-combination of their values also runs, and the results are shown in a cross table.
+The command shows which settings fix an incident. Its output has two parts:
+- A list with one `Row` per run. It covers the broken variant, the fixed variant, and the broken variant with one
+  setting changed at a time.
+- A *cross table* (`Table`), if the spec's `[matrix]` names two settings (`scenarios.spec.matrix`). Every combination of
+  their values also runs, and has one `Cell`.
 """
 
 from __future__ import annotations
@@ -27,11 +29,11 @@ Settings = tuple[str, ...]  # `SETTING=VALUE` overrides of the broken variant
 
 
 class Row(msgspec.Struct, frozen=True):
-    """The result of one run.
+    """The result of one run. It is a row of the list, not of the cross table.
 
     Attributes:
-        changed: The run's name, which lists the settings in which it differs from the broken variant.
-        rules: The number of violations of each oracle rule, the most frequent first.
+        changed: The run's name: its changes to the broken variant, such as "fencing=on", or the name of a variant.
+        rules: The number of violations of each of the incident's correctness rules, the most frequent first.
     """
 
     changed: str
@@ -62,7 +64,7 @@ class Table(msgspec.Struct, frozen=True):
     """The results of crossing two settings, with the cells in row-major order.
 
     Attributes:
-        rows, columns: The names of the two settings.
+        rows, columns: The names of the settings whose values label the rows and the columns.
         caption: The text above the table.
         footnote: The footnote for the starred cells.
     """
@@ -78,7 +80,7 @@ class Table(msgspec.Struct, frozen=True):
 
 
 def plan_runs(spec: IncidentSpec) -> dict[Settings, str]:
-    """Plan the runs other than those of the broken and fixed variants.
+    """Plan the runs that change one or two settings. The unchanged broken and fixed variants are not included.
 
     Map the settings of each run to the reason why it must be skipped, or to "" if it can run.
     """

@@ -4,6 +4,9 @@ In that example, n3 is the *subject*, and each node that monitors it is an *obse
 an observer last received a heartbeat of the subject. The observer's failure detector computes a suspicion level, φ,
 from the silence, and suspects the subject when φ reaches a threshold.
 
+In function names, a *verdict* is whether an observer suspects the subject. A *conviction* is the start of a suspicion,
+and a *recovery* is its end.
+
 An explanation is a list of *claims*, one per line of output. It is built from the trace, which records each *turn* (one
 node's handling of one input) under a step number.
 
@@ -91,7 +94,7 @@ def summarize_suspicions(trace: RunTrace, subject: NodeId, nodes: Sequence[NodeI
 def explain_suspected(
     trace: RunTrace, subject: NodeId, nodes: Sequence[NodeId], step: int, *, negated: bool = False
 ) -> list[Claim]:
-    """List the observers that suspect `subject`, then explain the view of the most relevant observer.
+    """List the observers that suspect `subject`, then explain the verdict of the most relevant observer.
 
     `negated` means that the question was `why n3 not suspected`.
     """
@@ -121,7 +124,7 @@ def _is_faulty(trace: RunTrace, subject: NodeId, step: int) -> bool:
 
 
 def _first_observer_of_newest_outage(suspicions: Sequence[_Suspicion]) -> NodeId:
-    """Return the observer whose suspicion began first, among the newest suspicion and those that overlap it."""
+    """Take the newest suspicion and those that overlap it, and return the observer whose suspicion began first."""
     newest = max([suspicion.started.step for suspicion in suspicions])
     concurrent = [each.started for each in suspicions if (each.ended or each.started).step >= newest]
     return min(concurrent, key=lambda turn: turn.step).node
@@ -141,7 +144,7 @@ def explain_verdict(
 ) -> list[Claim]:
     """Explain why `observer` does or does not suspect `subject` after `step`.
 
-    With `negated`, explain only the current φ, and not how a suspicion began.
+    `negated` means that the question was `why n3 not suspected`. The answer then covers only the current φ.
     """
     view = detector_at(trace, observer, step)
     suspicion = None if negated else _newest_suspicions(trace, subject, step).get(observer)
@@ -172,7 +175,7 @@ def explain_phi_reading(trace: RunTrace, observer: NodeId, subject: NodeId, step
 
 
 def _explain_missing_verdict(trace: RunTrace, observer: NodeId, step: int) -> list[Claim]:
-    """Explain why the observer's view is unknown: its process is down, or its trace is incomplete."""
+    """Explain why the observer's verdict is unknown: its process is down, or its trace is incomplete."""
     if trace.process_state(observer, step) != "down":
         return gap_claims(trace, (observer,), 0, step)
     last_turn = next(trace.turns_back_from(observer, step), None)
@@ -246,6 +249,7 @@ def _explain_silence(trace: RunTrace, turn: Turn, subject: NodeId, until_step: i
 
 
 def _counts_heartbeat(turn: Turn, subject: NodeId) -> bool:
+    """Check whether the failure detector registered a heartbeat of `subject` in `turn`."""
     return any(subject in update.arrivals for update in reports_of(turn, DetectorUpdate))
 
 

@@ -6,7 +6,8 @@ were, and which of them had *synced* it (written it durably to disk).
 An entry is identified by index and term, because an index can hold different entries over time. Term 0 means unknown,
 as for an entry that was appended before tracing began.
 
-The trace records each *turn*, in which a node handles one input. A *gap* is a period missing from a node's trace.
+The trace records each *turn*, in which a node handles one input, under a *step* number. A *gap* is a period missing
+from a node's trace. A leader's *configuration* is the cluster membership, which determines the voters that it counts.
 """
 
 from __future__ import annotations
@@ -74,13 +75,14 @@ def first_step_with_entry(trace: RunTrace, node: NodeId, index: int) -> int | No
 
 
 class LeaderConfiguration(msgspec.Struct, frozen=True):
-    """A leader and its *configuration*: the cluster membership, which determines the voters that it counts."""
+    """A leader and its configuration."""
 
     leader: NodeId
     membership: Membership
 
 
 def _membership_reports(turn: Turn) -> list[MembershipChanged]:
+    """Return the configurations that the node reported in `turn`."""
     return [report for report in turn.reports if isinstance(report, MembershipChanged)]
 
 
@@ -99,7 +101,10 @@ def configuration_of_commit(trace: RunTrace, turn: Turn) -> LeaderConfiguration 
 
 
 def current_configuration(trace: RunTrace, node: NodeId, until_step: int) -> LeaderConfiguration | None:
-    """Return the configuration that applies to `node` at step `until_step`, or None if the trace does not show it."""
+    """Return the newest configuration up to `until_step` of a leader whose term is at most that of `node`.
+
+    Return None if the trace does not show it.
+    """
     term = trace.int_value(node, "term", until_step)
     reports = [
         (turn, report)
@@ -187,9 +192,9 @@ def creation_step(trace: RunTrace, index: int, term: int, until_step: int) -> in
 
 
 def configuration_reports(trace: RunTrace, node: NodeId, step: int) -> tuple[MembershipChanged, ...]:
-    """Return the configuration that `node` last reported as of `step`, in a tuple.
+    """Return zero or one reports: the last one in which the leader `node` stated its configuration, up to `step`.
 
-    The tuple is empty if the node is not the leader, or if a gap may hide a newer configuration.
+    There is none if the node is not the leader, or if a gap may hide a newer configuration.
     """
     newest_first = reversed(trace.index(LogReplay).reconfigurations)
     turn = next((turn for turn in newest_first if turn.node == node and turn.step <= step), None)

@@ -1,4 +1,9 @@
-"""The Raft messages and events that a search pattern can name: `RequestVote`, `role leader`, `commit 21`, `put k0`."""
+"""Lists the Raft messages and events that the user can search for in the debugger.
+
+A search *pattern* names a kind of message, such as `RequestVote`, or an event with an optional value, such as
+`role leader`, `commit 21` or `put k0`. Each event in `RAFT_EVENTS` has a predicate, which tests whether a *turn* (one
+node's handling of one input) matches the pattern.
+"""
 
 from __future__ import annotations
 
@@ -44,11 +49,13 @@ def _receives_operation(turn: Turn, pattern: Pattern) -> bool:
 
 
 def _changes_field(turn: Turn, pattern: Pattern) -> bool:
+    """Check whether the state field that the pattern names changed, and to the pattern's value if it has one."""
     changed = turn.change(pattern.event)
     return changed is not None and pattern.value in ("", str(changed.after))
 
 
 def _commits(turn: Turn, pattern: Pattern) -> bool:
+    """Check whether the commit index changed and, if the pattern names an entry, newly covers that entry."""
     changed = turn.change("commit")
     if changed is None:
         return False
@@ -56,6 +63,7 @@ def _commits(turn: Turn, pattern: Pattern) -> bool:
 
 
 def _decides_vote(turn: Turn, pattern: Pattern) -> bool:
+    """Check whether the node granted a vote (the event `vote`) or rejected one (`rejected`). Pre-votes do not count."""
     granted = pattern.event == "vote"
     return any(
         isinstance(report, VoteDecided) and report.granted is granted and not report.pre for report in turn.reports
@@ -85,7 +93,7 @@ RAFT_EVENTS: Final = (
         "cas", "a node receives a compare-and-swap", _receives_operation, argument=ArgumentType.KEY, is_input=True
     ),
 )
-# The aliases are etcd's names.
+# Each `alias` is etcd's name for the message. `awaited_by` is the role in which the receiver is waiting for it.
 RAFT_MESSAGES: Final = (
     MessageKind(REQUEST_VOTE, alias="MsgVote"),
     MessageKind(VOTE_RESPONSE, alias="MsgVoteResp", is_response=True, awaited_by="candidate"),

@@ -1,8 +1,10 @@
 """Checks that a node convicts (marks down) no peer during a grace period after its own process was paused.
 
-The node received no heartbeats because it was paused, not because its peers failed. The grace period lasts for
-`DetectPolicy.local_pause_us`. A node that has ever had a clock fault is exempt, because a clock that runs fast or jumps
-forward legitimately ends the grace period early.
+A paused node receives no heartbeats, so its peers all seem to have failed when it resumes. It must therefore wait for
+`DetectPolicy.local_pause_us`, the grace period, before it convicts any of them.
+
+A node that has ever had a clock fault is exempt, because a clock that runs fast or jumps forward legitimately ends the
+grace period early.
 """
 
 from __future__ import annotations
@@ -20,14 +22,10 @@ from cluster.telemetry.violations import ViolationDetail
 
 
 class NoConvictionAfterLocalPause(Monitor):
-    """Compares the time of each conviction with the node's last pause.
-
-    `checked` counts the pauses that were longer than a gossip interval plus `acceptable_pause_us`, the extra heartbeat
-    delay that the failure detector tolerates.
-    """
+    """Reports a violation if a node convicts a peer within the grace period after the node's last pause."""
 
     name = LOCAL_PAUSE
-    needs_every_event = False
+    needs_every_event = False  # lost telemetry does not make the status unknown
 
     def __init__(self) -> None:
         super().__init__()
@@ -45,6 +43,7 @@ class NoConvictionAfterLocalPause(Monitor):
         }
 
     def _on_sample(self, sample: GossipSample) -> None:
+        """Remember the node's failure detector settings, which include the grace period."""
         self._settings[sample.node] = sample.settings
         forget_oldest(self._settings, NODES_KEPT_MAX)
 
@@ -56,11 +55,14 @@ class NoConvictionAfterLocalPause(Monitor):
             self._with_clock_fault.update(event.targets)
 
     def _on_clock_gap(self, pause: ClockGap) -> None:
+        """Remember a pause, which the node detected as a gap between two clock readings."""
         settings = self._settings.get(pause.node)
         if settings is None or pause.node in self._with_clock_fault:
             return
         self._last_pause[pause.node] = pause
         forget_oldest(self._last_pause, NODES_KEPT_MAX)
+        # Count the pause as checked only if it was longer than a gossip interval plus `acceptable_pause_us`, the extra
+        # heartbeat delay that the failure detector tolerates.
         self.checked += pause.gap_us > settings.interval_us + settings.acceptable_pause_us
 
     def _on_suspicion_changed(self, event: SuspicionChanged) -> Violation | None:

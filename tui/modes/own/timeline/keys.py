@@ -1,4 +1,10 @@
-"""The keys and footer of the timeline: the debugger's navigation, and the keys that intercept single messages."""
+"""Declares the keys of the timeline, the screen that shows the messages between a user's own nodes.
+
+The timeline reuses the debugger's navigation keys, and adds *interception* keys. With these, the user can *hold* a
+message, which keeps it from its receiver, and then deliver, drop, delay, duplicate or edit it.
+
+An *action* is a key binding, and the *footer* is the row of key hints at the bottom of the screen.
+"""
 
 from __future__ import annotations
 
@@ -13,14 +19,14 @@ from tui.state import UiState
 
 TOPICS = {"interception": "Intercept messages", **debugger_keys.TOPICS}
 
-# Help texts that replace the inherited ones, by action name.
+# Help texts that replace the debugger's, by action name. "time" is the action that opens the timeline.
 _DESCRIPTIONS = {
     "time": "Show the messages and their causes, and deliver, drop or edit held messages.",
     "search-run": "Search for a value or text in message bodies, a type or an event: '17', '17 lost', "
     "'gossip from n1 to n2', 'leader', 'crash'.",
     "debug-command": "Type a query (to, find, why, show, export) or a lab command, such as hold, break or partition.",
 }
-# The default footer. As in `Footer.groups`, each group maps action names to priorities.
+# The default footer, in groups. Each maps action names to priorities: a narrow terminal keeps the lowest numbers.
 _NAVIGATION_FOOTER = (
     {"cut": 6, "heal-all": 6, "freeze": 2, "final-check": 7},
     {"search-run": 1, "next-hit": 3, "why-this": 1, "to-cause": 2, "to-effect": 3, "open-row": 4, "time-back": 7},
@@ -98,9 +104,10 @@ ACTIONS = (
 
 
 def scopes(ui: UiState) -> frozenset[str]:
-    """Return the active key scopes (sets of keys).
+    """Return the names of the active scopes. A *scope* is a set of actions that are enabled together.
 
-    They are the debugger's scopes, except "branches". In a live lab, the "interception" scope is active too.
+    The debugger's scopes apply, except the one for the branches of a simulation. The "interception" scope is active
+    only while the nodes are running, and not in a recording.
     """
     shared = debugger_keys.scopes(ui) - {"branches"}
     return shared | {"interception"} if ui.of(DebuggerState).source == "lab" else shared
