@@ -2,6 +2,8 @@
 
 `cluster.compat.table` redirects the removed names to this module; no other code uses it. The names of methods,
 parameters and attributes are those of the earlier release, and must not change.
+
+The functions with a `self` parameter stand in for a removed method and a removed property of `Raft`.
 """
 
 from __future__ import annotations
@@ -21,14 +23,13 @@ from cluster.core.types import NodeId
 
 
 class Quick:
-    """An incremental linearizability check of the operations on one register.
+    """An incremental linearizability check of the operations on one register. `RegisterChecker` replaces it.
 
-    Args:
-        operations: The history to check.
-        state: The register's initial value.
+    The constructor takes the history to check, and the register's initial value as `state`. That argument is unrelated
+    to the attribute of the same name.
 
     Attributes:
-        state: The verdict (not the argument above): "ok", "violated" or "unknown", or "" while the check is incomplete.
+        state: The verdict: "ok", "violated" or "unknown", or "" while the check is incomplete.
         place: After a violation, the position in the history at which it was found.
     """
 
@@ -39,10 +40,11 @@ class Quick:
 
     @property
     def steps(self) -> int:
+        """The number of search steps spent so far."""
         return self._checker.steps
 
     def hear(self, steps: int) -> None:
-        """Continue the check for at most this many steps."""
+        """Continue the check for at most `steps` search steps."""
         if not self.state:
             self._checker.advance(steps)
             self._copy_verdict()
@@ -73,12 +75,12 @@ def resolved(command: BaseCommand, roster: Roster) -> BaseCommand:
 
 
 def targets_of(command: BaseCommand, roster: Roster) -> tuple[NodeId, ...]:
-    """Return the nodes that a resolved command affects."""
+    """Return the nodes that a command affects. `command` must be a result of `resolved`."""
     return command.affected_nodes(roster)
 
 
 def pairs_of(command: BaseCommand, roster: Roster) -> tuple[Pair, ...]:
-    """Return the directed links that a resolved command affects."""
+    """Return the directed links that a command affects. `command` must be a result of `resolved`."""
     return command.affected_links(roster)
 
 

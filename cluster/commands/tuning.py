@@ -1,8 +1,14 @@
-"""The gossip and failure detector settings that `tune` changes on running nodes and `--set` changes at startup.
+"""Defines the gossip and failure detector parameters that a user can tune, and parses and applies changes to them.
 
-`TUNABLE_FIELDS` lists these settings, which are called *fields* here. A *tuning* holds a value for every field. A
-*change* is a `(field, value)` pair in canonical text form, such as `("acceptable-pause", "500ms")`. Commands, options
-and stored files all use this form.
+The `tune` command changes them on running nodes, and the `--set` option changes them at startup. The separate `set`
+command changes policy attributes directly.
+
+- A *field* is a tunable parameter, such as `acceptable-pause`. `TUNABLE_FIELDS` lists them.
+- A *setting* is an attribute of `GossipPolicy` or `DetectPolicy`, such as `acceptable_pause_us`. Each field is stored
+  in a setting.
+- A *tuning* holds a value for every field.
+- A *change* is a `(field, value)` pair in canonical text form, such as `("acceptable-pause", "500ms")`. Commands,
+  options and stored files all use this form.
 
 The φ (phi accrual) detectors compute a suspicion level from the mean and the deviation of past heartbeat intervals.
 
@@ -31,7 +37,7 @@ TuningValue = str | int | float
 _STD_FLOOR_PERCENT = 30
 # Relayed heartbeats can be this many intervals apart in a healthy cluster, so a fixed timeout must not be shorter.
 _TIMEOUT_INTERVALS_MIN = 3
-# The longest duration that `Tuning.is_plausible` accepts. It equals the limit of `set`, which is above that of `tune`.
+# The longest duration that `Tuning.is_plausible` accepts. `tune` allows less, but the `set` command allows this much.
 _PLAUSIBLE_DURATION_MAX_US: Micros = 3_600 * SECOND
 
 
@@ -102,8 +108,9 @@ class TunableField(msgspec.Struct, frozen=True, kw_only=True):
     """One field that can be tuned.
 
     Attributes:
-        attribute: Its name in `Tuning`.
-        setting: Its name in `GossipPolicy` or `DetectPolicy`, which is also its name for `set`.
+        name: The name that the user types.
+        attribute: The attribute of `Tuning` that holds its value.
+        setting: The setting that stores it. The `set` command uses this name.
         kind: "choice", "number", "integer" or "duration" (in microseconds).
         minimum: The inclusive lower limit of a numeric field. `maximum` is the upper limit.
         examples: Typical values in ascending order, for completion. For a choice, all valid values.
@@ -221,7 +228,7 @@ _FIELDS = (
 TUNABLE_FIELDS: dict[str, TunableField] = {field.name: field for field in _FIELDS}
 # The detector settings that are derived from the gossip interval.
 _INTERVAL_DEPENDENT_SETTINGS = ("first_estimate_us", "std_floor_us")
-# Every attribute of `GossipPolicy` and `DetectPolicy` that a change can affect.
+# Every setting that a change can affect.
 TUNABLE_SETTINGS = (*(field.setting for field in _FIELDS), *_INTERVAL_DEPENDENT_SETTINGS)
 # Every accepted spelling of a field. `match_name` also ignores case and the choice of "-" or "_".
 _SPELLINGS: dict[str, TunableField] = {
@@ -297,16 +304,16 @@ def _with_interval(policy: Policy, interval_us: Micros) -> Policy:
 
 
 def settings_changed_by(changes: Iterable[TuningChange]) -> tuple[str, ...]:
-    """Return the attributes of `GossipPolicy` and `DetectPolicy` that `with_tuning` sets for these changes."""
+    """Return the settings that `with_tuning` assigns for these changes."""
     settings = [find_field(name).setting for name, _ in changes]
     return (*settings, *_INTERVAL_DEPENDENT_SETTINGS) if "interval_us" in settings else tuple(settings)
 
 
 def check_interval_fits_timeout(before: Tuning, after: Tuning) -> None:
-    """Raise `UsageError` if a longer interval alone would make the fixed timeout suspect healthy nodes.
+    """Raise `UsageError` if the gossip interval was raised so far that healthy nodes would be suspected.
 
-    The φ detectors adapt to the interval, but the "timeout" detector does not. The check applies only if `after` uses
-    that detector and has the same timeout as `before`.
+    This can happen only with the "timeout" detector, because the φ detectors adapt to the interval. A change that also
+    sets a new timeout is not checked.
     """
     needed_us = _TIMEOUT_INTERVALS_MIN * after.interval_us
     is_timeout_unchanged = after.detector == "timeout" and after.timeout_us == before.timeout_us

@@ -1,7 +1,9 @@
-"""Schedules a workload's operations at a given rate, and its final reads.
+"""Schedules a workload's operations: `Generator` during the run, and `FinalReads` at its end.
 
-The *final reads* run after the workload has stopped, so that the checker sees the state that the nodes converge to.
-A *round* is one attempt at them.
+The *final reads* run after the workload has stopped, so that the checker sees the state that the nodes converge to. In
+one *round*, a client of each node performs them once. Rounds repeat until the nodes converge or a *deadline* passes.
+
+The owner of either class calls `advance` when the lab's clock reaches `next_due_us`.
 """
 
 from __future__ import annotations
@@ -17,7 +19,7 @@ from cluster.maelstrom.workloads.base import Client, Operation, Workload
 
 CONVERGENCE_TIMEOUT_US: Final[Micros] = 10 * SECOND
 _ROUND_INTERVAL_US: Micros = 250 * MS
-# A round is aborted this long after the deadline of `FinalReads`. A round could otherwise run forever, for example if
+# A round that is still running this long after the deadline is aborted. It could otherwise run forever, for example if
 # it polls a log that keeps growing.
 _ROUND_GRACE_US: Micros = 5 * CONVERGENCE_TIMEOUT_US
 # Operations that were due longer ago than this are skipped, so that a stall is not followed by a burst.
@@ -48,6 +50,7 @@ class Generator:
         return int(self._due_us) if self._rate and self._idle else None
 
     def set_rate(self, rate: float) -> None:
+        """Set the average number of operations per second. 0 stops the workload."""
         self._rate = rate
         self._due_us = self._clock.lab_us
 
@@ -64,11 +67,13 @@ class Generator:
 
 
 class FinalReads:
-    """Repeats rounds of final reads until the running nodes converge or a deadline passes.
+    """Runs the rounds of final reads, and then calls `on_done`.
 
-    The time allowed is `CONVERGENCE_TIMEOUT_US` plus one network latency per node. The first round that starts after
-    the deadline is the last. A read from a node that is down is recorded as failed, so that the checker does not assume
-    that the node has converged.
+    The deadline is `CONVERGENCE_TIMEOUT_US` from now, plus `latency_us` (the network latency) for each node. If the
+    running nodes have not converged by then, one last round runs.
+
+    A read from a node that is down is recorded as failed, so that the checker does not assume that the node has
+    converged.
     """
 
     def __init__(

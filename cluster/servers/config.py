@@ -3,9 +3,13 @@
 A *server file* is a TOML file that describes how to run real servers, such as etcd, in a lab. Its strings can be
 *templates*, which contain placeholders such as `{data}` for the server's data directory.
 
+Each `[server.NAME]` table defines a *group* of identical servers, its *instances*. For example, `[server.etcd]` with
+`count = 3` has the instances etcd1, etcd2 and etcd3. A table can inherit keys from another one with `extends`. A
+*probe* is a request that tests whether a server is ready, or whether it is the leader.
+
 Invariants of a parsed file:
 - Every placeholder can be expanded.
-- Health probes and built-in workload clients connect only to the loopback interface.
+- Probes and built-in workload clients connect only to the loopback interface.
 - The files that are created for a server (its `file` table) are inside its data directory.
 """
 
@@ -44,7 +48,7 @@ SERVER_KEYS: Final = (
     "client",
     "target",
 )
-_MERGED_TABLES: Final = ("env", "file", "each")
+_MERGED_TABLES: Final = ("env", "file", "each")  # `extends` merges these subtables instead of replacing them
 _NAME: Final = re.compile(r"[a-z][a-z0-9_-]{0,23}")
 # These words already have a meaning where a command expects a server's name.
 _RESERVED_SERVER_NAME: Final = re.compile(
@@ -86,7 +90,7 @@ def check_workload(file: ServerFile, workload: str) -> None:
 
 
 def _read_server_tables(parent: Table) -> dict[str, Table]:
-    """Return each server's TOML table, including the keys that it inherits from another server."""
+    """Return each group's TOML table by name, including the keys that it inherits."""
     if len(parent.values) > SERVERS_MAX:
         raise parent.error("", f"the file exceeds the limit of {SERVERS_MAX} servers")
     tables = {}
@@ -104,7 +108,10 @@ def _read_server_tables(parent: Table) -> dict[str, Table]:
 
 
 def _sort_by_references(tables: Mapping[str, Table], key: str, references: Mapping[str, Collection[str]]) -> list[str]:
-    """Return the servers' names, each after the servers that it refers to. Reject unknown names and cycles."""
+    """Return the group names, each after the groups that it refers to. Reject unknown names and cycles.
+
+    `references` maps each group to the groups that it names under `key`, which is "extends" or "depends_on".
+    """
     for name, targets in references.items():
         for target in targets:
             if target not in tables:
@@ -152,6 +159,7 @@ def _create_instances(tables: Mapping[str, Table]) -> tuple[Server, ...]:
 
 
 def _parse_server(group: str, table: Table) -> Server:
+    """Parse a group's table into the `Server` that its instances are copied from."""
     command = table.get_words("command")
     if not command or not command[0]:
         raise table.error("command", 'a program is required, as in command = ["etcd", "--name={name}"]')
@@ -194,6 +202,7 @@ def _check_name(table: Table, key: str, name: str) -> None:
 
 
 def _parse_ports(table: Table) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Return the names of all ports, and of those that get a proxy."""
     ports = table.get_words("ports")
     if len(ports) > SERVER_PORTS_MAX:
         raise table.error("ports", f"a server can have at most {SERVER_PORTS_MAX} ports")
@@ -243,6 +252,7 @@ def _parse_client(table: Table) -> Client | None:
 
 
 def _parse_probe(server: Table, key: str, pattern_keys: tuple[str, ...]) -> Probe | None:
+    """Parse the probe under `key`, if any. `pattern_keys` are its keys for regular expressions on the response."""
     if key not in server.values:
         return None
     table = server.get_table(key)
@@ -284,6 +294,7 @@ def _parse_files(table: Table) -> dict[str, str]:
 
 
 def _parse_each(table: Table) -> dict[str, EachTemplate]:
+    """Parse the `each` table. It defines the placeholders `{each.NAME}`, which repeat a template per instance."""
     templates = {}
     for name, value in table.values.items():
         _check_name(table, name, name)
@@ -311,6 +322,7 @@ def _sample_allocation(server: Server) -> Allocation:
 
 
 def _check_expanded(table: Table, server: Server) -> None:
+    """Validate a server's addresses and regular expressions, after its placeholders have been expanded."""
     if server.client and server.client.kind != "adapter":
         _check_loopback(table, "client", server.client.address)
     for key, probe in (("ready", server.ready), ("role", server.role)):

@@ -4,7 +4,8 @@ Each such command becomes a *request*, which stays open and is retried until it 
 
 Invariants:
 - As in a live lab, membership changes run one at a time, in the order in which they were requested.
-- A request that the leader accepts at the first attempt adds no step (simulated event) to the run.
+- The first attempt is made at once, and only a retry schedules a simulator event. A request that the leader accepts
+  immediately therefore adds no event to the run.
 """
 
 from __future__ import annotations
@@ -51,11 +52,14 @@ class LeaderRequests:
 
     @property
     def is_awaited(self) -> bool:
-        """Whether the run must continue because a request is still open."""
+        """Whether the simulation must keep running for an open request that was submitted with `is_awaited`."""
         return any(entry.is_awaited and self._world.now < entry.deadline_us for entry in self._open)
 
     def submit(self, command: LeaderCommand, on_result: Callable[[CommandResult], None], *, is_awaited: bool) -> None:
-        """Send a command, and call `on_result` with its result. With `is_awaited`, the run waits for the result."""
+        """Send a command, and call `on_result` with its result.
+
+        With `is_awaited`, the simulation does not end until the command has a result or has timed out.
+        """
         entry = _OpenRequest(command, self._world.now + COMMAND_TIMEOUT_US, on_result, is_awaited=is_awaited)
         self._open.append(entry)
         self._attempt(entry)
@@ -85,6 +89,7 @@ class LeaderRequests:
         return not isinstance(entry.request.command, model.Transfer) and next(changes) is not entry
 
     def _attempt(self, entry: _OpenRequest) -> None:
+        """Send a request to the current leader, unless it is finished or queued, or there is no leader."""
         self.update()
         if entry not in self._open:
             return

@@ -1,11 +1,12 @@
 """Stores what each setting change does to an incident, as measured by `faultline matrix SLUG --save`.
 
-An incident has a broken variant, which shows the failure, and a fixed variant. The command runs the broken variant once
-for each change that a drill's trainee can make, such as `fencing=on`. It records each run's verdict, violation count
-and served share. The served share is the work that the run completed, relative to the fixed variant.
+An incident has a broken variant, which shows the failure, and a fixed variant. A *change* gives one setting of the
+broken variant another value, such as `fencing=on`. The command runs the broken variant once without a change (the
+*unmitigated* run), and once for each change that a drill's trainee can make. It records each run's verdict, violation
+count and *served share*: the work that the run completed, relative to the fixed variant.
 
-A drill's debrief uses the measurements to explain the trainee's changes. The drill also presents changes that have no
-effect as decoys: recent changes that did not cause the incident.
+A drill's debrief uses the measurements to explain the trainee's changes. The drill also uses harmless changes as
+*decoys*: it presents them as recent deployments, although they did not cause the incident.
 
 Invariants:
 - Only measured effects are reported; nothing is inferred from the incident spec.
@@ -37,7 +38,7 @@ SHIPPED_FILE = "effects.json"
 SIGNIFICANT_CHANGE = 0.2  # the smallest relative difference from the unmitigated run that counts as better or worse
 SERVED_TOLERANCE = 0.03  # served shares that differ by no more than this count as equal
 
-Settings = tuple[str, ...]  # `SETTING=VALUE` overrides of the broken variant
+Settings = tuple[str, ...]  # a set of changes, each written as `SETTING=VALUE`
 Warn = Callable[[str], None]
 
 
@@ -46,7 +47,7 @@ class _FormatHeader(msgspec.Struct, frozen=True):
 
 
 class Measurement(msgspec.Struct, frozen=True):
-    """The result of one run. `served` is its completed work relative to the fixed variant, from 0 to 1."""
+    """The result of one run with the changes in `settings`. `served` is its served share, from 0 to 1."""
 
     settings: Settings
     verdict: str
@@ -67,7 +68,7 @@ class Effects(msgspec.Struct, frozen=True):
         single_settings: The runs with one change each.
         minimal_fix: The smallest set of changes that fixes the incident; empty if none was found.
         measured_locally: Whether the measurements were taken on this machine.
-        harmless: The changes that have no effect, either alone or together with the fix. Drills use them as decoys.
+        harmless: Those of `neutral_settings` that also have no effect when they are combined with the fix.
         repeat_violations: The violation counts of repeats of the unmitigated run, which show its random variation.
     """
 
@@ -83,7 +84,7 @@ class Effects(msgspec.Struct, frozen=True):
 
     @property
     def neutral_settings(self) -> Settings:
-        """The changes that have no effect alone and are not part of the fix. They are the candidates for `harmless`."""
+        """The changes that have no effect on their own, and whose setting is not part of the minimal fix."""
         fix_names = {setting.partition("=")[0] for setting in self.minimal_fix}
         alone = (
             measurement
@@ -136,7 +137,7 @@ class Effects(msgspec.Struct, frozen=True):
         return Rating.MITIGATES if measurement.violations <= (1 - SIGNIFICANT_CHANGE) * max(1, lowest) else Rating.NONE
 
     def describe_served(self, measurement: Measurement) -> str:
-        """Describe a change in the served share, such as "71% served, 41% without it"; "" if it is insignificant."""
+        """Compare the served share with and without a change: "71% served, 41% without it"; "" if insignificant."""
         if (
             self.classify(measurement) is Rating.NONE
             or abs(measurement.served - self.unmitigated.served) <= SERVED_TOLERANCE
@@ -173,11 +174,14 @@ def fixed_settings(spec: IncidentSpec) -> Settings:
 
 
 def is_measured_fix(spec: IncidentSpec, effects: Effects, settings: Mapping[str, str]) -> bool:
-    """Return whether `settings`, the values of all settings by name, include a measured fix and nothing untested."""
+    """Return whether the measurements show that `settings`, the value of every setting by name, fix the incident.
+
+    The values must include a measured fix. Each other setting must have its broken value, its fixed value, or a value
+    that was measured to be harmless.
+    """
     assignments = {f"{name}={value}" for name, value in settings.items()}
     fixes = [effects.minimal_fix, *(run.settings for run in effects.single_settings if run.is_fix)]
     known = {f"{setting.name}={value}" for setting in spec.settings for value in (setting.broken, setting.fixed)}
-    # Each setting outside the fix must have its broken value, its fixed value, or a value measured to be harmless.
     return any(fix and {*fix} <= assignments <= {*fix, *known, *effects.harmless} for fix in fixes)
 
 

@@ -1,10 +1,10 @@
-"""Scores a drill under the version of the scoring rules in `DrillLog.rules`, and exports the log and score types.
+"""Scores a drill, and re-exports the types of the drill's log and score.
 
-A batch is one run of the service's workload; it is affected if it ran after the incident started.
+The scoring rules have several versions. A drill is scored under the version that its log records (`DrillLog.rules`). A
+*batch* is one run of the service's workload.
 
 Invariants:
-
-- The score is a pure function of the log. Version 1 of the rules also uses the incident's target times.
+- The score is a pure function of the log and, under version 1 only, of the target times in the incident's `DrillSpec`.
 - A batch without a valid result is not scored. If that applies to more than a third of the batches, the drill has no
   score.
 """
@@ -73,14 +73,14 @@ __all__ = [
     "score_drill",
 ]
 
-CURRENT_RULES = 2
+CURRENT_RULES = 2  # the version of the scoring rules for new drills
 
 
 def score_drill(log: DrillLog, drill: DrillSpec) -> Score:
-    """Grade a drill. Only version 1 of the rules reads `drill`; later versions find what they need in the log."""
+    """Score a drill. Only version 1 of the rules reads `drill`."""
     return v1.score_drill(log, drill) if log.rules == 1 else v2.score_drill(log)
 
 
 def preventable_batches(log: DrillLog, drill: DrillSpec) -> list[BatchResult]:
-    """Return the affected batches whose impact counts against the trainee."""
+    """Return the incident's batches that ran so late that their impact counts against the trainee."""
     return v1.preventable_batches(log, drill) if log.rules == 1 else impact.preventable_batches(log)

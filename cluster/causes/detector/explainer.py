@@ -2,6 +2,8 @@
 
 Users can search for two events: `suspected`, when a node begins to suspect that another is down, and `cleared`, when it
 stops. A search expression such as `n3 suspected by n1` is parsed into a `Pattern`.
+
+The answer to a `why` command is a list of *claims*, one per line. `Explainer` documents the overridden methods.
 """
 
 from __future__ import annotations
@@ -40,12 +42,16 @@ from cluster.telemetry.turns import TraceReport, Turn
 
 SUSPECTED: Final = "suspected"
 CLEARED: Final = "cleared"
-# The `Pattern.value` that distinguishes `not suspected` from `cleared`. Both are parsed as the event `CLEARED`.
+# `why n3 cleared` asks why a suspicion ended, and `why n3 not suspected` asks why there is none. Both are parsed as the
+# event `CLEARED`, so the second sets `Pattern.value` to this marker.
 NEGATED: Final = "negated"
 
 
 def _read_suspicion(line: WordReader, pattern: Pattern) -> Pattern:
-    """Parse the rest of `n3 suspected [by NODES]` or `suspected [of] [n3] [by NODES]`."""
+    """Parse the words after the event's name, and return the completed `pattern`.
+
+    The accepted forms are `n3 suspected [by NODES]` and `suspected [of] [n3] [by NODES]`.
+    """
     if line.previous == "not":
         if not line.accept(SUSPECTED):
             raise invalid_word(line.take("'suspected'"), "'suspected'", (SUSPECTED,))
@@ -63,6 +69,7 @@ def _read_suspicion(line: WordReader, pattern: Pattern) -> Pattern:
 
 
 def _starts_or_ends_suspicion(turn: Turn, pattern: Pattern) -> bool:
+    """Return whether `turn`, a node's handling of one input, has the event that `pattern` searches for."""
     return any(
         verdict.convicted == (pattern.event == SUSPECTED)
         and verdict.subject in (pattern.subjects or (verdict.subject,))

@@ -1,4 +1,8 @@
-"""The kafka workload: append to keyed logs, poll them, and commit the polled offsets."""
+"""The kafka workload: append to keyed logs, poll them, and commit the polled offsets.
+
+Each key names an append-only log. As in Kafka, a client must be *assigned* logs before it polls them, and *commits* an
+offset to record how far it has read.
+"""
 
 from __future__ import annotations
 
@@ -13,20 +17,22 @@ from cluster.telemetry.control import OwnSpec
 
 _DEFAULT_KEY_COUNT = 4
 _DEFAULT_WRITES_PER_KEY = 128
-_REASSIGN_PROBABILITY = 0.02
+_REASSIGN_PROBABILITY = 0.02  # the chance that a client restarts from the committed offsets instead of reading on
 
 
 @dataclass(slots=True)
 class _Consumer:
     """The logs that one client polls, and its progress in them."""
 
-    process: int  # the client's process number when the logs were assigned
+    process: int  # `Client.process` at the time of the assignment; it changes when the client times out
     positions: dict[str, int]  # the next offset to poll, by key
     uncommitted: dict[str, int] = field(default_factory=dict)  # the last polled offset, until it is committed
     has_advanced: bool = True  # False if the last poll returned nothing new
 
 
 class Kafka(Workload):
+    """Generates a random mix of sends, polls, offset commits and queries for the committed offsets."""
+
     def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng) -> None:
         super().__init__(options, nodes, rng)
         self._keys = KeyPool(
@@ -62,6 +68,7 @@ class Kafka(Workload):
         return _build_poll(consumer.positions)
 
     def _assign_logs(self, client: Client, positions: dict[str, int]) -> Operation:
+        """Make `client` poll from `positions`. Return an `assign` operation, which is recorded but not sent."""
         self._consumers[client] = _Consumer(client.process, positions)
         return Operation("assign", list(positions), None)
 
@@ -81,6 +88,7 @@ class Kafka(Workload):
         return operation.value
 
     def _complete_poll(self, consumer: _Consumer, response: Body) -> dict[str, list[Any]]:
+        """Advance the consumer past the polled messages, and return those messages by key."""
         shape = dict[str, list[tuple[int, Any]] | None] | None
         logs = require_field(response, "msgs", shape, "an object of [[offset, msg], …] arrays") or {}
         polled = {key: entries for key, entries in logs.items() if entries}
@@ -93,7 +101,7 @@ class Kafka(Workload):
         return polled
 
     def final_operations(self, client: Client) -> Iterator[Operation]:
-        """Poll every log from its start, so that lost messages show."""
+        """Poll every log from its start, so that the checker can detect lost messages."""
         keys = [str(key) for key in range(self._keys.created)]
         yield self._assign_logs(client, dict.fromkeys(keys, 0))
         consumer = self._consumers[client]
@@ -102,6 +110,7 @@ class Kafka(Workload):
         yield _build_list_committed(keys)
 
     def has_converged(self, nodes: Sequence[NodeId]) -> bool:
+        """Return whether, for every log, some client has polled past the highest acknowledged offset."""
         consumers = list(self._consumers.values())
         return all(
             any(consumer.positions.get(key, 0) > offset for consumer in consumers)

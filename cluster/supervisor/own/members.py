@@ -1,6 +1,9 @@
 """Configures the processes of a lab of user-supplied nodes: the router, and the user's program for each node.
 
 The *router* is the process that carries the messages between the nodes and runs the workload clients.
+
+A *launch* is what is needed to start a process: its entry point, its encoded configuration and its log file. An *epoch*
+numbers the starts of one process.
 """
 
 from __future__ import annotations
@@ -20,6 +23,8 @@ ROUTER: Final = "router"
 
 
 class OwnMembers(Members):
+    """Registers the router and the user's nodes with the supervisor, and builds the launch for each start."""
+
     def _register_processes(self) -> None:
         for node in self.nodes:
             self._fleet.register(node, partial(self._build_node_launch, node), is_node=True, is_external=True)
@@ -43,10 +48,12 @@ class OwnMembers(Members):
 
     @property
     def router_socket(self) -> str:
+        """The path of the control socket between the supervisor and the router."""
         return str(Path(self._location.socket_path).with_name("router.sock"))
 
     @property
     def _pipes_socket(self) -> str:
+        """The path of the socket through which a new node process passes its pipes to the router."""
         return str(Path(self._location.socket_path).with_name("pipes.sock"))
 
     def _build_node_launch(self, node: NodeId, epoch: int) -> tuple[str, bytes, Path]:

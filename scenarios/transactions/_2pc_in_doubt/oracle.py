@@ -14,8 +14,8 @@ The oracle compares the banks' ledgers with the customers' requests and response
 - The outcome reported to a customer differs from the ledgers.
 - A balance change matches no request, or is applied twice.
 
-The end of the run may interrupt a transfer, which is not a violation. The parameter `cutoff_ns` is therefore the time
-`MAX_IN_DOUBT_MS` before the end, and a transfer that was opened after it may still be open.
+A transfer that starts just before the run ends may not have time to finish, which is not a violation. Such a transfer
+is one that was opened after `cutoff_ns`: the end of the run minus `MAX_IN_DOUBT_MS`.
 
 The run is conclusive only if it exercised the failure. Above all, enough transfers must have been open at the crash.
 """
@@ -30,7 +30,7 @@ from scenarios.records import Line, OracleResult, Records, RunParams, Violation
 BANKS = ("banka", "bankb")
 COORDINATOR = "c1"
 MAX_IN_DOUBT_MS = 2_000
-# The `kill_point` setting selects when the coordinator crashes. These values of it need fewer open transfers.
+# Overrides `OPEN_TRANSFERS_MIN` for some values of `kill_point`, the setting that selects when the coordinator crashes.
 OPEN_TRANSFERS_MIN_BY_KILL_POINT = {"one_in_doubt": 1}
 OPEN_TRANSFERS_MIN = 5  # transfers that must be open when the coordinator crashes
 _BALANCE_CHANGE_KINDS = ("committed", "stepped")  # the ledger records of a 2PC commit and of an applied saga step
@@ -60,7 +60,8 @@ class _PartRecords:
 
 
 PartsByTransfer = dict[str, _PartRecords]  # transfer ID -> its records at one bank
-# (transfer ID, bank's ledger file) -> when that part was opened, in nanoseconds. For a saga, the file is "".
+# (transfer ID, bank) -> when that part was opened, in nanoseconds. A bank is identified by the name of its ledger file.
+# A saga is open as a whole, so it has a single entry, in which the bank is "".
 OpenParts = dict[tuple[str, str], int]
 
 
@@ -207,7 +208,11 @@ def _find_non_atomic_transfers(parts_by_bank: dict[str, PartsByTransfer]) -> Ite
 
 
 def _find_first_wrong_total(bank_records: list[Line], cutoff_ns: float) -> Iterator[Violation]:
-    """Yield a violation for the first time, if any, that the total of all balances differs from the initial total."""
+    """Yield at most one violation, for the first time that money was created or lost.
+
+    The total of all balances is compared with the initial total whenever no transfer is open, and at the end of the
+    run.
+    """
     total = sum(sum(line["accounts"].values()) for line in bank_records if line["kind"] == "opened")
     change = 0
     open_transfers: OpenParts = {}
@@ -282,7 +287,7 @@ def _find_misreported_outcomes(
 def _find_unrequested_changes(
     bank_records: list[Line], request_by_id: dict[str, dict[str, object]]
 ) -> Iterator[Violation]:
-    """Yield the changes that match no request, differ from their request, or were applied twice."""
+    """Yield the balance changes that match no request, differ from their request, or were applied twice."""
     change_counts: Counter[tuple[str, ...]] = Counter()
     for line in bank_records:
         if line["kind"] not in (*_BALANCE_CHANGE_KINDS, "moved"):

@@ -1,10 +1,10 @@
-"""Replays a recorded broken run and fixed run in the demo, as if they were live.
+"""Replays two recorded runs of an incident in `faultline demo`, as if they were live.
 
-Playback publishes the same `IncidentView`s as live runs, so the screens need no special case. Each side ("broken", or
-"canonical" for the fixed run) starts when the presenter reaches its step.
+The two runs are the *sides*: "broken" shows the failure, and "canonical" has the fix. The demo is a series of steps
+that the presenter advances through, and each side starts when the presenter reaches the step that shows it.
 
-The screen must label replayed runs as recorded. Playback therefore removes them from `IncidentView.session_run_dirs`,
-the set of runs that count as live.
+Playback publishes the same `IncidentView`s as live runs, so the screens need no special case. The screens must still
+label replayed runs as recorded, so playback removes them from `IncidentView.session_run_dirs`, the set of live runs.
 """
 
 from __future__ import annotations
@@ -63,12 +63,13 @@ class PairPlayback:
     async def play(
         self, slug: str, run_dirs: tuple[Path, Path], completed_sides: Collection[str] = (), time_scale: float = 1.0
     ) -> None:
-        """Replay the runs in `run_dirs`, and return when they finish or `stop` is called.
+        """Replay the broken and the fixed run in `run_dirs`, and return when they finish or `stop` is called.
 
         Args:
-            completed_sides: The sides whose step has passed. They appear complete immediately.
-            time_scale: The factor for the incident's nominal durations, so 2 takes twice as long as 1. The time scale
-                at which the runs were recorded has no effect.
+            slug: The name of the incident.
+            completed_sides: The sides that the presenter has already passed. They appear complete immediately.
+            time_scale: How much to slow the playback: 1 is the incident's normal speed, and 2 takes twice as long. This
+                is independent of how fast the runs were when they were recorded.
         """
         try:
             with suppress(TimeoutError):

@@ -1,6 +1,8 @@
 """Checks transaction histories of the list-append and rw-register workloads against consistency models.
 
-The package docstring defines the dependency graph and its cycle anomalies. The other anomalies are listed here.
+The checker builds a *dependency graph*, in which an edge means that one transaction must precede another. A cycle in
+that graph is an anomaly, of a type such as `G1c` or `G-single` (see the package docstring). The anomalies that are not
+cycles are listed here.
 
 Prohibited by every model:
 - `internal`: a read contradicts its transaction's own writes.
@@ -35,8 +37,8 @@ from cluster.check.workloads.txn.schedule import find_schedule
 from cluster.check.workloads.txn.transactions import parse_transactions
 from cluster.check.workloads.txn.versions import UnorderedWrites
 
-# Maps an anomaly to the cycle anomaly that the same models prohibit. An anomaly that is not listed is always
-# prohibited.
+# A `Model` states only which cycle types it prohibits. It prohibits a key of this table if it prohibits the cycle type
+# that the key maps to. Every model prohibits the anomalies that are not listed.
 _EQUIVALENT_CYCLE = {
     "G1a": "G1c",
     "G1b": "G1c",
@@ -47,10 +49,12 @@ _EQUIVALENT_CYCLE = {
 
 
 def check_list_append(operations: Sequence[Operation], consistency: Sequence[str] = ()) -> Result:
+    """Check a list-append history against the models named in `consistency`, by default strict serializability."""
     return _Checker(operations, resolve_models(consistency), is_list_append=True).check()
 
 
 def check_rw_register(operations: Sequence[Operation], consistency: Sequence[str] = ()) -> Result:
+    """Check an rw-register history against the models named in `consistency`, by default strict serializability."""
     return _Checker(operations, resolve_models(consistency), is_list_append=False).check()
 
 
@@ -87,7 +91,7 @@ class _Checker:
         return msgspec.structs.replace(result, consistency=self._model_names, permitted=tuple(sorted(permitted)))
 
     def _analyze_keys(self) -> list[Anomaly]:
-        """Add the data dependencies to the graph, and return the anomalies that are not cycles."""
+        """Add the edges that the reads and writes imply to the graph, and return the anomalies that are not cycles."""
         keys = [history for history in self._keys if not history.has_repeated_write]
         # Under read uncommitted, reading a write does not prove that its transaction committed.
         if any(model.prohibits("G1c") for model in self._models):
@@ -106,6 +110,7 @@ class _Checker:
         return log.anomalies()
 
     def _add_order_edges(self, order: str) -> None:
+        """Add the edges for `order`: "process" (the order within each client) or "realtime"."""
         if order in self._orders_added:
             return
         self._orders_added.add(order)
@@ -127,7 +132,10 @@ class _Checker:
         return None if all(map(self._can_order_writes, self._models)) else Reason.UNORDERED_WRITES
 
     def _can_order_writes(self, model: Model) -> bool:
-        """Return whether the writes are known to have an order that creates no cycle that `model` prohibits."""
+        """Return whether the writes that no read has ordered can be put in an order that satisfies `model`.
+
+        False means only that no such order was found.
+        """
         is_snapshot = not model.prohibits("G2")
         # In these cases any topological order of the graph will do, because no read depends on the choice.
         if not self._unordered or not model.prohibits("G-single") or (self._has_lists and not is_snapshot):

@@ -7,7 +7,8 @@ in part:
 - If the consistency model requires real-time order, a write is later than every version that was written or read before
   the write began.
 
-The package docstring defines the dependency kinds ww, wr and rw.
+Each dependency is an edge of the graph: from a writer to a later writer (ww), from a writer to a reader of its version
+(wr), or from a reader to the writer of a later version (rw).
 """
 
 from __future__ import annotations
@@ -21,18 +22,21 @@ from cluster.check.workloads.txn.transactions import KeyHistory, Read, Transacti
 from cluster.check.workloads.txn.versions import UnorderedWrites, check_final_write, check_lost_update, check_origin
 from cluster.check.workloads.values import value_of
 
-# `add_realtime_overwrites` needs one edge per writer if a reader is itself one of the later writers. This limit on
-# those edges keeps the graph linear in size. Omitting an edge can turn the verdict `invalid` into `unknown`, but never
-# into `valid`.
+# The most edges that `add_realtime_overwrites` adds from one reader directly to writers. The limit keeps the graph
+# linear in size. Omitting an edge can turn the verdict `invalid` into `unknown`, but never into `valid`.
 _DIRECT_EDGES_MAX = 8
 
 
 def observed_values(history: KeyHistory) -> Iterable[Hashable]:
+    """Return the values that the reads of one key returned."""
     return (read.value for read in history.reads)
 
 
 def analyze_register(history: KeyHistory, graph: Graph, log: AnomalyLog) -> UnorderedWrites:
-    """Report the anomalies of one key, and add the dependencies that hold under every model to the graph."""
+    """Report the anomalies of one key to `log`, and add the dependencies that hold under every model to `graph`.
+
+    Return the key's writers, whose order is not fully known, with the readers of each version.
+    """
     key = history.key
     readers: dict[Transaction | None, list[Transaction]] = {}
     for read in _external_reads(history, log):
@@ -61,10 +65,10 @@ def analyze_register(history: KeyHistory, graph: Graph, log: AnomalyLog) -> Unor
 
 
 def _external_reads(history: KeyHistory, log: AnomalyLog) -> Iterator[Read]:
-    """Yield the reads that happened before their own transaction wrote the key.
+    """Yield the reads that a transaction made before it wrote the key, without immediate repeats of a value.
 
-    Skip a read that returns the same value as the transaction's previous read. Report the anomaly `non-repeatable-read`
-    if the value differs, and `internal` if a read contradicts the transaction's own writes.
+    Also report the anomalies within a transaction: `non-repeatable-read` if two such reads differ, and `internal` if a
+    read contradicts the transaction's own writes.
     """
     key = history.key
     previous: Read | None = None
@@ -102,7 +106,8 @@ def add_realtime_overwrites(key: Hashable, writes: UnorderedWrites, graph: Graph
         junctions = junctions or graph.add_suffix_junctions(writers, RW_REALTIME)
         label = EdgeLabel(key, writer.writes[key][-1], None, Basis.REALTIME, evidence)
         for reader in readers:
-            # A reader that is itself a later writer must bypass the junctions that lead back to it.
+            # A reader that is itself a later writer must bypass the junctions that lead back to it. It therefore needs
+            # a direct edge to each writer before it.
             own_index = indexes.get(reader, -1)
             for index in range(first_later, own_index)[:_DIRECT_EDGES_MAX]:
                 graph.add_edge(reader.node, writers[index].node, RW_REALTIME, label)

@@ -3,6 +3,9 @@
 The timeline draws a *trace*: the history of messages and events, such as "n1 sent a message to n2" or "n3 crashed". An
 `ObservedRun` builds the trace from the lab's events. `load_timeline` reads those events from a recording, and
 `OwnTimeline` receives them from a running lab.
+
+The user can *export* the timeline to a file, such as an SVG diagram. The parameter `write` saves such a file, and is
+None in a dashboard that does not save files.
 """
 
 from __future__ import annotations
@@ -29,6 +32,7 @@ from tui.modes.debugger.svg_export import export_svg
 
 
 def _reject_export(name: str, data: bytes) -> None:
+    """Raise `UsageError`. This replaces `write` if that is None."""
     raise UsageError(f"cannot write {name}: this dashboard does not save files")
 
 
@@ -39,7 +43,7 @@ def _create_debugger(run: ObservedRun, write: WriteFile | None) -> ReadOnlyDebug
 
 
 def load_timeline(path: str, write: WriteFile | None) -> DebugRun:
-    """Read the trace of the recording at `path`. `write` saves exported files."""
+    """Read the trace of the recording at `path`."""
     # Open the file again instead of sharing the replay's handle, so that this can run in a thread during playback.
     with closing(Recording(path)) as recording:
         run = load_observed_run(recording)
@@ -52,7 +56,6 @@ class OwnTimeline(LiveTimeline):
     Args:
         get_cluster_view: Returns the current state of the cluster.
         is_shown: Returns whether the timeline is on screen.
-        write: Saves exported files. If it is None, exports are rejected.
     """
 
     def __init__(
@@ -93,6 +96,7 @@ class OwnTimeline(LiveTimeline):
                 self._update_view(description=state)
 
     def _extend_trace(self) -> ObservedRun:
+        """Apply a pending `restart`, add the queued events to the trace, and return the run."""
         if self._restarted is not None:
             self._reader.run = self._restarted
             self._reader.step = 0
@@ -116,12 +120,17 @@ class OwnTimeline(LiveTimeline):
         return tuple(map(tuple, links.values()))
 
     def _describe_state(self) -> str:
+        """Describe the state of the lab, such as "lab frozen, 120 messages not traced"."""
         view = self._lab()
         state = "stopped" if view.closed else "frozen" if view.frozen else view.traffic.phase
         skipped = self._reader.run.untraced_count
         return f"lab {state}" + (f", {skipped:,} messages not traced" if skipped else "")
 
     def _rebuild_branches(self) -> dict[str, object]:
+        """Rebuild the diagram's rows, with one extra row for each link that has waiting messages.
+
+        Return them as an update for the view's `branches` field. A lab cannot be forked, so it has a single branch.
+        """
         run = self._reader.run
         if self._diagram.trace is not run.trace:  # the trace was restarted, or its older half was discarded
             self._diagram = Diagram(run.trace)

@@ -4,8 +4,10 @@ Each voter has one row, its *lane*. Each log entry is drawn as the last digit of
 log with two entries from term 1 and three from term 2. The commit mark `┃` follows the last committed entry, and shifts
 the later entries one cell to the right. An entry that conflicts with the current leader's log is drawn as `!`.
 
-All lanes show the same range of log indexes, the *window*. During a network partition, the lanes can be grouped by
-*side*: a set of nodes that can still reach each other.
+The lanes show the same range of log indexes, the *window*. The exception is a log that is too far behind to appear in
+the window: its lane shows the log's last entries, its *tail*.
+
+During a network partition, the lanes can be grouped by *side*: a set of nodes that can still reach each other.
 """
 
 from __future__ import annotations
@@ -25,10 +27,9 @@ from tui.widgets.drawing.spans import count, duration, fit, width_of, window_aro
 from tui.widgets.log_cells import COMMIT_MARK, first_overwritten_index, render_entries, term_style
 
 AXIS_TICK_ENTRIES = 10
-# A log that is far behind has little to show in the window: no committed entry, and at most this many uncommitted ones.
+# A lane shows the tail if the window has none of the log's committed entries, and at most this many uncommitted ones.
 VISIBLE_ENTRIES_MIN = 4
-# The lane of such a log ignores the window, and shows this many of the log's last entries.
-TAIL_ENTRIES = 8
+TAIL_ENTRIES = 8  # the length of the tail
 # The columns to the right of the lanes: key, width, and the minimum pane width at which each is shown.
 STATUS_COLUMNS = (("next", 6, 100), ("match", 6, 48), ("vote", 5, 70), ("timer", 14, 48))
 HEADINGS = {"next": "next", "match": "match", "vote": "vote", "timer": "lease / timer"}
@@ -203,7 +204,7 @@ def _render_lane(view: ClusterView, ui: UiState, name: NodeId, layout: _Layout) 
 
 
 def _render_log_tail(state: NodeState, layout: _Layout, *, ascii: bool) -> list[Span]:
-    """Draw the last entries of a log that ends before the visible window."""
+    """Draw the tail of a log that is too far behind to appear in the window."""
     if not state.last_index:
         return [("empty log"[: layout.entry_count], "dim")]
     where = f" ends at {state.last_index}"
