@@ -80,6 +80,8 @@ def make_lab(
         each._terminate()
 
 
+# `pytest_configure` registers one of these two functions as the fixture `lab`: the first if pytest-asyncio is active,
+# and otherwise the second, which fails the test. Their docstrings are the fixture's help in `pytest --fixtures`.
 async def _start_lab(request: pytest.FixtureRequest, make_lab: faultline.LabFactory) -> AsyncIterator[faultline.Lab]:
     """A running faultline lab. Pass the options of `faultline.Lab` with `@pytest.mark.faultline(nodes=3)`."""
     options: dict[str, Any] = {}

@@ -1,4 +1,4 @@
-"""Memory limits of the online linearizability checker."""
+"""Memory limits of the linearizability checker that runs while the history is still being recorded."""
 
 from __future__ import annotations
 
@@ -12,13 +12,15 @@ class Bounds(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         keys_max: The most keys that are checked at one time.
-        retired_keys_max: The most idle keys whose value is remembered, in case they are used again.
+        retired_keys_max: The most *retired* keys. These are idle keys of which only the value is kept, in case they are
+            used again.
         buffered_records_max: The most history records per key that may wait to be checked. Records wait while a read is
-            pending, and during a highly concurrent section of the history (see `burst`).
+            pending, and while many operations overlap (see `cluster.check.burst`).
         read_timeout_us: A read that is pending for longer is considered lost. If it still returns, the key's result
             is unknown.
-        approximate: Whether to drop possible linearizations that differ only in operations with an unknown outcome (see
-            `register`). This is faster, but a violation may then be reported as unknown.
+        approximate: Whether to track fewer candidate linearizations, by dropping those that differ from another only in
+            operations with an unknown outcome (see `cluster.check.register`). This is faster, but a key with a
+            violation may then get the result unknown.
     """
 
     keys_max: int = 20_000

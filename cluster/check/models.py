@@ -5,8 +5,9 @@ and the string `"1"` are therefore different states. `step` applies one operatio
 
 An append adds a *piece* to a string or a list. For example, the piece `[3]` turns the state `[1 2]` into `[1 2 3]`.
 
-An operation *observes* a value if it is a read that returns the value, or a CAS that expects it. The search in
-`linearizations` uses `may_become` and `find_last_observations` to skip orders that cannot produce the observed values.
+An operation *observes* a value if it is a read that returns the value, or a CAS that expects it. The `linearizations`
+module searches for an order of the operations that produces all observed values. It uses `may_become` and
+`find_last_observations` to skip orders that cannot. An operation's *index* is its number in that search.
 """
 
 from __future__ import annotations
@@ -20,12 +21,13 @@ from cluster.check.operations import Operation
 State = str | None
 # For a key with appends, these values are the same state as absent.
 EMPTY_VALUES = ('""', "[]")
-# Replaces every state that no remaining operation can observe, so that the search visits such states only once.
-# It is not valid EDN, so it matches no value.
+# A placeholder state. The search treats all states that no remaining operation can observe as this one, so that it
+# visits them only once. It is not valid EDN, so it matches no value.
 UNOBSERVABLE = "\0"
-# An index that is greater than that of any operation.
+# An index after all operations. As a piece's last observation, it means that the piece may be observed at any time.
 ALWAYS_OBSERVABLE = 1 << 62
-OBSERVED_CHARS_MAX = 1_000_000  # with more observed text than this, the checks that scan it are skipped
+# If the observed values have more characters than this in total, the optimizations that scan them are skipped.
+OBSERVED_CHARS_MAX = 1_000_000
 
 
 class Impossible(Exception):
@@ -75,7 +77,7 @@ def quoted_content(state: State) -> str:
 def may_become(start: str, target: str, pieces: Iterable[str]) -> bool:
     """Return whether appending some of `pieces`, each at most once, may turn `start` into `target`.
 
-    All text is in the form that `quoted_content` returns. In case of doubt, the result is True.
+    False is definite, but True may be a false positive. All text is in the form that `quoted_content` returns.
     """
     if not target.startswith(start):
         return False
@@ -114,7 +116,8 @@ def find_last_observations(pieces: Collection[str], observed: Mapping[str, int])
 def normalize_values(operations: Iterable[Operation], model: str) -> bool:
     """Rewrite one key's values in place so that equal states have equal text. Return whether the key has appends.
 
-    Raise `Malformed` if a key with appends mixes lists and strings.
+    `model` is the history's data model, such as "register" or "kv". Raise `Malformed` if a key with appends mixes lists
+    and strings.
     """
     operations = list(operations)
     has_appends = any(operation.f == "append" for operation in operations)

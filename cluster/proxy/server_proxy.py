@@ -3,8 +3,11 @@
 For example, the server n1 reaches n2 by connecting to n2's proxy port. The proxy asks the kernel which process opened
 the connection, finds n1, and relays the data subject to the faults between n1 and n2.
 
-The process that opened a connection is its *caller*. A caller that is not a server but runs as the same user is a
-*client*, and no fault applies to it. Connections from other users are refused.
+The process that opened a connection is its *caller*; the kernel knows it as the owner of the connecting socket. A
+caller that is not a server but runs as the same user is a *client*, and no fault applies to it. Connections from other
+users are refused.
+
+Faults and traffic counters are kept per *link*, which is one direction between a caller and a server.
 
 Invariant: the proxy listens and connects only on 127.0.0.1.
 """
@@ -93,7 +96,10 @@ class ServerProxy:
         self._watch(listener, _Route(server, port, target_port))
 
     def set_process_group(self, server: NodeId, group: int | None) -> None:
-        """Record the process group of a server that has started, or None for one that has exited."""
+        """Record the process group of a server that has started, or None for one that has exited.
+
+        A caller is recognized as a server by its process group.
+        """
         self._groups = {known: name for known, name in self._groups.items() if name != server}
         if group is None:
             return
@@ -106,8 +112,10 @@ class ServerProxy:
     def set_plan(self, plan: FaultPlan, partitions: Partitions = ()) -> None:
         """Replace the faults. They apply to all connections by the time this method returns.
 
-        `plan` has the combined faults of each link (one direction between two servers). `partitions` lists the links of
-        each partition separately, so that blocked traffic is counted for every partition that covers a link.
+        Args:
+            plan: The combined effect of all faults on each link.
+            partitions: The links of each partition, used only for counting. Blocked traffic is counted for every
+                partition that covers its link.
         """
         self._links.set_plan(plan, partitions)
         for connection in tuple(self._connections):
@@ -138,6 +146,7 @@ class ServerProxy:
             self._unidentified.pop().close()
 
     def _start(self, work: Coroutine[None, None, _Result]) -> asyncio.Task[_Result]:
+        """Run `work` as a task that `close` cancels."""
         task = self._task_group.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
@@ -146,6 +155,7 @@ class ServerProxy:
     # ---- new connections --------------------------------------------------------------------------------------------
 
     def _watch(self, listener: socket.socket, route: _Route) -> None:
+        """Start accepting connections on `listener`, unless it has been closed."""
         if listener in self._listeners:
             asyncio.get_running_loop().add_reader(listener, self._accept, listener, route)
 
@@ -203,6 +213,7 @@ class ServerProxy:
         self._unidentified.remove(accepted)  # only now, so that the buffered data counts towards `CONNECTIONS_MAX`
 
     async def _send_once(self, route: _Route, data: bytes) -> None:
+        """Deliver `data` to the server on a new connection, and close that connection."""
         loop = asyncio.get_running_loop()
         try:
             with socket.socket() as target:
@@ -234,6 +245,7 @@ class ServerProxy:
                 return owner
 
     async def _identify_again(self, connection: ServerConnection) -> None:
+        """Look up the caller of a client's connection again, in case it is a server that has just started."""
         if connection not in self._connections:
             return
         source, route = self._connections[connection]
@@ -248,6 +260,7 @@ class ServerProxy:
         return self._start(self._dial(port, target_end))
 
     async def _dial(self, port: int, target_end: RelayEnd) -> bool:
+        """Connect the server side of a relay, `target_end`, to the server's `port`. Return whether it succeeded."""
         try:
             await asyncio.get_running_loop().create_connection(lambda: target_end, _HOST, port)
         except OSError:

@@ -4,7 +4,8 @@ Applying the recorded events in order builds the *view*: the state of the lab at
 the file, and only a limited number of earlier views are kept, as *checkpoints*. For example, a seek to event 1,200
 starts from the checkpoint at event 1,000 and applies the next 200 events.
 
-Damaged parts of the file are skipped, and reported in `Playback.note`.
+A place in the recording is given either as a *playback time*, measured from the beginning of the recording, or as an
+*event count*, the number of events that have been applied to the view.
 """
 
 from __future__ import annotations
@@ -38,8 +39,11 @@ _FULL_CHECKPOINTS_BYTES_MAX = 128 * 1024 * 1024
 class Playback:
     """Replays a recording. It starts paused at the beginning; call `resume` to start it.
 
-    The `seek` and `step` methods return the view at the new position, which must replace the caller's own view.
+    The `seek` and `step` methods return the view at their destination, which must replace the caller's own view.
     `events()` continues from there.
+
+    Attributes:
+        note: A warning about damaged parts of the file, if there are any. Playback skips those parts.
     """
 
     def __init__(self, recording: Recording) -> None:
@@ -93,7 +97,7 @@ class Playback:
 
     @property
     def position_us(self) -> Micros:
-        """The playback time, measured from the beginning of the recording."""
+        """The current playback time."""
         return self._clock_us() - self.recording.began_us
 
     @property
@@ -102,7 +106,7 @@ class Playback:
 
     @property
     def position(self) -> Position:
-        """The playback time and the recording's length, with its chapters (see `step_chapter`)."""
+        """A progress summary: the playback time, the recording's length and its chapters (see `step_chapter`)."""
         outline = self.recording.outline
         return Position(self.position_us, self.length_us, outline.chapter_at(self._next_event), outline)
 
@@ -127,7 +131,7 @@ class Playback:
         self._changed.set()
 
     def seek(self, position_us: Micros) -> ClusterView:
-        """Move to a playback time, measured from the beginning of the recording."""
+        """Move to the playback time `position_us`."""
         at_us = self.recording.began_us + min(max(position_us, 0), self.length_us)
         return self._move_to_event(max(1, self.recording.count_events_until(at_us)), at_us)
 
@@ -177,6 +181,7 @@ class Playback:
         return f"event {self._next_event} of {self.recording.count}: {name}" + (f", {node}" if node else "")
 
     def _find_next_line(self, matches: Callable[[LogLine], bool]) -> int:
+        """Return the event count at which the next matching log line appears, or the total if there is none."""
         view = self._view
         for position, event in enumerate(
             self.recording.events(self._next_event, self.recording.count), self._next_event + 1
@@ -229,7 +234,7 @@ class Playback:
         return max((position for position, at_us in lab_times_us.items() if at_us < history_began_us), default=1)
 
     def _keep_checkpoint(self, position: int, view: ClusterView) -> None:
-        """Save `view`, the view after `position` events, if a checkpoint is due. Checkpoints are evenly spaced."""
+        """Save `view` as a checkpoint if its event count, `position`, is a multiple of the checkpoint interval."""
         if position % self._checkpoint_interval == 0:
             self._checkpoints[position] = view if self._has_full_checkpoints else replace(view, heartbeat_reports={})
 
@@ -256,6 +261,7 @@ class Playback:
         return max(0.0, (self.recording.event(self._next_event).at_us - self._clock_us()) / 1e6 / self.speed)
 
     def _clock_us(self) -> Micros:
+        """Return the playback clock: the current playback time, as a timestamp comparable to those of the events."""
         wall_s, at_us = self._anchor
         if not self.playing:
             return at_us

@@ -7,7 +7,7 @@ a node when its line runs.
 Two kinds of line stay active after they start:
 - An `every` line (a *repetition*) runs a command at an interval.
 - An `expect` line (an *expectation*) checks a condition over a period of time. It is *missed* if the condition is not
-  met, and the first miss is reported as the violation of the run.
+  met. The first miss is reported as a violation, by raising `ViolationFound`.
 """
 
 from __future__ import annotations
@@ -89,12 +89,12 @@ def parse_simulated_script(text: str, name: str, nodes: Sequence[NodeId]) -> lis
 
 
 def encode_script(lines: Sequence[ScriptLine]) -> tuple[str, ...]:
-    """Return the lines in the form that `Setup.script` stores."""
+    """Format parsed lines as text, one string per line, for storing in the simulation's `Setup.script`."""
     return tuple(format_timed_command((line.at_us, line.command)) for line in lines)
 
 
 def compile_script(text: str, name: str, nodes: Sequence[NodeId]) -> tuple[str, ...]:
-    """Parse a script into the form that `Setup.script` stores. Raise `UsageError` if a line cannot be simulated."""
+    """Parse a script and encode it with `encode_script`. Raise `UsageError` if a line cannot be simulated."""
     return encode_script(parse_simulated_script(text, name, nodes))
 
 
@@ -131,8 +131,14 @@ class Execution(msgspec.Struct, frozen=True):
 class ScriptRun:
     """A running script.
 
-    Call `begin` first. If `needs_events` is true, pass every event to `on_event`. Call `stop` when `is_finished` is
-    true.
+    Call `begin` first, and `stop` when `is_finished` is true.
+
+    Args:
+        world: The simulation.
+        script: The script, as `compile_script` returns it.
+
+    Attributes:
+        needs_events: Whether the caller must pass every event of the simulation to `on_event`.
     """
 
     def __init__(self, world: World, script: Sequence[str]) -> None:
@@ -162,7 +168,7 @@ class ScriptRun:
 
     @property
     def is_finished(self) -> bool:
-        """Whether the script's run time has elapsed and every line that does not repeat has a result."""
+        """Whether the script's planned duration has elapsed and every line that does not repeat has a result."""
         return self._is_time_up and not self._open_operations and not self._leader_requests.is_awaited
 
     @property
@@ -214,6 +220,7 @@ class ScriptRun:
             self._record(execution, classify_error(error))
 
     def _record(self, execution: Execution, result: CommandResult) -> None:
+        """Record the result of an execution, unless the script has been stopped."""
         if self._is_stopped:
             return
         self.results.add(execution.index, result)
@@ -245,6 +252,7 @@ class ScriptRun:
             )
 
     def _roster(self) -> Roster:
+        """Return the cluster's current nodes and voters, against which targets are resolved."""
         roster = self._world.roster()
         return roster if self._view.lab is None else msgspec.structs.replace(roster, voters=self._view.lab.voters)
 
@@ -252,7 +260,10 @@ class ScriptRun:
         return isinstance(self._lines[execution.index].command, model.Every)
 
     def _client_name_for(self, execution: Execution, roster: Roster) -> str | None:
-        """Return the issuer name under which the command runs, or None if it belongs to a repetition that has ended."""
+        """Return the name to record as the command's sender, or None if the command's repetition has ended.
+
+        The first execution of a repetition also registers that repetition with the simulation.
+        """
         line = self._lines[execution.index]
         if not isinstance(line.command, model.Every):
             return SCRIPT_CLIENT
@@ -311,9 +322,11 @@ class ScriptRun:
             self._record_write()
 
     def _record_script_write(self) -> None:
+        """Handle the success of the script's own `put`. `script_revision_1` overrides this."""
         self._record_write()
 
     def _record_write(self) -> None:
+        """Report a successful write by any client to the open expectations, and re-evaluate them."""
         for check in self._expectations:
             check.record_write(self._world.now)
         self._evaluate_expectations()
@@ -336,6 +349,11 @@ class ScriptRun:
             self._close_expectation(check, check.conclude(self._view), raise_now=True)
 
     def _cancel_repeated_expectations(self, faults: Sequence[int], heals_everything: bool) -> None:
+        """Cancel the open expectations that repetitions started, because those repetitions have ended.
+
+        A repetition is registered as a fault so that `heal` can end it. `faults` holds the IDs of the ended ones, and
+        `heals_everything` selects all of them.
+        """
         for check, execution in list(self._expectations.items()):
             if self._is_repeated(execution) and (
                 heals_everything or self._repetition_faults[execution.index] in faults
@@ -343,7 +361,10 @@ class ScriptRun:
                 self._close_expectation(check, CANCELLED, raise_now=False)
 
     def _close_expectation(self, check: ExpectationCheck, result: CommandResult, *, raise_now: bool) -> None:
-        """Record an expectation's result. If it was missed, raise a violation, either now or in a separate step."""
+        """Record an expectation's result, and raise `ViolationFound` if it is the first miss.
+
+        If `raise_now` is false, the exception is deferred to a later step of the simulation.
+        """
         self._record(self._expectations.pop(check), result)
         if result.outcome is not CommandOutcome.MISSED:
             return

@@ -8,7 +8,15 @@ correctness violations, and its served share, which is the fraction of the expec
 if it had no violations and a high enough served share.
 
 The service's settings change in two ways. The trainee changes them to mitigate the incident, and the drill itself makes
-scheduled changes, which are called releases.
+scheduled changes, which are called releases. A release may start the incident, accompany the one that does, or be an
+unrelated decoy.
+
+A trainee's change is evaluated in three independent ways:
+- Its observed effect compares the batches before and after it.
+- Its assessment is how the score classified it, such as helpful or needless.
+- Its rating is what the same change did when it was tested alone, outside the drill.
+
+The score is the sum of several parts, such as diagnosis and recovery, minus penalties, such as those for hints.
 """
 
 from __future__ import annotations
@@ -66,13 +74,14 @@ _ASSESSMENT_TEXTS = {
 
 
 class ReleaseEvent(NamedTuple):
-    """Releases that happened at the same time and had the same role in the incident.
+    """Releases that happened at the same time and are related to the incident in the same way.
 
     Attributes:
         settings: The releases, each as `SETTING=VALUE`.
         is_trigger: Whether they started the incident.
         is_unrelated: Whether they are decoys, which have nothing to do with the incident.
-        is_secondary: Whether they came with the trigger, but rolling them back does not reduce the impact.
+        is_secondary: Whether they accompanied the release that started the incident, but rolling them back does not
+            reduce the impact.
     """
 
     at_s: float
@@ -83,7 +92,10 @@ class ReleaseEvent(NamedTuple):
 
 
 def build_timeline(log: DrillLog, drill: DrillSpec | None = None) -> list[tuple[float, str]]:
-    """Return the drill's events in order, as (seconds, text). With `drill`, impact is in the incident's own unit."""
+    """Return the drill's events in order, as (seconds, text).
+
+    If the spec `drill` is given, customer impact is stated in the incident's own unit, such as orders charged twice.
+    """
     meter = ImpactMeter() if drill is None else ImpactMeter.for_drill(log, drill)
     events = [(alert.at_s, f"PAGE {alert.name}: {alert.message}") for alert in list_pages(log)]
     events += [(record.at_s, record.description) for record in log.actions]
@@ -94,7 +106,7 @@ def build_timeline(log: DrillLog, drill: DrillSpec | None = None) -> list[tuple[
 
 
 def list_releases(log: DrillLog) -> list[ReleaseEvent]:
-    """Return the drill's releases, grouped by their time and by their role in the incident."""
+    """Return the drill's releases, grouped into events."""
     decoys = {release.setting for release in log.plan.releases}
     incident_start_s = next((batch.began_s for batch in log.batches if batch.affected), None)
     groups: dict[tuple[float, bool, bool], list[str]] = {}
@@ -137,8 +149,8 @@ def list_pages(log: DrillLog) -> Iterator[AlertFired]:
 
 
 def list_injected_faults(batch: BatchResult) -> tuple[str, ...]:
-    """Return the faults that the spec injected into a batch, such as "pause w1"; none in a lab drill."""
-    if not batch.run_dir:
+    """Return the faults that the spec injected into a batch, such as "pause w1"; none if it has no run directory."""
+    if not batch.run_dir:  # as in a lab drill
         return ()
     try:
         landed = [
@@ -286,9 +298,11 @@ def measure_effects(log: DrillLog) -> list[ObservedEffect]:
 
 
 def rate_setting(effects: Effects | None, *settings: str) -> tuple[Rating | None, str]:
-    """Look up what a setting change did when it was tested alone, outside the drill.
+    """Return the rating of a setting change and a note on its served share, or (None, "") if it was never tested.
 
-    Return its rating and a note on its served share, or (None, "") if `effects` has no such test.
+    Args:
+        effects: The results of the tests that were run outside the drill.
+        settings: The change, as one or more `SETTING=VALUE` strings.
     """
     for measurement in effects.single_settings if effects is not None else ():
         if effects is not None and measurement.settings == settings:
@@ -303,7 +317,7 @@ def was_clean_with(log: DrillLog, setting: str) -> bool:
 
 
 def assess_change(drill: SavedDrill, record: ActionRecord) -> str:
-    """Describe how the score assessed a setting change, and what the change did when tested alone; "" if unknown."""
+    """Describe the assessment and the rating of the setting change in `record`. Return "" if it has neither."""
     assessed = [
         _ASSESSMENT_TEXTS[change.assessment]
         for change in drill.score.changes
@@ -334,7 +348,7 @@ class PartExplanation(NamedTuple):
 
 
 def explain_parts(drill: SavedDrill, spec: IncidentSpec) -> list[PartExplanation]:
-    """Explain each part of the score: by its deductions if it has any, and otherwise by what the trainee did."""
+    """Explain each part of the score: why it lost points or, if no deduction is recorded, what the trainee did."""
     score = drill.score
     explanations = []
     for part, maximum in score.max_points.items():
@@ -349,7 +363,7 @@ def explain_parts(drill: SavedDrill, spec: IncidentSpec) -> list[PartExplanation
 
 
 def explain_penalties(drill: SavedDrill) -> list[tuple[float, str]]:
-    """Return the points and the reason of everything that is subtracted from the sum of the parts."""
+    """Return the points and the reason of each penalty."""
     score = drill.score
     if drill.log.rules == 1 and score.hints:
         return [(HINT_COST * score.hints, format_count(score.hints, "hint"))]

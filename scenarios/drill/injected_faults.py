@@ -1,4 +1,7 @@
-"""Reads the faults that an incident's spec injected into a run, and describes them for the post-mortem.
+"""Reads the faults that an incident's spec injected into a drill, and describes them for the post-mortem.
+
+A drill runs the incident's workload repeatedly, and each run is called a *batch*. The faults are read from the
+`Records` of one batch, the log files that it wrote.
 
 Manual faults (the instructor's injections and the trainee's restarts) are omitted: the drill's journal lists them.
 """
@@ -17,7 +20,7 @@ from scenarios.spec.parts import duration_ms
 
 INTERRUPTING_FAULTS = ("pause", "kill", "term", "restart")  # the values of `Fault.do` that interrupt a process
 _SIMULTANEOUS_MS = 100  # faults on several processes that start within this time are described as simultaneous
-_JITTER_MS = 200
+_JITTER_MS = 200  # a fault that lasted within this much of its planned duration is described by the planned duration
 _NAMES_SHOWN_MAX = 8
 
 
@@ -27,7 +30,7 @@ class FaultPeriod(msgspec.Struct, frozen=True):
     Attributes:
         until_ns: None if the fault lasted until the workload ended.
         processes: The processes that it affected; empty for a link fault.
-        hits: The number of requests that a failpoint delay or a response fault affected.
+        hits: For a fault that stalls individual requests, or drops or delays their responses, how many it affected.
     """
 
     fault: Fault
@@ -50,7 +53,7 @@ class FaultPeriod(msgspec.Struct, frozen=True):
 
 
 def read_fault_periods(faults: Sequence[Fault], records: Records) -> list[FaultPeriod]:
-    """Return the periods of the spec's `faults` that took effect in a run, in order of their start."""
+    """Return the periods of the spec's `faults` that took effect in a batch, in order of their start."""
     by_step: dict[int, list[Line]] = {}
     for line in records.fault_log():
         if 0 <= line["step"] < len(faults) and line["phase"] != "chosen":
@@ -68,7 +71,7 @@ def _build_period(fault: Fault, lines: list[Line], ended_ns: int) -> FaultPeriod
 
 
 def describe_faults(periods: Sequence[FaultPeriod], records: Records, batch_began_ns: int) -> Iterator[InjectedFault]:
-    """Yield a description of each fault.
+    """Yield a description of each fault, with its start time relative to `batch_began_ns`.
 
     Faults that differ only in their process or start time share one description, which has the earliest start time.
     """

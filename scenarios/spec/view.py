@@ -1,7 +1,7 @@
 """The `[view]` and `[window]` tables of an incident spec: how the dashboard displays a run of the incident.
 
-The dashboard builds its display from records, the JSON lines that the run's processes write. This view is a table with
-one row per order, and a column that counts the order's charges and turns red at the second one:
+The dashboard builds its display from records, the JSON lines that the run's processes write. The following example
+defines a table with one row per order, and a column that counts the order's charges and turns red at the second one:
 
     [view]
     title = "orders"
@@ -49,10 +49,10 @@ class _ViewTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_onl
 
 
 class ColumnStage(_ViewTable, frozen=True):
-    """One of the states that a column can show, such as "asking" or "waiting". Each row shows its latest state.
+    """One stage of a row's progress, such as "asking" or "waiting". A column with stages shows each row's latest one.
 
     Attributes:
-        of: The source whose records put a row into this state.
+        of: The source whose records put a row into this stage.
         text: The text to show, with `{field}` placeholders (TOML key "says"). An empty text clears the cell.
         where, row: As in `Column`.
         value: A text for the column's `bad` and `good` tests to use instead of `text`. It may have placeholders too.
@@ -66,11 +66,11 @@ class ColumnStage(_ViewTable, frozen=True):
 
 
 class Column(_ViewTable, frozen=True):
-    """A column of the table, or a counter below it. It either summarizes one source or shows a state.
+    """A column of the table, or a counter below it. It either summarizes one source or shows stages.
 
     Attributes:
         of: The source to summarize.
-        stage: Instead of `of`, the states that the column can show.
+        stage: Instead of `of`, the stages that the column can show.
         show: How a row's records become one value:
             - "count": The number of records.
             - "FIELD": The latest value of the field.
@@ -140,21 +140,22 @@ class Curve(_ViewTable, frozen=True, kw_only=True):
 class View(_ViewTable, frozen=True):
     """The incident's own dashboard pane.
 
-    It is a table by default. Each of `racks`, `ring`, `tiles`, `texts` and `cells` selects another layout for the same
-    rows and columns.
+    The data always consists of rows and columns, and is drawn as a table by default. Setting one of `racks`, `ring`,
+    `tiles`, `texts` and `cells` draws the same data in another layout.
 
     Attributes:
         rows: The record field that identifies a row, such as "order".
         workload: The field of the run's generated input that holds the row IDs. With it, rows appear before their first
             record.
-        racks: The servers of each rack. Each row is drawn as a server in its rack, with the first column as its state.
-        ring: The servers in ring order. Each row is drawn as a server on a ring. The first column says why the server
+        racks: Draw each row as a server in a rack, with the first column as its state. Lists the servers of each rack.
+        ring: Draw each row as a server on a ring. Lists the servers in ring order. The first column says why the server
             is out of the ring, and the second counts the data that it received.
         tiles: Draw each column as a grid with one glyph per row. Suits a hundred rows or more.
-        texts: The title of a column whose values are documents, to show in full with their differences highlighted.
+        texts: Draw the values of the column with this title as whole documents, with their differences highlighted.
         cells: Draw each row as one large box, filled according to its first column. Suits a few dozen rows.
         note: A legend, shown at the bottom if there is room.
-        rules: Display names for the kinds of violation, such as `old_maps = "seconds with stale slot maps"`.
+        rules: Display names for the rules that a run can violate, such as `old_maps = "seconds with stale slot maps"`.
+        column, counter, curve: The view's columns, counters and curves.
     """
 
     title: str = ""
@@ -174,7 +175,7 @@ class View(_ViewTable, frozen=True):
 
 
 def rule_display_name(view: View, rule: str) -> str:
-    """Return the display name of a violation rule."""
+    """Return the name under which violations of `rule` are displayed (see `View.rules`)."""
     return view.rules.get(rule, rule.replace("_", " "))
 
 
@@ -239,7 +240,7 @@ def stages_or_column(column: Column) -> tuple[Column | ColumnStage, ...]:
 
 
 def column_part_for(column: Column, file: str, kind: str, line: dict[str, Any]) -> Column | ColumnStage | None:
-    """Return the first item of `stages_or_column(column)` that matches a record, or None."""
+    """Return the first stage of `column` that selects a record, or the column if it has no stages; None if no match."""
     for part in stages_or_column(column):
         source = parse_source(part.of)
         selected = (source.kind == kind and source.matches_file(file)) or retracts_value(column, kind)

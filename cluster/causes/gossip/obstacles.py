@@ -1,7 +1,8 @@
 """Finds out why gossip did not bring a heartbeat, key or rumor to a node, for the debugger's `why` command.
 
 For example, a partition may have dropped the gossip between n3 and the nodes that knew a rumor. A node that has the
-heartbeat, key or rumor in question is called *informed*.
+heartbeat, key or rumor in question is called *informed*. An *obstacle* is lost gossip, delayed gossip or a fault that
+may have kept a node uninformed. A *step* is a numbered event in the trace of the run.
 """
 
 from __future__ import annotations
@@ -34,12 +35,13 @@ def find_obstacles(
     until_step: int,
     receivers: Collection[NodeId] = (),
 ) -> list[Claim]:
-    """Report the lost gossip, delayed gossip and faults that affected `nodes` in a range of steps, in that order.
+    """Return the obstacles between two steps, as lines of a `why` answer: losses first, then a delay, then faults.
 
     Args:
-        nodes: The nodes whose lost gossip and faults are reported. Delayed gossip is reported only for the first.
-        receivers: The nodes that should have become informed, by default `nodes`. Lost gossip is reported only if it
-            could have informed one of them.
+        nodes: The nodes to examine for lost gossip and faults, such as n3 and the origin of the rumor that n3 lacks.
+            Only `nodes[0]` is also examined for delayed gossip.
+        receivers: The nodes that should have become informed, by default `nodes`. A lost message is an obstacle only if
+            it could have informed one of them.
     """
     period = trace.losses[
         bisect_left(trace.losses, since_step, key=_step) : bisect_right(trace.losses, until_step, key=_step)

@@ -1,13 +1,15 @@
 """Merges the reports of live nodes into one trace, so that the debugger can treat a lab like a simulated run.
 
-Each node reports its own *turns*, one for each input that it handles. For example, n1 reports sending a vote request,
-and n2 reports receiving one. The merger sorts the turns into numbered *steps*, recognizes that the two reports concern
-the same message, and gives that message an id. It also adds lab events, such as faults.
+The input consists of the nodes' *reports* and the lab's *events*, such as faults. Most reports describe a *turn*: one
+node's handling of one input, such as a message. The output is the *trace*, a sequence of *records* at numbered *steps*.
 
-Reports are sorted by *machine time*, the host's clock. All nodes share that clock, so a message is always received
+For example, n1 reports a turn in which it sent a vote request, and n2 reports a turn in which it received one. The
+merger gives each turn a step, recognizes that both concern the same message, and gives that message an id.
+
+The input is sorted by *machine time*, the host's clock. All nodes share that clock, so a message is always received
 after it is sent. The output uses *trace time*, which starts at 0 and stops while the lab is frozen.
 
-If a node's reports were dropped or tracing was off, its trace has a *gap*.
+If a node's reports were dropped or tracing was off, the trace has a *gap* for that node.
 """
 
 from __future__ import annotations
@@ -56,6 +58,7 @@ from cluster.telemetry.turns import (
 )
 
 WireMessage = RaftMessage | GossipMessage
+# One item of queued input. A `GapCause` marks the start of a gap.
 _Report = Event | TurnReport | LossReport | GapCause
 _TRACED_EVENT_TYPES: Final = (
     FaultBegan,
@@ -69,7 +72,7 @@ _TRACED_EVENT_TYPES: Final = (
 
 
 class TraceMerger:
-    """Orders reports by time and converts them to the records of a trace.
+    """Orders reports and events by time and converts them to the records of a trace.
 
     Queue input with `add_reports` and `add_event`, in any order, and then call `merge_until`.
 
@@ -127,9 +130,9 @@ class TraceMerger:
     # ---- output -------------------------------------------------------------------------------------------------
 
     def merge_until(self, until_us: Micros) -> None:
-        """Convert the queued reports up to machine time `until_us` to records, and pass them to `on_record`.
+        """Convert the queued input up to machine time `until_us` to records, and pass them to `on_record`.
 
-        The caller must not add an earlier report afterwards.
+        The caller must not add earlier input afterwards.
         """
         while self._waiting and self._waiting[0][0] <= until_us:
             at_us, _, node, item = heapq.heappop(self._waiting)
@@ -183,7 +186,7 @@ class TraceMerger:
             self._stale.add(node)
 
     def _on_turn(self, node: NodeId, report: TurnReport) -> None:
-        """Add a node's turn. After a gap, also record the node's state, once a report includes it."""
+        """Process a turn report: add the turn and, after a gap, the node's state as soon as a report includes it."""
         if report.input == RECORD and node in self._fields:
             self._stale.add(node)  # tracing was off
         if node not in self._stale or not report.raft_state:
@@ -199,7 +202,10 @@ class TraceMerger:
         self._add_turn(node, TurnReport(report.at_us, report.node_time_us, RECORD, report.raft_state, (), (), ()))
 
     def _configuration_report(self, node: NodeId, report: TurnReport) -> tuple[MembershipChanged, ...]:
-        """Return the cluster membership that a leader reported before its trace began or resumed, or () if none."""
+        """Return the cluster membership to attach to the turn at which tracing of `node` begins or resumes.
+
+        This is the membership that the node last reported as leader. Return () unless it still leads in that term.
+        """
         known = self._configurations.get(node)
         state = dict(zip(FIELDS, report.raft_state, strict=False))
         if known is None or state.get("role") != "leader" or state.get("term") != known.term:
@@ -207,6 +213,7 @@ class TraceMerger:
         return (MembershipChanged(known.index, known.term, known.membership, known.committed),)
 
     def _add_turn(self, node: NodeId, report: TurnReport) -> None:
+        """Write the record of a turn at a new step, matching a received message to its sending."""
         step, now = self._begin_step(report.at_us)
         reported_input = report.input
         number = 0
@@ -236,6 +243,7 @@ class TraceMerger:
     def _track_sent(
         self, step: int, at_us: Micros, node: NodeId, receiver: NodeId, message: WireMessage, *, is_heartbeat: bool
     ) -> SentMessage:
+        """Give a sent message an id, and remember it as in flight."""
         kind = message_kind(message, is_heartbeat=is_heartbeat or _is_heartbeat(message))
         sent = SentMessage(self._allocate_id(), step, at_us, node, receiver, kind, message)
         self._in_flight.setdefault(receiver, {}).setdefault((node, message), deque()).append(sent)
@@ -300,6 +308,7 @@ class TraceMerger:
     def _add_event(
         self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged, previous_state: str
     ) -> None:
+        """Write an event's record at a new step. `previous_state` is the earlier state of a changed process, or ""."""
         step, now = self._begin_step(event.at_us)
         self._add_record(ExternalEvent(step, replace(event, at_us=now), previous_state))
         if isinstance(event, ProcessChanged) and event.state == "down":

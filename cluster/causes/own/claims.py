@@ -1,7 +1,11 @@
-"""The claims about user-supplied nodes. A claim is one checkable line of a `why` answer (see `cluster.causes.claims`).
+"""The data types with which the debugger's `why` command explains the behavior of user-supplied nodes.
 
-These nodes do not report their state. The claims are based on the log of the *router*, the process that relays the
-nodes' messages and infers the cause of each one. The text of a claim states whether a cause is inferred.
+A `why` answer consists of *claims*, each of which is one checkable statement about a step of the run. This module
+extends the base types in `cluster.causes.claims`. Those describe a run as *turns*: in each, a node handles one `Input`
+and produces `Effects`.
+
+User-supplied nodes do not report their state. Their claims are based on the log of the *router*, the process that
+relays the nodes' messages and infers the cause of each one. A claim's display text says if a cause is only inferred.
 """
 
 from __future__ import annotations
@@ -11,9 +15,11 @@ from cluster.core.types import NodeId
 
 
 class RawSummary(MessageSummary, frozen=True, omit_defaults=True):
-    """A message summary. `body` is the beginning of the message's body.
+    """The summary of a message between user-supplied nodes.
 
-    `is_manual` is true if an operator held, edited, duplicated or sent the message.
+    Attributes:
+        body: The beginning of the message's body.
+        is_manual: Whether an operator held, edited, duplicated or sent the message.
     """
 
     body: str = ""
@@ -21,10 +27,9 @@ class RawSummary(MessageSummary, frozen=True, omit_defaults=True):
 
 
 class Origin(Input, frozen=True):
-    """Why `sender` sent a message.
+    """The reason why `sender` sent a message.
 
-    The trace consists of turns, in each of which a node handles one input. For user-supplied nodes, sending a message
-    is a separate turn, and an `Origin` serves as its input.
+    For user-supplied nodes, sending a message counts as a turn of its own. This reason is the input of that turn.
 
     Attributes:
         message: The id of the message that was sent.
@@ -40,20 +45,26 @@ class Origin(Input, frozen=True):
 
 
 class RoleEvidence(Input, frozen=True):
-    """The observation from which the router inferred a node's role."""
+    """The input of a turn in which a node's role changed: the observation from which the router inferred the role."""
 
     evidence: str
 
 
 class Leadership(Effects, frozen=True):
-    """A node began or ceased to act as leader. `term` is 0 if its messages have no terms."""
+    """The effect of a role change: the node began or ceased to act as leader. `term` is 0 if its messages have none."""
 
     is_leader: bool
     term: int
 
 
 class FaultDropped(Claim, frozen=True):
-    """A fault dropped `count` traced messages. The first of them, `message`, was lost at this step."""
+    """The claim that a fault dropped messages.
+
+    Attributes:
+        fault, command: The fault's id, and the command that injected it.
+        count: The number of traced messages that it dropped.
+        message: The id of the first of them. The claim's `step` is the step at which that message was lost.
+    """
 
     fault: int
     command: str
@@ -66,7 +77,7 @@ class FaultDropped(Claim, frozen=True):
 
 
 class NodeObserved(Claim, frozen=True):
-    """The state of a node's process, and its leadership if it acts as leader."""
+    """The claim that a node's process is in the state `process`. `leadership` is set if the node acts as leader."""
 
     node: NodeId
     process: str

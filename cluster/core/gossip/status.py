@@ -1,6 +1,10 @@
 """The gossip state and settings that a node reports periodically to the invariant monitors.
 
-Recordings store these records by position, so append new fields and give them defaults.
+Each node owns a set of keys, which gossip copies to the other nodes. A node numbers its key changes with increasing
+*versions*, and a deleted key leaves a tombstone until it is purged. *Workload keys* are keys that the nodes set and
+delete only to test deletion (see `key_workload`).
+
+Recordings store the fields of these structs by position, so append new fields and give them defaults.
 """
 
 from __future__ import annotations
@@ -12,7 +16,10 @@ from cluster.core.types import Micros, NodeId
 
 
 class DetectorSettings(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """The policy fields from which the monitors derive their time bounds."""
+    """The settings from which the monitors compute how long failure detection may take.
+
+    `interval_us` is the gossip interval. The other fields are copied from `DetectPolicy`, which documents them.
+    """
 
     interval_us: Micros
     decider: str
@@ -38,9 +45,12 @@ class DetectorSettings(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class WorkloadKeys(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """The undeleted workload keys (see `key_workload`) that the reporting node holds for `node`.
+    """The reporting node's copy of one node's workload keys.
 
-    Tombstones up to `gc_version` have been purged.
+    Attributes:
+        node: The owner of the keys.
+        gc_version: The version up to which tombstones have been purged.
+        keys: The keys that are not deleted in this copy.
     """
 
     node: NodeId
@@ -49,9 +59,12 @@ class WorkloadKeys(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class GossipStatus(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """A node's own generation, heartbeat and key version, and its settings.
+    """One periodic report of a node.
 
     Attributes:
+        generation: The number that distinguishes this start of the node from earlier ones.
+        heartbeat: The node's heartbeat counter.
+        version: The version of the node's latest change to its own keys.
         workload_keys: One item per known node that has workload keys or purged tombstones, including this node.
     """
 

@@ -1,4 +1,9 @@
-"""The debugger's WHY pane: the events that led to the selected diagram row, or the output of the last command."""
+"""The debugger's WHY pane, which explains the row that is selected in the message diagram.
+
+The pane shows a list of *entries*: either the causes of that row (the events that led to it), or the output of the last
+command, with one entry per output line. An entry wraps over several screen lines. The pane has its own cursor, which is
+on one entry.
+"""
 
 from __future__ import annotations
 
@@ -8,18 +13,18 @@ from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, window_around, wrap_to_rows
 
-WHY_PANE = 3  # its number, as in `UiState.pane`
+WHY_PANE = 3  # the pane's number, as in `UiState.pane`
 _STEP_COLUMN_WIDTH = 8  # in cells
-# Line limits for one entry.
+# The most screen lines that one entry may take.
 _CAUSE_LINES_MAX = 2  # for a cause
-_OUTPUT_LINES_MAX = 4  # for a line of command output
-_SELECTED_LINES_MAX = 12  # for the selected entry
-# The minimum pane height for showing "… 3 more lines". In a shorter pane, that text could cover the selected line.
+_OUTPUT_LINES_MAX = 4  # for command output
+_SELECTED_LINES_MAX = 12  # for the entry under the cursor
+# The minimum pane height for showing "… 3 more lines". In a shorter pane, that text could hide the cursor's entry.
 _OVERFLOW_COUNT_HEIGHT_MIN = 4
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render the causes, newest first, giving the selected entry the most room."""
+    """Render the entries, giving the one under the cursor the most room. Causes are listed newest first."""
     entries = _cause_entries(view, ui) if view.reasons or not view.command else _output_entries(view)
     if not entries:
         return fit(wrap_to_rows(explain_missing_causes(view, ui), width, "dim"), width, height, ascii=ui.ascii)
@@ -41,7 +46,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def explain_missing_causes(view: DebugView, ui: UiState) -> str:
-    """Explain why the selected row has no causes, and what to press next."""
+    """Explain why the selected diagram row has no causes, and what to press next."""
     row = selection.selected_row(view, ui)
     if row is not None and row.kind == FOLD:
         return "Collapsed messages. Press enter to expand the row, then w to explain one message."
@@ -57,17 +62,17 @@ def explain_missing_causes(view: DebugView, ui: UiState) -> str:
 
 
 def _cause_entries(view: DebugView, ui: UiState) -> list[tuple[str, str]]:
-    """Return the step label and the text of each cause."""
+    """Return an entry for each cause, as (step number, text)."""
     return [(f"{reason.step:>{_STEP_COLUMN_WIDTH - 2}} ", reason.text) for reason in causality.why_entries(view, ui)]
 
 
 def _output_entries(view: DebugView) -> list[tuple[str, str]]:
-    """Return the indentation and the text of each output line."""
+    """Return an entry for each output line, as (indentation, text)."""
     return [(" " * (len(text) - len(text.lstrip())), text.strip()) for text in view.output_lines]
 
 
 def _visible_lines(lines: list[Row], first_line: int, height: int, ui: UiState) -> list[Row]:
-    """Return the lines that fit, starting at `first_line`. If more follow, their count replaces the last line."""
+    """Return the screen lines that fit, from `first_line` on. If more follow, their count replaces the last one."""
     shown = lines[first_line : first_line + height]
     more = len(lines) - first_line - height
     if more > 0 and height >= _OVERFLOW_COUNT_HEIGHT_MIN:

@@ -2,12 +2,13 @@
 
 For example: "The broken run had 10 violations. Press v to run both variants with the same seed."
 
-An incident has two variants, called *sides*: "broken", or "canonical" for the fixed one. They differ in their settings,
-and the *minimal fix* is the smallest set of setting changes that fixes the broken side. A run injects the faults that
-the incident's *spec* plans. In a *manual run*, the user chooses each fault instead.
+An incident has a broken and a fixed *variant*, which differ in their settings. The *minimal fix* is the smallest set of
+setting changes that fixes the broken variant. A `side` parameter names a variant: "broken", or "canonical" for fixed.
 
-A finished run is checked against the incident's *rules*, and each breach is a *violation*. A run is *inconclusive* if
-it missed a condition that a verdict requires, for example because the fault was skipped.
+A run injects the faults that the incident's spec plans. In a *manual run*, the user chooses each fault instead.
+
+A finished run is checked against the incident's rules, and each breach is a *violation*. A run is *inconclusive* if a
+precondition for passing or failing is unmet, for example because the fault was skipped.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ from tui.widgets.drawing.spans import duration, fit, format_number, join_names
 from tui.widgets.narration import wrap_narration
 
 Sentence = tuple[str, str]  # text and style
-UNMET_CONDITIONS_MAX = 2  # missed conditions to name for an inconclusive run; the rest are counted
+UNMET_CONDITIONS_MAX = 2  # the most unmet preconditions to name for an inconclusive run; the rest are counted
 # The number of characters that fit in two rows of 80 columns. A longer narration may omit the violated rules.
 TWO_ROWS_LENGTH = 150
 NARRATED_FAULT_MIN_MS = 300.0  # shorter faults are not narrated, because the text would only flicker
@@ -84,7 +85,7 @@ def _has_pending_settings(view: IncidentView, side: str) -> bool:
 
 
 def _describe_next_run(view: IncidentView, incident: IncidentDetails, side: str) -> str:
-    """Describe the settings of a side's next run and the key that starts it."""
+    """Describe the settings of a variant's next run and the key that starts it."""
     settings = view.current_values(side)
     modified = [
         f"{setting.name}={settings[setting.name]}"
@@ -359,7 +360,7 @@ def _violated_rules(run: RunView, outcome: Outcome) -> list[str]:
 
 
 def _describe_missing_settings(incident: IncidentDetails, outcome: Outcome) -> str:
-    """Name the settings that a failed run lacked for a fix."""
+    """Name the settings that a failed run would also have needed to be fixed."""
     if lacking := incident.missing_fix_settings(outcome):
         return (
             f" The fix also needs {join_names(lacking, 3)}."
