@@ -8,7 +8,9 @@ line for n2's stdin. It also runs commands from the *supervisor*, the process th
 2. Call `advance` for the work that is due at an exact time, and `tick` for the periodic checks.
 3. Write the buffers of `network.inboxes` to the nodes, and send the reports in `outbox` to the supervisor.
 
-The `finish` command ends a run with the *final reads*: client reads that are repeated until the nodes converge.
+The `finish` command ends a run with the *final reads*: client reads that are repeated until the nodes converge. When
+they are complete, `Engine` sets `unconfirmed_finish_request`. The caller then sends the final traffic counters (see
+`count_traffic`) to the supervisor, and calls `confirm_finish`, which responds to the command.
 """
 
 from __future__ import annotations
@@ -57,8 +59,7 @@ class Engine:
 
     Attributes:
         paused: The nodes that a fault has paused. The caller maintains it.
-        unconfirmed_finish_request: The id of a `finish` command that is complete and waits for `confirm_finish`, or
-            None.
+        unconfirmed_finish_request: The request id of the `finish` command while it waits for `confirm_finish`, or None.
     """
 
     def __init__(self, spec: RouterSpec, clock: Clock, create_rng: Callable[[str], Rng]) -> None:
@@ -167,6 +168,7 @@ class Engine:
             self.network.send(parse_line(self.network.next_id(), CLIENTS, line))
 
     def _deliver_locally(self, message: Message) -> None:
+        """Deliver a message to a receiver inside the router: a client or a built-in service."""
         try:
             if message.dest in self._services:
                 self._respond(message, self._services[message.dest].handle(message.src, decode_body(message)))
@@ -191,6 +193,7 @@ class Engine:
     # ---- time -------------------------------------------------------------------------------------------------------
 
     def set_rate(self, rate: float) -> None:
+        """Set the workload's rate in operations per second."""
         self._generator.set_rate(rate)
 
     def set_frozen(self, is_frozen: bool) -> None:
@@ -213,7 +216,10 @@ class Engine:
             (self._final_reads or self._generator).advance()
 
     def tick(self, inspect_pipes: Callable[[NodeId], PipeState]) -> None:
-        """Handle timeouts and report the newly logged messages. Call this about every 50 ms."""
+        """Handle timeouts and report the newly logged messages. Call this about every 50 ms.
+
+        `inspect_pipes` returns the state of a node's pipes, which is used to diagnose an unresponsive node.
+        """
         self._clients.time_out_overdue()
         self._initializer.time_out_overdue(self.paused, inspect_pipes)
         self._leaders.expire_claims()
@@ -296,16 +302,14 @@ class Engine:
         self._final_reads = None
 
     def confirm_finish(self) -> None:
-        """Respond to the `finish` command if the final reads are complete.
-
-        The caller must first send the final traffic counters (see `count_traffic`) to the supervisor.
-        """
+        """Respond to the `finish` command if the final reads are complete. Call this after sending the counters."""
         if self.unconfirmed_finish_request is not None:
             self.outbox.flush_problems(force=True)
             self.outbox.send(Response(self.unconfirmed_finish_request))
             self.unconfirmed_finish_request = None
 
     def _send_manually(self, command: own.Send) -> str:
+        """Send the message of an operator's `send` command to its target nodes, and describe what was sent."""
         sender = self._clients.create_manual_client()
         sent = []
         for number, node in enumerate(command.target, 1):

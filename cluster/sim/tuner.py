@@ -1,8 +1,8 @@
 """Changes the protocol settings of the nodes while a simulation runs.
 
-A `tune` command changes settings such as the gossip interval, and `undo` reverts the change. As in a live lab, `heal`
-ends only faults and leaves these changes in force. `client_name` identifies the issuer of a command, for example a
-script.
+A *tuning* is the change that one `tune` command makes to settings such as the gossip interval. Each command comes from
+a *client*, such as a script, and `undo` reverts that client's newest tuning. As in a live lab, `heal` ends only faults
+and leaves tunings in force.
 
 The current settings are kept in `World.policy`, so a node that restarts gets them too.
 """
@@ -54,9 +54,9 @@ class Tuner:
         return changed or ", ".join(f"{field} is already {value}" for field, value in command.changes)
 
     def undo(self, client_name: str) -> str | None:
-        """Revert the issuer's newest `tune` command and describe the result.
+        """Revert the client's newest tuning and describe the result.
 
-        Return None if there is no such command, or if the issuer has a newer active fault, which must be undone first.
+        Return None if the client has no tuning, or if it has a newer active fault, which must be undone first.
         """
         own = [index for index, tuning in enumerate(self._tunings) if tuning.client_name == client_name]
         fault = self._world.leases.newest_of(client_name)
@@ -67,7 +67,7 @@ class Tuner:
         return f"tuning reverted: {changed or 'no value changed'}"
 
     def stop_key_workload(self) -> None:
-        """Make all nodes stop setting and deleting gossip keys."""
+        """Stop the test workload in which the nodes keep setting and deleting gossip keys."""
         self._base = replace(self._base, gossip=replace(self._base.gossip, key_workload_rounds=0))
         self._retune_nodes(self._tuned_base())
 
@@ -86,9 +86,11 @@ class Tuner:
                 host.replica.detector.retune(world.policy.detect, host.protocol_now())
 
     def _tuned_base(self) -> Policy:
+        """Return the untuned settings, with all tunings that are still in force applied."""
         return with_tuning(self._base, (change for tuning in self._tunings for change in tuning.changes))
 
     def _change_tuning(self, policy: Policy, changes: tuple[TuningChange, ...], cause: str, client_name: str) -> str:
+        """Switch to `policy`, report the change and describe it. `cause` is the command: "tune" or "undo"."""
         world = self._world
         before = Tuning.from_policy(world.policy)
         after = Tuning.from_policy(policy)
@@ -97,6 +99,7 @@ class Tuner:
         return before.describe_change(after)
 
     def _retune_nodes(self, policy: Policy) -> None:
+        """Make `policy` the current settings, and send it to every node."""
         self._world.policy = policy
         for host in self._world.hosts.values():
             host.deliver(Retune(policy.gossip, policy.detect))

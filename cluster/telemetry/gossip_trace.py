@@ -4,8 +4,11 @@ A *turn* is one node's handling of one input. After each turn, the tracer report
 receives gossip with a newer heartbeat of n2, the tracer returns a `GossipUpdate` with that heartbeat, and a
 `DetectorUpdate` with the failure detector's new state for n2. It also reports events, such as a new suspicion.
 
-The first turn reports the whole state instead of the changes. This is repeated periodically, so that the debugger can
-recover from lost reports.
+The traced node holds a copy of every known node's gossip state, called an *endpoint*. Its failure detector monitors
+peers, called *subjects*.
+
+The first turn reports a *snapshot*, the whole state instead of the changes. Snapshots are repeated periodically, so
+that the debugger can recover from lost reports.
 """
 
 from __future__ import annotations
@@ -28,7 +31,7 @@ if TYPE_CHECKING:
     from cluster.core.gossip.machine import Gossip
     from cluster.core.replica import Replica
 
-# The number of gossip rounds between two reports of the whole state.
+# The number of gossip rounds between two snapshots.
 SNAPSHOT_ROUNDS: Final = 10
 # The inputs that affect the failure detector's state for every peer: a resume after a pause (`Froze`), changed settings
 # (`Retune`) and new nodes (`Met`).
@@ -42,7 +45,7 @@ class GossipUpdate(msgspec.Struct, frozen=True, array_like=True, gc=False):
     Attributes:
         heartbeats: The changed heartbeat counters, as (node, generation, counter). A node's generation increases each
             time it restarts.
-        endpoints: The gossip state of each node that restarted or whose keys changed.
+        endpoints: The endpoint of each node that restarted or whose keys changed.
         is_complete: Whether `endpoints` covers all nodes, including the unchanged ones.
     """
 
@@ -57,8 +60,8 @@ class DetectorUpdate(msgspec.Struct, frozen=True, array_like=True, gc=False):
     Attributes:
         now_us: The time on the node's own clock.
         arrivals: The peers from which the detector received a new heartbeat.
-        subjects: The detector's state for each peer whose heartbeat or suspicion status changed.
-        is_complete: Whether `subjects` covers all monitored peers, including the unchanged ones.
+        subjects: The detector's state for each subject whose heartbeat or suspicion status changed.
+        is_complete: Whether `subjects` covers all subjects, including the unchanged ones.
     """
 
     now_us: Micros
@@ -71,7 +74,13 @@ GossipTraceReport = GossipUpdate | DetectorUpdate | VerdictChanged | RumourRecei
 
 
 class GossipTracer:
-    """Reports the changes to one node's gossip and failure detector state. Create a new tracer for each process."""
+    """Reports the changes to one node's gossip and failure detector state. Create a new tracer for each process.
+
+    Args:
+        replica: The node's protocol state machines.
+        is_new_process: Whether the process has just started. If tracing begins later, the heartbeats that the node
+            already knows are not reported as changes.
+    """
 
     def __init__(self, replica: Replica, *, is_new_process: bool) -> None:
         self._replica = replica
@@ -82,7 +91,7 @@ class GossipTracer:
         self._snapshot_due_us: Micros | None = None
 
     def is_snapshot_due(self, now: Micros) -> bool:
-        """Return whether the next turn must report the whole state."""
+        """Return whether the next turn must report a snapshot."""
         return self._snapshot_due_us is None or now >= self._snapshot_due_us
 
     def trace_turn(self, input: ReplicaInput, effects: Sequence[Effect], now: Micros) -> list[GossipTraceReport]:
@@ -138,11 +147,12 @@ class GossipTracer:
 
 
 def _generation_and_versions(digest: Digest) -> tuple[int, int, int]:
+    """Return the fields of a digest that change when a node restarts or its keys change."""
     return digest.generation, digest.max_version, digest.gc_version
 
 
 def is_plausible(report: GossipTraceReport) -> bool:
-    """Check that a decoded report has valid node names, and values from which φ can be computed."""
+    """Check that a decoded report has valid node names, and values from which a suspicion level can be computed."""
     match report:
         case GossipUpdate():
             nodes = [*(node for node, _, _ in report.heartbeats), *(endpoint.node for endpoint in report.endpoints)]

@@ -1,4 +1,7 @@
-"""Keeps the logs of a drill's completed batches (runs of the service's workload), so that they can be searched.
+"""Keeps the logs of a drill's completed batches, so that they can be searched.
+
+A *batch* is one run of the service's workload. A batch without a valid result is *rerun* under the same number. A
+batch's log is stored as part of its *observation* (`BatchObservation`), which is what the trainee can see of it.
 
 Invariant: each batch's log is kept compressed. A search decompresses one batch at a time.
 """
@@ -24,12 +27,17 @@ class _EncodedLog(msgspec.Struct):
     """The fields of a stored `BatchObservation` that a search needs, with its lines still encoded."""
 
     lines: tuple[msgspec.Raw, ...] = ()
+    # One moment on the log's clock and on the drill's clock, for converting the times of the lines.
     setup_ns: int = 0
     setup_s: float = 0.0
 
 
 class LogArchive:
-    """Keeps the logs of completed batches. `load` reads a batch that was not added, and may block on file reads."""
+    """Keeps the logs of completed batches.
+
+    Args:
+        load: Reads a batch's observation from its files, and may block. It is used for batches not passed to `add`.
+    """
 
     def __init__(self, load: Callable[[BatchResult], BatchObservation]) -> None:
         self._load = load
@@ -53,7 +61,7 @@ class LogArchive:
         return zlib.decompress(self._compressed[_batch_run_key(batch)])
 
     def search(self, batches: Sequence[BatchResult], phrase: str) -> SearchResult:
-        """Find the lines that contain `phrase`. If a batch ran twice, search only its second run."""
+        """Find the lines that contain `phrase`. The matches of a rerun replace those of the batch's earlier run."""
         return self.extend_search(SearchResult(phrase), batches)
 
     def extend_search(self, result: SearchResult, batches: Sequence[BatchResult]) -> SearchResult:
@@ -102,5 +110,5 @@ def archive_logs(session: DrillSession) -> LogArchive:
 
 
 def _batch_run_key(batch: BatchResult) -> tuple[int, float]:
-    """Identify one run of a batch: a batch without a valid result runs again under the same number."""
+    """Return a key that identifies a batch and distinguishes it from its rerun."""
     return batch.number, batch.began_s

@@ -1,11 +1,11 @@
 """Starts and ends the network faults of an incident run, such as partitions, latency and message loss.
 
-A link is the network path from one process to another, written as a `Pair` such as ("w1", "payd"). Each link has one
-rule (`LinkRule`), which combines all of its current faults. An injector enforces the rules. It is either a proxy, or a
-built-in cluster whose servers do so themselves.
+A *link* is the network path from one process to another, written as a `Pair` such as ("w1", "payd"). Each link has one
+*rule* (`LinkRule`), which combines all of its current faults. An *injector* enforces the rules. It is either a proxy,
+or a built-in cluster whose servers enforce them themselves. A `step` parameter is one of the run's faults.
 
-When a fault (`FaultStep`) starts or ends, `LinkFaults` sends a new version of the rules to the affected injectors. It
-logs the start or end once all of them have acknowledged that version.
+When a fault starts or ends, `LinkFaults` sends a new version of the rules to the affected injectors. It logs the start
+or end once all of them have acknowledged that version.
 """
 
 from __future__ import annotations
@@ -21,7 +21,10 @@ from scenarios.spec.links import ActiveLinkFault, LinkRule, Pair, ResponseFault,
 
 
 class LinkInjector(Protocol):
-    """Applies rules to links, and acknowledges them through `Timeline.on_rules_applied`. The newest version wins."""
+    """Enforces rules on links. The newest version wins.
+
+    An injector acknowledges each version by calling `on_rules_applied` on the run's fault scheduler, `Timeline`.
+    """
 
     @property
     def name(self) -> str: ...
@@ -67,7 +70,7 @@ class LinkFaults:
         return {pair: rule for pair, rule in self.rules.items() if pair in injector.pairs}
 
     def begin(self, step: FaultStep, pairs: frozenset[Pair]) -> None:
-        """Start a step on the links `pairs`, and send the new rules to the affected injectors."""
+        """Start a fault on the links `pairs`, and send the new rules to the affected injectors."""
         if step.fault.do == "reset":
             self._resets.update(pairs)
         if step.has_end:
@@ -94,16 +97,18 @@ class LinkFaults:
             self._record_confirmation(step, injector, at_us, is_start=starts)
 
     def _record_confirmation(self, step: FaultStep, injector: str, at_us: int, *, is_start: bool) -> None:
+        """Log an injector's acknowledgement. Once a timed fault has started on all injectors, schedule its end."""
         if not is_start:
             self._log.confirm_end(step, injector, at_us)
         elif self._log.confirm_start(step, injector, at_us) and step.undone_after_ms is not None:
             self._call_later(step.undone_after_ms, lambda: self._undo(step))
 
     def _undo(self, step: FaultStep) -> None:
+        """End a fault whose duration has elapsed."""
         self.end(step)
 
     def end(self, step: FaultStep) -> bool:
-        """End a step. Return False if it had already ended."""
+        """End a fault. Return False if it had already ended."""
         active = self._active.pop(step, None)
         if active is not None:
             self._send_rules(step, active.pairs, is_start=False)

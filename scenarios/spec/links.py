@@ -1,18 +1,19 @@
 """The `[[link]]` tables of an incident spec, and the logic that turns network faults into rules and proxies.
 
-A link is the network path from one process to another. This table lets faults disrupt the worker w1's connection to
-Redis, by routing it through a proxy process:
+A *link* is the one-way network path from one process to another. A `[[link]]` table routes a connection through a proxy
+process, so that faults can affect the links in both directions. For example, between the worker w1 and Redis:
 
     [[link]]
     src = "w1"
     dst = "redis"
 
-`dst` may name a backend, which is a group of servers: `kv` stands for `kv1`, `kv2` and so on. Links within a cluster
-need no table. In a built-in cluster, which faultline implements, the servers apply faults to their own links. In a real
-etcd cluster that the run starts, each server gets a proxy.
+`dst` may name a *backend*, which is a cluster of servers: `kv` stands for `kv1`, `kv2` and so on. The links between the
+servers of one backend need no table:
+- In a built-in backend, which faultline implements, the servers apply faults to their own links.
+- In a real etcd that the run starts, each server gets a *shared proxy*, through which all other servers reach it.
 
-A network fault selects links with a target: `A > B` is the link from A to B, and `A B | C D` is every link between the
-two groups, in both directions. The faults that are active on one link are combined into a `LinkRule`.
+A network fault selects links with a *target*: `A > B` is the link from A to B, and `A B | C D` is every link between
+the two groups, in both directions. The faults that are active on one link are combined into its *rule* (`LinkRule`).
 
 Invariant: the order of overlapping faults does not matter. Any partition blocks the link, losses are independent, and
 delays add up.
@@ -41,7 +42,7 @@ class Link(SpecTable, frozen=True):
         src: The process that opens the connection. It may be a replica server that replicates from `dst`.
         dst: A process, a server, or a backend (one proxy per server).
         delay_ms: The link's base latency.
-        when: A condition, "SETTING=VALUE". The link exists only if the condition holds and both ends are in the run.
+        when: A condition, "SETTING=VALUE". The table applies only if the condition holds and both ends are in the run.
     """
 
     src: str
@@ -97,7 +98,8 @@ class ResponseFault(msgspec.Struct, frozen=True, array_like=True):
 
     Attributes:
         step: The index of the fault in the run.
-        field, values: A request is selected if its field with this name has one of these values.
+        field: The name of the request field by which requests are selected, such as "order".
+        values: The values of that field that select a request.
         hits: How many responses are affected for each value.
         method: The RPC method to select, or "" for any.
         hold_ms: How long to delay each response, or None to drop it.
@@ -116,7 +118,7 @@ class LinkRule(msgspec.Struct, frozen=True, array_like=True):
 
     Attributes:
         fault: The link's partition, message loss and latency.
-        response_faults: The faults that drop or hold responses.
+        response_faults: The faults that drop or delay responses.
         rejects_connections: New connections are rejected.
         resets: How many times the link's connections have been reset so far.
     """
@@ -128,7 +130,7 @@ class LinkRule(msgspec.Struct, frozen=True, array_like=True):
 
 
 class ActiveLinkFault(msgspec.Struct, frozen=True):
-    """A link fault that is in effect, with its durations evaluated.
+    """A link fault that is in effect. Its delays are final values in milliseconds, unlike those in the spec.
 
     Attributes:
         step: The index of the fault in the run.
@@ -186,10 +188,10 @@ class LinkProxy(msgspec.Struct, frozen=True):
     """One proxy process, named like `x1`, between `src` and `dst`.
 
     Attributes:
+        src: The process that connects through the proxy. For a shared proxy, the name of the backend.
         backend: The backend that `dst` belongs to; empty if `dst` is not a server.
         server_index: The 0-based index of `dst` among the backend's servers.
-        cluster_members: All servers of the backend, if the others reach `dst` through this proxy; otherwise empty. For
-            such a shared proxy, `src` is the backend's name.
+        cluster_members: For a shared proxy, all servers of the backend. Otherwise empty.
     """
 
     name: str
@@ -212,7 +214,7 @@ class LinkProxy(msgspec.Struct, frozen=True):
 
 
 def plan_proxies(links: Iterable[Link], servers_by_backend: Mapping[str, tuple[str, ...]]) -> tuple[LinkProxy, ...]:
-    """Return one proxy for each link and destination server, so that the path to each server can fail separately.
+    """Return one proxy for each table and destination server, so that the path to each server can fail separately.
 
     A server gets no proxy to itself.
     """
@@ -225,7 +227,7 @@ def plan_proxies(links: Iterable[Link], servers_by_backend: Mapping[str, tuple[s
 
 
 def proxies_between_members(backend: str, servers: tuple[str, ...]) -> tuple[LinkProxy, ...]:
-    """Return one proxy in front of each cluster member. Their names cannot collide with a spec's process names."""
+    """Return a shared proxy for each server. Their names cannot collide with a spec's process names."""
     return tuple(
         LinkProxy(f"{PROXY_PREFIX}-{server}", backend, server, Link(backend, server), backend, rank, servers)
         for rank, server in enumerate(servers)
@@ -253,7 +255,7 @@ def _expand_destination(name: str, servers_by_backend: Mapping[str, tuple[str, .
 def faultable_pairs(
     links: Iterable[Link], servers_by_backend: Mapping[str, tuple[str, ...]], builtin_clusters: Iterable[str]
 ) -> Iterator[Pair]:
-    """Yield every directed link that supports faults: those with a proxy, and those inside a built-in cluster."""
+    """Yield every directed link that supports faults: those with a proxy, and those inside a built-in backend."""
     for proxy in plan_proxies(links, servers_by_backend):
         yield from proxy.pairs
     for group in builtin_clusters:

@@ -1,4 +1,8 @@
-"""Serves one WebSocket: authenticates it, then passes its validated messages to the link's handler.
+"""Serves the WebSocket of one browser tab.
+
+The browser's first message carries the token of a *link*, a secret URL that grants access (see `tui.web.links`). If the
+token is valid, the tab becomes a *viewer* of that link. Its later messages are validated and passed to the handler that
+the link provides.
 
 Invariants:
 - Nothing but a close code is sent before the token has been checked.
@@ -63,7 +67,12 @@ class WebSocketConnection:
                 self._receiving.reschedule(self._loop.time())
 
     async def serve(self, table: LinkTable, on_authenticated: Callable[[], None]) -> None:
-        """Authenticate the peer and serve it until either side closes the connection."""
+        """Authenticate the browser, and serve it until either side closes the connection.
+
+        Args:
+            table: The links against which the token is checked.
+            on_authenticated: Called once the browser has been admitted.
+        """
         try:
             link = await self._authenticate(table)
             if link is not None:

@@ -1,8 +1,12 @@
 """Answers `why violation` for the gossip invariants, such as a deleted key that survives on another node.
 
-Each node (the *subject*) publishes its own state, and every other node (an *observer*) holds a copy. The answer
-compares the history of the original with that of the copy. A *tombstone* is the record of a deleted key. A *turn* is
-one node's handling of one input.
+In gossip, each node publishes its own state, and the other nodes hold *copies* of it (`EndpointSnapshot`). A violation
+concerns two nodes: the *subject*, which published the state, and the *observer*, whose copy is wrong. The answer
+compares the history of the original with that of the copy. Each `Claim` is one line of the answer.
+
+Where a function takes `node` and `subject`, it examines the copy at `node`, which is the original if they are equal.
+
+A *tombstone* is the record of a deleted key. A *turn* is one node's handling of one input.
 """
 
 from __future__ import annotations
@@ -75,7 +79,7 @@ def _describe_last_restart(trace: RunTrace, node: NodeId, step: int) -> Iterator
 def _endpoint_history(
     trace: RunTrace, node: NodeId, subject: NodeId, until_step: int
 ) -> list[tuple[Turn, EndpointSnapshot]]:
-    """List the recorded copies of the subject's keys at `node`, oldest first."""
+    """List the recorded states of the copy at `node`, oldest first, each with the turn that reported it."""
     return [
         (turn, endpoint)
         for turn in trace.turns_of(node, until_step)

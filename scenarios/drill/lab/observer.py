@@ -1,9 +1,10 @@
 """Converts cluster telemetry into what the trainee of a lab drill can observe: log lines, processes and metrics.
 
-Observations are collected per batch, a fixed period of the cluster's operation. A log gap is a period in which a
-process logs nothing.
+A *lab drill* is an on-call drill on a Raft cluster with an injected fault. Observations are collected per *batch*, a
+fixed period of the cluster's operation. They include each process's longest *log gap*, a period of silence.
 
-Invariant: injected faults are hidden, and so is what only the supervisor knows, such as whether a suspicion is correct.
+Invariant: injected faults are hidden, and so is what a real operator could not know, such as whether a failure
+detector's suspicion is correct.
 """
 
 from __future__ import annotations
@@ -31,7 +32,8 @@ from scenarios.drill.observations import (
 
 CLIENTS = "clients"  # the process name under which the clients' log lines and metrics appear
 NODE_SERVICE = "kv"  # the service name in the nodes' log lines
-# Log line kind -> the message in a node's own log. Other kinds are hidden.
+# The kind of a line in the lab's event log -> its wording in the node's log that the trainee sees. Lines of other kinds
+# are hidden.
 _MESSAGE_BY_KIND: Final = {
     "LEADER": "became leader",
     "ELECT": "election",
@@ -116,7 +118,7 @@ class LabObserver:
             self._sample_metrics(view)
 
     def write(self, process: str, text: str, at_us: Micros) -> None:
-        """Add a log line from a source other than a node, such as the repair crew."""
+        """Add a line to the log of `process`, a source other than a node, such as the simulated repair crew."""
         self._append_line(process, text, at_us)
 
     def _append_line(self, process: str, text: str, at_us: Micros, kind: str = "", value: float | None = None) -> None:
@@ -137,6 +139,7 @@ class LabObserver:
         )
 
     def _add_log_line(self, line: LogLine) -> None:
+        """Convert a line of the lab's event log to a line of its node's log, unless it must be hidden."""
         resumed = line.kind == "UP" and line.node in self._paused
         if line.kind == "PAUSE":
             self._paused.add(line.node)

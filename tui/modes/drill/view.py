@@ -4,6 +4,10 @@ In a drill, a service runs its workload repeatedly, and each run is a *batch*. W
 receives a *page* (an alert), investigates on the *console*, and changes settings to mitigate it. The trainee names the
 root cause and *pins* log lines as evidence. The drill ends with the *debrief*, a review with the score.
 
+The drill also changes settings itself, in simulated deployments called *releases*. A batch without a valid result runs
+again under the same number. A batch's *customer impact* is its number of *violations* (incorrect results), unless the
+incident defines its own unit, such as orders charged twice.
+
 `DrillView` holds the console's data and, at the end, the `Debrief`. Until then, it must not reveal the incident's name,
 title or faults.
 """
@@ -29,7 +33,7 @@ LOG_PANE = 1 + PANES.index("log")
 CHANGES_PANE = 1 + PANES.index("changes")
 PROCESSES_PANE = 1 + PANES.index("processes")
 DEBRIEF_PANES = ("debrief_timeline", "score", "root_cause", "mitigations")
-UPDATE_DUE_SHARE = 2 / 3  # a status update is due after this share of `DrillView.update_interval_s`
+UPDATE_DUE_SHARE = 2 / 3  # the trainee's status update is due after this share of `DrillView.update_interval_s`
 
 
 class Batch(msgspec.Struct, frozen=True):
@@ -39,7 +43,7 @@ class Batch(msgspec.Struct, frozen=True):
         began_s: Start time, relative to the start of the drill.
         observation: Observed metrics and processes. Only the latest batch keeps its log lines.
         served: Fraction of the expected requests that were served.
-        impact: The customer impact in the incident's business unit; None if it is counted in violations.
+        impact: The customer impact in the incident's own unit; None if the incident has no such unit.
     """
 
     number: int
@@ -84,7 +88,7 @@ class DebriefedBatch(msgspec.Struct, frozen=True):
         action_letters: One letter per kind of action, such as "a" for acknowledge and "m" for mitigate (see
             `ACTION_LETTERS` in `tui.modes.drill.debrief`). "P" marks the first page.
         served: Fraction of the expected requests that were served.
-        impact: The customer impact in the incident's business unit; None if it is counted in violations.
+        impact: The customer impact in the incident's own unit; None if the incident has no such unit.
     """
 
     number: int
@@ -159,25 +163,25 @@ class Debrief(msgspec.Struct, frozen=True):
         total: Score out of 100.
         unscored_reason: Why the drill was not scored; "" if it was.
         parts: The components of the score.
-        events: The timeline of pages, actions, batches and deployments, as (seconds since the start, text).
+        events: The timeline of pages, actions, batches and releases, as (seconds since the start, text).
         root_cause: The actual root cause.
         ruled_out_by: The evidence against the submitted diagnosis.
         key_signal: The observation that identifies the root cause.
         evidence: A description of what the trainee pinned, and of what shows the root cause.
         action_items: The action items for the post-mortem.
         setting_effects: The effect of each setting change on its own, measured in separate runs outside the drill.
-        unmitigated_violations: The violation count of the measurement run that changed no setting.
+        unmitigated_violations: The baseline for `setting_effects`: the violation count of a run with no change.
         minimal_fix: The fewest setting changes that fix the incident; empty if it was not measured.
         measured_locally: Whether `setting_effects` were measured on this host.
         measurable: Whether `setting_effects` can be measured. False if the service is the built-in Raft cluster, where
             the right mitigation depends on the injected fault.
-        summary: The trainee's summary.
+        summary: The trainee's written summary of the incident.
         penalties: The deductions from the sum of the parts, such as those for hints and needless changes.
         incomparable_reason: Why the score cannot be compared with those of other trainees; "" if it can.
         pins: The trainee's pins, each with its relevance. Empty under version 1 of the scoring rules.
         detail: The follow-up question and its answer; None if no such question was scored.
         command_argument: The slug or path that names the incident on the command line.
-        warnings: Why a file with `setting_effects` could not be used.
+        warnings: Problems that prevented the stored `setting_effects` from being loaded.
         impact_unit: The unit of a batch's customer impact, as a plural noun such as "violations".
         severity: The severity that the trainee set last.
         expected_severity: The correct severity for the incident.
@@ -236,7 +240,7 @@ class DrillView(ModeView, frozen=True):
         acknowledged_s: When the page was acknowledged.
         settings: The settings that the trainee can change.
         root_causes: The candidate root causes.
-        summary: The trainee's summary.
+        summary: The trainee's written summary of the incident.
         detail_question: A follow-up question to the diagnosis, such as which order was affected; "" if there is none.
         detail: The trainee's answer to `detail_question`.
         pins: The text of each pinned log line, keyed by batch, file and line number, such as `4:ledger/payd:12`. A
@@ -244,9 +248,9 @@ class DrillView(ModeView, frozen=True):
         last_update: The text of the latest status update.
         update_age_s: The time since `last_update`, or else since the first page. Pauses do not count.
         paused_since_page_s: The total time for which the drill has been paused since the first page.
-        update_interval_s: The longest time without a status update that earns full points.
+        update_interval_s: The longest interval between status updates that costs no points.
         search: The latest search of the completed batches.
-        changes: The log of setting changes, made by the trainee or by releases (simulated deployments).
+        changes: The log of setting changes, made by the trainee or by releases.
         release_ids: The ID of each release, keyed by the text of its entry in `changes`.
         recovered: Whether enough consecutive batches have run without customer impact.
         resolve_requested: Whether the trainee has declared the incident resolved. The drill ends once `recovered` is
@@ -328,7 +332,7 @@ class DrillView(ModeView, frozen=True):
 
     @property
     def is_update_due(self) -> bool:
-        """Whether the next status update will soon be late. Always false once the service has recovered."""
+        """Whether it is time for the trainee to post a status update. Always false once the service has recovered."""
         return bool(self.pages) and not self.recovered and self.update_age_s > UPDATE_DUE_SHARE * self.update_interval_s
 
     def shown_batch(self, number: int) -> Batch | None:
@@ -348,7 +352,8 @@ class DrillView(ModeView, frozen=True):
         return len(runs) > 1 and entry.at_s < runs[-1].began_s
 
     def urgent_parts(self) -> tuple[object, ...]:
-        """Return the values whose changes are drawn immediately, even if the reduced motion option delays redraws."""
+        """Return the values whose changes must be drawn immediately, even when redraws are otherwise throttled."""
+        # The reduced motion option is what throttles redraws.
         responses = self.acknowledged_s, self.severity, self.last_update, self.pins, self.detail, self.changes
         return len(self.batches), self.pages, responses, self.search, self.debrief
 
