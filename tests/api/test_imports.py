@@ -93,4 +93,4 @@ def test_other_name_collisions_do_not_affect_a_lab_or_its_processes(project):
     )
     lines = project.run("main.py", code=1).splitlines()
     assert lines[0] == "lab works"
-    assert lines[-1].startswith(f"ImportError: {project.directory / 'scenarios/__init__.py'} hides")
+    assert lines[-1].startswith(f"ImportError: {project.directory / 'scenarios/__init__.py'} shadows")
