@@ -39,10 +39,12 @@ async def test_cancellation_stops_the_lab(runtime, moment, is_repeated):
             is_running = True
             await asyncio.Event().wait()
 
-    has_come = {"launching": lambda: True, "electing": lambda: lab._client, "running": lambda: is_running}[moment]
+    is_moment_reached = {"launching": lambda: True, "electing": lambda: lab._client, "running": lambda: is_running}[
+        moment
+    ]
     task = asyncio.create_task(use())
     await asyncio.sleep(0)
-    while not has_come() and not task.done():
+    while not is_moment_reached() and not task.done():
         await asyncio.wait({task}, timeout=0.005)
     task.cancel()
     while is_repeated and not task.done():

@@ -10,7 +10,7 @@ from tui.state import ModeState
 
 
 class IncidentState(ModeState, frozen=True):
-    """What the user has selected, and the facts that determine which keys are available and how they are labelled.
+    """The selections in the incident screens, and the state that determines the available keys and their labels.
 
     Attributes:
         slug: The name of the selected incident.

@@ -27,7 +27,7 @@ STALLED_BUFFER_BYTES = 4_096
 
 @dataclass
 class Reception:
-    """What one viewer has received so far."""
+    """Counters for the data that one viewer has received."""
 
     frames: int = 0
     bytes: int = 0

@@ -51,7 +51,7 @@ class Fact(msgspec.Struct, frozen=True):
 
 
 class TeamView(ModeView, frozen=True):
-    """What one member may know about the team and the drill.
+    """The team and drill state that one member is allowed to see.
 
     Attributes:
         member: The member for whom the view was built.
