@@ -17,7 +17,8 @@ from collections.abc import Callable, Iterable
 
 from scenarios.spec.demo import Caption, DemoSpec, HeadlineNumber, counter_comparison
 from scenarios.spec.view import evaluate_test, format_value, parse_source
-from scenarios.watch.differences import format_cell, rank_of_cell
+from scenarios.watch.cells import format_cell
+from scenarios.watch.ratings import Rating, rate_cell
 from scenarios.watch.run_view import RunView
 
 CAPTION_MIN_S = 3.0  # minimum display time of a caption
@@ -48,7 +49,7 @@ def _column_total(run: RunView, definition: HeadlineNumber) -> int | None:
         return None
     index = titles.index(definition.column)
     if definition.show == "bad":
-        return sum(rank_of_cell(run, name, index) < 0 for name in run.rows)
+        return sum(rate_cell(run, name, index) is Rating.BAD for name in run.rows)
     values = [cells[index].value for cells in run.rows.values() if index in cells]
     return len({format_value(value) for value in values}) if definition.show == "distinct" else sum(map(int, values))
 

@@ -24,8 +24,8 @@ from scenarios.watch.messages import (
     RunDescription,
     RunFinished,
     RunUpdate,
+    record_time_ns,
 )
-from scenarios.watch.reducer import record_time_ns
 from scenarios.watch.tail import Tail
 
 
@@ -61,7 +61,7 @@ def describe_run(
         live_settings={setting.name: setting.values for setting in spec.settings if setting.is_live},
         view=spec.view,
         window=spec.window,
-        rows=_initial_row_ids(spec, workload),
+        initial_row_ids=_initial_row_ids(spec, workload),
         failpoints=failpoints,
         uses_full_duration=spec.scenario.typical_durations_s[params.variant == "canonical"] >= spec.scenario.duration_s,
     )

@@ -1,8 +1,7 @@
 """The messages between an incident run and an attached UI, over a Unix socket in the run's private directory.
 
-The run sends a `RunDescription` first and `RunFinished` last. In between, it sends its records, which are the JSON
-lines that it writes to its files (`RecordLines`), and the current time (`Clock`). The UI can send a command, such as
-`pause w1`, in a `CommandRequest`, and gets a `CommandResponse`. The user who enters commands is called the operator.
+The run sends *updates*: a `RunDescription` first, `RunFinished` last, and its records and current time in between. The
+UI sends commands, such as "pause w1", and each gets a `CommandResponse`.
 
 Invariants:
 - Every event of a run reaches the UI as a record, so a finished run can be viewed like a live one.
@@ -19,15 +18,18 @@ from cluster.net.framing import Codec
 from scenarios.records.outcome import Outcome
 from scenarios.spec.view import View, Window
 
-LINES_MAX = 500  # record lines per message
-# Commands that the UI may send besides fault commands. Their texts must not change, for compatibility.
+Record = dict[str, Any]  # one decoded JSON line from a file in the run directory
+
+LINES_MAX = 500  # records per message
+
+# The commands and tags in this module are stored and sent as the strings below, which must not change.
+# Commands that control the run as a whole:
 GO = "go"  # start a workload that is waiting
 FREEZE = "stand"  # stop all processes and the run's clock
 RESUME = "go on"  # end the freeze
-# A manual run freezes before each planned fault and asks the operator what to inject. The answer `AS_PLANNED` injects
-# the planned fault, and `NO_FAULT` skips it. Run directories store these values.
-AS_PLANNED = "as it happened"
-NO_FAULT = "nothing"
+# Commands for a manual run, which freezes before each planned fault until the user decides what to inject:
+AS_PLANNED = "as it happened"  # inject the planned fault
+NO_FAULT = "nothing"  # skip it
 
 
 class ProcessDescription(msgspec.Struct, frozen=True, array_like=True):
@@ -37,14 +39,14 @@ class ProcessDescription(msgspec.Struct, frozen=True, array_like=True):
         app: The module that it runs.
         client: Whether it sends the workload's requests. The run ends when all such processes have finished.
         starts_on_event: Whether it starts only when another process reports a certain event.
-        editor: Whether an operator can type into it.
+        is_editor: Whether it is a text editor that the user can type into.
     """
 
     name: str
     app: str
     client: bool
     starts_on_event: bool
-    editor: bool = False
+    is_editor: bool = False
 
 
 class PlannedFault(msgspec.Struct, frozen=True, array_like=True):
@@ -65,14 +67,18 @@ class PlannedFault(msgspec.Struct, frozen=True, array_like=True):
 
 
 class RunDescription(msgspec.Struct, frozen=True, array_like=True, tag="opened"):
-    """The first message, which describes the run.
+    """The first update, which describes the run.
 
     Attributes:
+        slug: The incident's name.
         settings: The settings at the start of the run.
-        planned_faults: The faults in the incident spec.
+        scale: The factor by which all of the run's timers are stretched.
+        duration_s: The workload's time limit.
         live_settings: The settings that can change during the run, with their allowed values.
-        rows: The IDs of the rows of the UI's table that are known before their first record, such as order IDs.
-        failpoints: The places in the code at which an operator may inject a fault, such as "pay.before_charge@w1".
+        view_spec: The table, counters and curves that the UI shows.
+        window: The period in which a fault causes violations, if the spec defines one.
+        initial_row_ids: The table rows that exist before their first record, such as order IDs.
+        failpoints: The places in the code at which the user may inject a fault, such as "pay.before_charge@w1".
         uses_full_duration: Whether the workload runs until the time limit, rather than doing a fixed amount of work.
     """
 
@@ -88,17 +94,17 @@ class RunDescription(msgspec.Struct, frozen=True, array_like=True, tag="opened")
     live_settings: dict[str, tuple[str, ...]]
     view: View
     window: Window | None
-    rows: tuple[str, ...]
+    initial_row_ids: tuple[str, ...]
     failpoints: tuple[str, ...] = ()
     uses_full_duration: bool = False
 
 
 class RecordLines(msgspec.Struct, frozen=True, array_like=True, tag="told"):
-    """Consecutive lines of one record file. `first` is the 1-based number of the first line."""
+    """Consecutive records of one file. `first` is the 1-based line number of the first record."""
 
     file: str
     first: int
-    lines: tuple[dict[str, Any], ...]
+    lines: tuple[Record, ...]
 
 
 class Clock(msgspec.Struct, frozen=True, array_like=True, tag="clock"):
@@ -106,7 +112,7 @@ class Clock(msgspec.Struct, frozen=True, array_like=True, tag="clock"):
 
     Attributes:
         unsent_bytes: Bytes of records that are written but not yet sent.
-        frozen_ns: How long the current freeze has lasted, or 0.
+        frozen_for_ns: How long the current freeze has lasted, or 0.
     """
 
     mono_ns: int
@@ -129,7 +135,7 @@ class RunFinished(msgspec.Struct, frozen=True, array_like=True, tag="judged"):
 
 
 class CommandRequest(msgspec.Struct, frozen=True, array_like=True, tag="ask"):
-    """A command line from the UI, such as `pause w1` or `GO`. `request` is a number that the response repeats."""
+    """A command from the UI, such as "pause w1". `request` is a number that the response repeats."""
 
     request: int
     text: str
@@ -138,3 +144,9 @@ class CommandRequest(msgspec.Struct, frozen=True, array_like=True, tag="ask"):
 RunUpdate = RunDescription | RecordLines | Clock | CommandResponse | RunFinished
 RUN_UPDATES: Codec[RunUpdate] = Codec(RunUpdate)
 RUN_COMMANDS: Codec[CommandRequest] = Codec(CommandRequest)
+
+
+def record_time_ns(record: Record) -> int:
+    """Return a record's timestamp: `mono_ns` in ledgers and traces, `time` in histories. Both use the same clock."""
+    at_ns = record.get("mono_ns", record.get("time", 0))
+    return at_ns if isinstance(at_ns, int) else 0

@@ -12,8 +12,8 @@ from collections.abc import Iterable, Iterator
 from itertools import groupby
 from typing import Any, NamedTuple
 
-from scenarios.watch.messages import Clock, RecordLines, RunFinished, RunUpdate
-from scenarios.watch.reducer import apply_updates, record_time_ns
+from scenarios.watch.messages import Clock, RecordLines, RunFinished, RunUpdate, record_time_ns
+from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import RunView
 
 

@@ -22,7 +22,8 @@ from scenarios.watch.description import load_updates
 from scenarios.watch.messages import GO, Clock
 from scenarios.watch.reducer import apply_updates
 from scenarios.watch.request import RunOptions, RunRequest
-from scenarios.watch.run_view import RunView, describe_window_position
+from scenarios.watch.run_view import RunView
+from scenarios.watch.window import describe_window_position
 from tests.cluster.supervisor.labs import ProcessWatcher, children_of, zygote_of
 from tests.scenarios.faultline_runs import ROOT
 

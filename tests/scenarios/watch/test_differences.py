@@ -8,9 +8,13 @@ from msgspec.structs import replace
 from scenarios.catalog import load_incident
 from scenarios.records.outcome import Outcome, Violations
 from scenarios.spec.view import Column, ColumnStage, View
-from scenarios.watch.differences import Change, FinalTexts, Row, Value, bad_in_both_runs, compare_runs, format_cell
+from scenarios.watch.cells import format_cell
+from scenarios.watch.differences import FinalTexts, compare_runs
 from scenarios.watch.messages import RunDescription
+from scenarios.watch.ratings import Rating, bad_in_both_runs
+from scenarios.watch.run_pair import Change, RatedValue
 from scenarios.watch.run_view import Cell, RunView
+from scenarios.watch.table_summary import SummaryRow
 from tests.tui.golden.recorded_runs import incidents_at
 
 VIEW = View(
@@ -39,7 +43,7 @@ def _scene(
         live_settings={},
         view=VIEW,
         window=None,
-        rows=(),
+        initial_row_ids=(),
         failpoints=(),
     )
     outcome = Outcome("x", "", toggles, 1, 1.0, verdict, Violations(violations, {}, ()), {}, {}, 1.0, "")
@@ -63,8 +67,13 @@ CANONICAL = _scene({"a": (1, 1), "b": (1, 1), "c": (1, None)}, (4, 2), "PASS", 0
 def test_improved_rows_come_first_and_equal_rows_are_merged() -> None:
     found = compare_runs(BROKEN, CANONICAL)
     assert found.columns == ("charges", "refused")
-    assert found.rows == (Row(("a", "b"), (Change(Value("2", -1), Value("1")), Change(Value(), Value("1", 1)))),)
-    assert found.total_rows == 3
+    assert found.rows == (
+        SummaryRow(
+            ("a", "b"),
+            (Change(RatedValue("2", Rating.BAD), RatedValue("1")), Change(RatedValue(), RatedValue("1", Rating.GOOD))),
+        ),
+    )
+    assert found.table_row_count == 3
     assert found.settings == {"lock": ("redis", "raft")}
 
 
@@ -100,7 +109,10 @@ def test_column_is_shown_with_the_column_it_must_equal() -> None:
     )
     found = compare_runs(*sides)
     assert found.columns == ("Europe reads", "America reads")
-    assert found.rows[0].changes == (Change(Value("e"), Value("u")), Change(Value("u", -1), Value("u", 1)))
+    assert found.rows[0].changes == (
+        Change(RatedValue("e"), RatedValue("u")),
+        Change(RatedValue("u", Rating.BAD), RatedValue("u", Rating.GOOD)),
+    )
 
 
 def test_key_collision_shows_confirmed_and_charged_payments() -> None:
@@ -116,11 +128,11 @@ def test_key_collision_shows_confirmed_and_charged_payments() -> None:
     )
     found = compare_runs(*sides)
     assert found.columns == ("confirmed", "charges", "replayed")
-    assert found.rows[0].changes[1] == Change(Value("1", -1), Value("3", 1))
+    assert found.rows[0].changes[1] == Change(RatedValue("1", Rating.BAD), RatedValue("3", Rating.GOOD))
 
 
 def test_rows_differing_only_in_numbers_are_merged_into_a_range() -> None:
-    def told(numbers: range) -> tuple[Row, ...]:
+    def told(numbers: range) -> tuple[SummaryRow, ...]:
         rows = {f"a{number}": {0: Cell(number, 0)} for number in numbers}
         return compare_runs(
             replace(BROKEN, rows=rows), replace(CANONICAL, rows={name: {0: Cell(1, 0)} for name in rows})
@@ -128,14 +140,17 @@ def test_rows_differing_only_in_numbers_are_merged_into_a_range() -> None:
 
     assert [row.changes[0].broken.text for row in told(range(4, 9))] == ["8", "7", "6", "5", "4"]
     assert told(range(4, 13)) == (
-        Row(tuple(f"a{number}" for number in range(12, 3, -1)), (Change(Value("4 to 12", -1), Value("1")),)),
+        SummaryRow(
+            tuple(f"a{number}" for number in range(12, 3, -1)),
+            (Change(RatedValue("4 to 12", Rating.BAD), RatedValue("1")),),
+        ),
     )
 
 
 def test_deciding_counters_come_first() -> None:
-    totals = compare_runs(BROKEN, CANONICAL).totals
+    totals = compare_runs(BROKEN, CANONICAL).counters
     assert list(totals) == ["violations", "charged", "sent"]
-    assert totals["violations"] == Change(Value("2", -1), Value("0"))
+    assert totals["violations"] == Change(RatedValue("2", Rating.BAD), RatedValue("0"))
 
 
 def test_column_that_is_worse_in_any_row_is_not_deciding() -> None:
@@ -145,7 +160,7 @@ def test_column_that_is_worse_in_any_row_is_not_deciding() -> None:
 
 def test_passing_run_has_no_values_marked_bad() -> None:
     few = replace(CANONICAL, outcome=replace(CANONICAL.outcome, violations=Violations(3, {}, ())))
-    assert compare_runs(BROKEN, few).totals["violations"].fixed == Value("3")
+    assert compare_runs(BROKEN, few).counters["violations"].fixed == RatedValue("3")
 
 
 def test_values_bad_in_both_runs_are_attributed_to_the_fault() -> None:
@@ -194,9 +209,9 @@ def test_violated_rules_have_descriptions() -> None:
     broken = replace(
         BROKEN, outcome=replace(BROKEN.outcome, violations=Violations(5, {"lost_write": 2, "paid_twice": 3}, ()))
     )
-    rules = compare_runs(broken, CANONICAL).rules
+    rules = compare_runs(broken, CANONICAL).violations_by_rule
     assert list(rules) == ["paid twice", "lost write"]
-    assert rules["paid twice"] == Change(Value("3", -1), Value("0"))
+    assert rules["paid twice"] == Change(RatedValue("3", Rating.BAD), RatedValue("0"))
     named = replace(
         broken,
         description=replace(broken.description, view=replace(VIEW, rules={"lost_write": "writes that are gone"})),
@@ -207,7 +222,7 @@ def test_violated_rules_have_descriptions() -> None:
 def test_bad_counter_is_not_marked_in_a_passing_run() -> None:
     late = replace(CANONICAL, counters=(Cell(4, 0), Cell(3, 0)))
     calm = replace(BROKEN, counters=(Cell(3, 0), Cell(2, 0)))
-    assert compare_runs(calm, late).totals["charged"] == Change(Value("2"), Value("3"))
+    assert compare_runs(calm, late).counters["charged"] == Change(RatedValue("2"), RatedValue("3"))
 
 
 @pytest.mark.parametrize(
@@ -226,7 +241,7 @@ def test_state_that_is_worse_in_the_fixed_run_or_missing_is_not_a_total(
         )
         for run, value in ((BROKEN, before), (CANONICAL, after))
     )
-    assert [title for title in compare_runs(broken, canonical).totals if title != "violations"] == told
+    assert [title for title in compare_runs(broken, canonical).counters if title != "violations"] == told
 
 
 @pytest.mark.parametrize(

@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 from scenarios.catalog import load_incident
 from scenarios.records import RunParams
 from scenarios.spec.view import Column, Window
+from scenarios.watch.cells import JOINED_WORDS_CHARS_MAX
 from scenarios.watch.description import describe_run, load_updates
 from scenarios.watch.messages import Clock, CommandResponse, RecordLines, RunUpdate
 from scenarios.watch.reducer import apply_updates
@@ -21,12 +22,10 @@ from scenarios.watch.run_view import (
     TIMELINE_SLOT_NS,
     TIMELINE_SLOTS_MAX,
     TRACE_EVENTS_MAX,
-    WORDS_CELL_CHARS_MAX,
     ObservedFault,
     RunView,
-    describe_window_position,
-    windows_of,
 )
+from scenarios.watch.window import describe_window_position, open_periods
 from tests.scenarios.run_dirs import ORDERS, TOGGLES, charged, stale_lock_run
 
 CARD = load_incident("stale-lock-holder").spec
@@ -112,7 +111,7 @@ def test_fold_does_not_mutate_the_previous_view() -> None:
 )
 def test_fault_position_relative_to_the_window(landed_ns: int, said: str) -> None:
     run = run_of(*(RecordLines(file, 1, (line,)) for file, line in LINES))
-    assert windows_of(run) == [(30, 210)]
+    assert open_periods(run) == [(30, 210)]
     fault = ObservedFault(-1, "pause", "w1", "hand", None, landed_ns)
     assert describe_window_position(run, fault) == said
     assert describe_window_position(run, msgspec.structs.replace(fault, target="w2")) == ""
@@ -202,7 +201,7 @@ def test_window_can_open_repeatedly(openings_first: bool) -> None:
         *(RecordLines("history/w1.jsonl", 1 + i, (line,)) for i, line in enumerate(sent)),
     ]
     run = run_of(*(news if openings_first else [*news[1:], news[0]]))
-    assert windows_of(run) == [(30 + 100 * i, 60 + 100 * i) for i in range(TRACE_EVENTS_MAX)]
+    assert open_periods(run) == [(30 + 100 * i, 60 + 100 * i) for i in range(TRACE_EVENTS_MAX)]
     third = ObservedFault(-1, "pause", "w1", "hand", None, 240)
     assert describe_window_position(run, third) == "inside the window"
     assert describe_window_position(run, msgspec.structs.replace(third, started_ns=270)) == "0 ms after the window"
@@ -219,7 +218,7 @@ def test_another_process_can_open_and_close_a_window() -> None:
             RecordLines("ledger/hotel.jsonl", 1, (refused,)),
         ],
     )
-    assert windows_of(run) == [(40, 90)]
+    assert open_periods(run) == [(40, 90)]
 
 
 def test_incomplete_records_are_skipped() -> None:
@@ -308,7 +307,7 @@ def test_words_column_appends_and_keeps_the_first_words() -> None:
         .value
     )
     assert shown.startswith("word0 word1 word2 ")
-    assert len(shown) == WORDS_CELL_CHARS_MAX
+    assert len(shown) == JOINED_WORDS_CHARS_MAX
 
 
 def test_repeats_column_counts_only_values_seen_before() -> None:

@@ -21,8 +21,9 @@ import msgspec
 from scenarios.records.outcome import Outcome, variant_name
 from scenarios.spec.demo import DemoSpec
 from scenarios.spec.questions import Questions
-from scenarios.watch.differences import Differences, bad_in_both_runs, compare_runs
+from scenarios.watch.differences import Differences, compare_runs
 from scenarios.watch.messages import AS_PLANNED, NO_FAULT
+from scenarios.watch.ratings import bad_in_both_runs
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.process_order import ordered_processes
 from tui.state import ModeView
@@ -390,7 +391,9 @@ class IncidentView(ModeView, frozen=True):
         """Return the displayed run's collaborative text editors, the processes that the user can type into."""
         description = self.runs[side].description if side in self.runs else None
         return (
-            tuple(member.name for member in description.processes if member.editor) if description is not None else ()
+            tuple(member.name for member in description.processes if member.is_editor)
+            if description is not None
+            else ()
         )
 
     @property

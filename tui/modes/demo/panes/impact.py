@@ -18,8 +18,9 @@ from pathlib import PurePath
 import msgspec
 
 from scenarios.spec.demo import HeadlineNumber
+from scenarios.watch.cells import format_cell
 from scenarios.watch.demo import headline_number
-from scenarios.watch.differences import format_cell, rank_of, rank_of_cell
+from scenarios.watch.ratings import Rating, rate_cell, rate_value
 from scenarios.watch.run_view import RunView
 from tui.modes.demo.panes.numerals import render_digits
 from tui.modes.incidents.panes.run_status import SIDE_LABELS, VERDICT_STYLES, describe_run_state
@@ -67,7 +68,7 @@ def _impact_from_counters(run: RunView) -> Impact | None:
     for counter, cell in zip(run.view.counter, run.counters, strict=True):
         match = _WHOLE_NUMBER.match(format_cell(cell.compared))
         if counter.bad and match is not None:
-            style = "warn" if rank_of(counter, cell.compared) < 0 else "text"
+            style = "warn" if rate_value(counter, cell.compared) is Rating.BAD else "text"
             return Impact(
                 int(match["number"]),
                 f"{match['unit'] and '% '}{counter.title} ({describe_allowed_values(counter.bad)})",
@@ -90,7 +91,7 @@ def _impact_from_rows(run: RunView) -> Impact | None:
     tested = [i for i, column in enumerate(run.view.column) if (column.bad or column.same_as) and not column.strip]
     if not (tested and run.rows):
         return None
-    affected = sum(any(rank_of_cell(run, name, i) < 0 for i in tested) for name in run.rows)
+    affected = sum(any(rate_cell(run, name, i) is Rating.BAD for i in tested) for name in run.rows)
     return Impact(affected, f"of {len(run.rows)} {run.view.title or 'rows'} affected", "warn" if affected else "text")
 
 

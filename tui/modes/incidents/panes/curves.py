@@ -1,8 +1,7 @@
 """Draws the bar charts at the bottom of an incident's run panel, such as a queue's length over time.
 
 The incident spec defines each chart as a `Curve` (see `scenarios.spec.view`). A value is highlighted as *bad* if it
-meets the curve's condition, such as `bad = "> 1"`. The data is a series of *samples*, each a value with a timestamp
-(the type `Cell`). A value holds until the next sample.
+meets the curve's condition, such as `bad = "> 1"`. The value of a `Sample` holds until the next sample.
 
 The charts of the broken and the fixed run have the same time and value scales, so that they can be compared.
 """
@@ -13,7 +12,7 @@ from collections.abc import Sequence
 from itertools import accumulate, groupby
 
 from scenarios.spec.view import Curve, evaluate_test
-from scenarios.watch.run_view import Cell, RunView
+from scenarios.watch.run_view import RunView, Sample
 from tui.state import Span
 from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
 from tui.widgets.drawing.spans import duration
@@ -42,15 +41,17 @@ def render_charts(
     elapsed_us = ((run.ended_ns or run.now_ns) - run.workload_start_ns) // 1_000
     lines: list[list[Span]] = []
     for curve, samples in zip(shown, run.curves, strict=False):
-        cells = _running_totals(samples) if curve.show == "count" else samples
-        lines.append([(f" {curve.title} ", "axis"), _peak_label(curve, cells), (f" in {duration(elapsed_us)}", "dim")])
-        lines += _render_bars(curve, _resample(run, cells, width - 2, length_ns), chart_height, ascii=ascii)
+        plotted = _running_totals(samples) if curve.show == "count" else samples
+        lines.append(
+            [(f" {curve.title} ", "axis"), _peak_label(curve, plotted), (f" in {duration(elapsed_us)}", "dim")]
+        )
+        lines += _render_bars(curve, _resample(run, plotted, width - 2, length_ns), chart_height, ascii=ascii)
     return lines
 
 
-def _peak_label(curve: Curve, samples: Sequence[Cell]) -> Span:
+def _peak_label(curve: Curve, samples: Sequence[Sample]) -> Span:
     """Describe the peak, and also the latest value if the curve can be negative."""
-    values = [cell.value for cell in samples] or [0]
+    values = [sample.value for sample in samples] or [0]
     if curve.depth:
         return f"peak {max(values):g}, last {values[-1]:g}{_bad_value_mark(curve, values[-1])}", _style_of_value(
             curve, values[-1]
@@ -58,10 +59,11 @@ def _peak_label(curve: Curve, samples: Sequence[Cell]) -> Span:
     return f"peak {max(values):g}{_bad_value_mark(curve, max(values))}", _style_of_value(curve, max(values))
 
 
-def _running_totals(samples: Sequence[Cell]) -> tuple[Cell, ...]:
+def _running_totals(samples: Sequence[Sample]) -> tuple[Sample, ...]:
     """Replace each sample's value with the sum of the values up to it."""
     return tuple(
-        Cell(total, cell.at_ns) for total, cell in zip(accumulate(cell.value for cell in samples), samples, strict=True)
+        Sample(total, sample.at_ns)
+        for total, sample in zip(accumulate(sample.value for sample in samples), samples, strict=True)
     )
 
 
@@ -74,7 +76,7 @@ def _style_of_value(curve: Curve, value: float) -> str:
     return "bad" if evaluate_test(curve.bad, value) else "accent"
 
 
-def _resample(run: RunView, samples: Sequence[Cell], width: int, duration_ns: int) -> list[float]:
+def _resample(run: RunView, samples: Sequence[Sample], width: int, duration_ns: int) -> list[float]:
     """Convert samples to one value per terminal column, where `width` columns cover `duration_ns`.
 
     A column takes the maximum of its samples. The result stops at the run's end, or at its current time.

@@ -17,14 +17,16 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
-from scenarios.watch.differences import Change, Differences, Value
+from scenarios.watch.differences import Differences
+from scenarios.watch.ratings import Rating
+from scenarios.watch.run_pair import Change, RatedValue
 from tui.modes.incidents.panes import final_texts, scrolling
 from tui.modes.incidents.view import IncidentDetails, IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, group_digits, join_names, pad, width_of, wrap_to_rows
 
 # The mark and style of a value by its rank: -1 is bad, 0 neutral and 1 good.
-_MARK_BY_RANK = {-1: (" ✖", "bad"), 0: ("", ""), 1: (" ✓", "good")}
+_MARK_BY_RATING = {Rating.BAD: (" ✖", "bad"), Rating.NEUTRAL: ("", ""), Rating.GOOD: (" ✓", "good")}
 # The maximum width of the row names at the start of a table line.
 _ROW_NAMES_WIDTH_MAX = 30
 _NAMES_LISTED_MAX = 3  # with more row names than this, show the first and count the others
@@ -173,14 +175,18 @@ def _render_totals(
 ) -> list[list[Span]]:
     """Render the totals and the changed settings. With `help_by_setting`, also describe each setting of the fix."""
     counters = {
-        name: change for name, change in comparison.totals.items() if name != "violations" or not comparison.rules
+        name: change
+        for name, change in comparison.counters.items()
+        if name != "violations" or not comparison.violations_by_rule
     }
-    counted = {comparison.rule_names.get(name, name): change for name, change in comparison.rules.items()} | counters
+    counted = {
+        comparison.rule_names.get(name, name): change for name, change in comparison.violations_by_rule.items()
+    } | counters
     totals = [[(f"{name} ", "dim"), *_render_change(_format_numbers(change))] for name, change in counted.items()]
     settings: dict[str, list[Span]] = {
         name: [(f"{name} ", "dim"), (f"{a} → {b}", "")] for name, (a, b) in comparison.settings.items()
     }
-    runs_differ = comparison.rows or any(change.broken != change.fixed for change in comparison.totals.values())
+    runs_differ = comparison.rows or any(change.broken != change.fixed for change in comparison.counters.values())
     minimal_fix = tuple(name for name in settings if runs_differ and name in comparison.sufficient_settings)
     return [
         *_render_labelled_list("totals", totals, width),
@@ -251,7 +257,9 @@ def _format_numbers(change: Change) -> Change:
 
 def _render_change(change: Change) -> list[Span]:
     """Render a value's change from the broken run to the fixed run: "2 ✖ → 1"."""
-    caused_by_fault = change.broken.rank == change.fixed.rank == -1  # bad in both runs, so caused by the fault
+    caused_by_fault = (
+        change.broken.rating == change.fixed.rating == Rating.BAD
+    )  # bad in both runs, so caused by the fault
     return [
         *_render_value(change.broken, caused_by_fault=caused_by_fault),
         (" → ", "faint"),
@@ -259,6 +267,6 @@ def _render_change(change: Change) -> list[Span]:
     ]
 
 
-def _render_value(value: Value, *, caused_by_fault: bool) -> list[Span]:
-    glyph, style = (" ▒", "warn") if caused_by_fault else _MARK_BY_RANK[value.rank]
+def _render_value(value: RatedValue, *, caused_by_fault: bool) -> list[Span]:
+    glyph, style = (" ▒", "warn") if caused_by_fault else _MARK_BY_RATING[value.rating]
     return [(f"{value.text or '·'}{glyph}", style or ("" if value.text else "faint"))]

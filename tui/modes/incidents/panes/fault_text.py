@@ -17,7 +17,8 @@ from typing import Literal, NamedTuple
 
 from scenarios.records.outcome import fault_name
 from scenarios.spec.faults import LINK_FAULTS, RESPONSE_FAULTS
-from scenarios.watch.run_view import ObservedFault, RunView, describe_window_position, window_position
+from scenarios.watch.run_view import ObservedFault, RunView
+from scenarios.watch.window import describe_window_position, window_position
 from tui.modes.incidents.panes.run_status import effective_target
 from tui.widgets.drawing.spans import join_names
 

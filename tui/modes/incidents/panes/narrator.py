@@ -22,7 +22,8 @@ from scenarios.records.outcome import Outcome, fault_name, variant_name
 from scenarios.spec.faults import RESPONSE_FAULTS
 from scenarios.spec.view import rule_display_name
 from scenarios.watch.messages import NO_FAULT
-from scenarios.watch.run_view import ObservedFault, RunView, describe_window_position, is_window_open
+from scenarios.watch.run_view import ObservedFault, RunView
+from scenarios.watch.window import describe_window_position, is_window_open
 from tui.modes.incidents.panes import manual_prompt
 from tui.modes.incidents.panes.fault_text import SIMULTANEOUS_NS, TERMINATING_FAULTS, describe_active_fault
 from tui.modes.incidents.panes.run_status import PHASE_LABELS, notable_settings

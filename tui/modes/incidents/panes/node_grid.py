@@ -13,7 +13,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from scenarios.watch.differences import format_cell
+from scenarios.watch.cells import format_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes.run_status import display_state, process_glyph
 from tui.modes.incidents.panes.values import value_mark

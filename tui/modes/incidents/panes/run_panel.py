@@ -16,7 +16,8 @@ In docstrings, a *row* is a table row and a *line* is a screen line. The type `R
 from __future__ import annotations
 
 from scenarios.spec.view import Column
-from scenarios.watch.differences import format_cell, rank_of_cell
+from scenarios.watch.cells import format_cell
+from scenarios.watch.ratings import rate_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes import curves, editor_texts, node_grid, ring, scrolling, strips, tiles
 from tui.modes.incidents.panes.run_status import describe_run_state, has_manual_actions, process_glyph
@@ -130,9 +131,9 @@ def _has_same_rows(other: RunView, run: RunView) -> bool:
     """Return whether the tables of two runs have the same rows, so that their panels can be lined up."""
     if other.description is None or run.description is None:
         return False
-    if not (run.description.rows or run.view.rows == "process"):  # row names may depend on the seed
+    if not (run.description.initial_row_ids or run.view.rows == "process"):  # row names may depend on the seed
         return other.description.seed == run.description.seed
-    return set(other.description.rows) == set(run.description.rows)
+    return set(other.description.initial_row_ids) == set(run.description.initial_row_ids)
 
 
 def _counters_fit_on_state_line(view: IncidentView, width: int) -> bool:
@@ -327,9 +328,7 @@ def _differs_between_sides(all_runs: list[RunView], row_name: str) -> bool:
     """Return whether both runs have verdicts, and a value in the row is rated differently (bad, neutral or good)."""
     if len(all_runs) < 2 or any(run.outcome is None for run in all_runs):
         return False
-    return any(
-        len({rank_of_cell(run, row_name, i) for run in all_runs}) > 1 for i in range(len(all_runs[0].view.column))
-    )
+    return any(len({rate_cell(run, row_name, i) for run in all_runs}) > 1 for i in range(len(all_runs[0].view.column)))
 
 
 def _has_style(run: RunView, row_name: str, style: str) -> bool:

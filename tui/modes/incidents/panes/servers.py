@@ -9,10 +9,10 @@ displayed table use the same labels.
 
 from __future__ import annotations
 
-from scenarios.watch.differences import format_cell
+from scenarios.watch.cells import format_cell
 from scenarios.watch.run_view import ObservedProcess, RunView
 from tui.modes.incidents.panes.run_status import display_state, process_glyph
-from tui.modes.incidents.panes.values import plain_value_mark
+from tui.modes.incidents.panes.values import cell_mark_ignoring_row
 from tui.modes.incidents.state import IncidentState
 from tui.state import Span, UiState
 from tui.widgets.drawing.spans import clip, duration, pad
@@ -106,5 +106,5 @@ def render_server_values(run: RunView, name: str, first_column: int = 1) -> list
 
 
 def _format_value(run: RunView, name: str, column_index: int) -> Span:
-    glyph, style = plain_value_mark(run, name, column_index)
+    glyph, style = cell_mark_ignoring_row(run, name, column_index)
     return f"{format_cell(run.rows[name][column_index].value)} {glyph}".rstrip(), style

@@ -16,7 +16,7 @@ from collections.abc import Sequence
 import msgspec
 
 from scenarios.spec.view import Column, Strip, evaluate_test
-from scenarios.watch.differences import format_cell
+from scenarios.watch.cells import format_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes import scrolling
 from tui.modes.incidents.panes.values import value_mark

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from scenarios.watch.differences import format_cell
+from scenarios.watch.cells import format_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes.run_status import process_glyph
 from tui.modes.incidents.panes.values import value_mark

@@ -19,15 +19,9 @@ from operator import attrgetter
 
 from msgspec.structs import replace
 
-from scenarios.watch.differences import rank_of_cell
-from scenarios.watch.run_view import (
-    TIMELINE_SLOT_NS,
-    ObservedFault,
-    ObservedProcess,
-    RunView,
-    describe_window_position,
-    windows_of,
-)
+from scenarios.watch.ratings import Rating, rate_cell
+from scenarios.watch.run_view import TIMELINE_SLOT_NS, ObservedFault, ObservedProcess, RunView
+from scenarios.watch.window import describe_window_position, open_periods
 from tui.modes.incidents.panes.fault_text import format_as_command
 from tui.modes.incidents.panes.run_status import SIDE_LABELS, elapsed_us, process_glyph, process_state_letter
 from tui.modes.incidents.process_order import ordered_processes
@@ -108,7 +102,10 @@ def _lane_priorities(runs: list[RunView]) -> dict[str, int]:
     """
     priorities = {process.name: 1 for run in runs for process in run.processes.values() if has_events(run, process)}
     bad = (
-        name for run in runs for name, cells in run.rows.items() if any(rank_of_cell(run, name, i) < 0 for i in cells)
+        name
+        for run in runs
+        for name, cells in run.rows.items()
+        if any(rate_cell(run, name, i) is Rating.BAD for i in cells)
     )
     return priorities | dict.fromkeys(bad, 0)
 
@@ -320,7 +317,7 @@ def _render_window_lane(run: RunView, axis: TimeAxis) -> list[list[Span]]:
     if window is None:
         return []
     spans = _render_label("vulnerable window", "accent")
-    windows = windows_of(run)
+    windows = open_periods(run)
     if not windows:
         return [[*spans, ("never opened" if run.is_over else "not open yet", "faint")]]
     cells = [" "] * axis.cell_count

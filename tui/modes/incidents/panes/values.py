@@ -1,67 +1,68 @@
 """Chooses the *mark*, a (glyph, style) pair, that shows whether a value of an incident run is good or bad.
 
-For example, a run's table has one row per order and a "charges" column. If the incident spec gives that column the
-condition `bad = "> 1"`, an order that was charged twice gets a red ✖. A value that meets a `good` condition gets a
-green ✓, and other values get no mark.
-
-Some bad values are an expected result of the injected fault, and do not show the incident's bug. They get the warning
-mark ▒ instead of ✖.
+| Value                                                  | Mark    |
+|--------------------------------------------------------|---------|
+| Good                                                   | green ✓ |
+| Neutral                                                | none    |
+| Bad because of the incident's bug                      | red ✖   |
+| Bad as an expected result of the injected fault        | ▒       |
+| The same, but a good cell in its row shows a recovery  | green ✓ |
 """
 
 from __future__ import annotations
 
 from scenarios.spec.view import Column, parse_show
-from scenarios.watch.differences import format_cell, rank_of, rank_of_cell
-from scenarios.watch.run_view import RunView
+from scenarios.watch.cells import format_cell
+from scenarios.watch.ratings import Rating, rate_cell, rate_value
+from scenarios.watch.run_view import COUNTER_ROW, CellRef, RunView
 from tui.state import Span
 from tui.widgets.drawing.spans import draw_bar
 
 GAUGE_WIDTH = 10
 CAUSED_BY_FAULT_MARK = ("▒", "warn")
-_MARK_BY_RANK = {-1: ("✖", "bad"), 0: ("", ""), 1: ("✓", "good")}  # by rank: bad, neutral, good
+_MARK_BY_RATING = {Rating.BAD: ("✖", "bad"), Rating.NEUTRAL: ("", ""), Rating.GOOD: ("✓", "good")}
 
 
-def plain_value_mark(run: RunView, row_name: str, column_index: int) -> Span:
-    """Return the mark of a table value, judged without the other values in its row: ✓, ✖, ▒ or none."""
-    rank = rank_of_cell(run, row_name, column_index)
-    return (
-        CAUSED_BY_FAULT_MARK if rank < 0 and _is_caused_by_fault(run, row_name, column_index) else _MARK_BY_RANK[rank]
-    )
+def value_mark(run: RunView, row_name: str, column_index: int) -> Span:
+    """Return the mark of a table cell."""
+    if is_fault_handled(run, row_name, column_index):
+        return _MARK_BY_RATING[Rating.GOOD]
+    return cell_mark_ignoring_row(run, row_name, column_index)
+
+
+def cell_mark_ignoring_row(run: RunView, row_name: str, column_index: int) -> Span:
+    """Return the mark of a table cell, but keep ▒ even if the row shows a recovery."""
+    return _choose_mark(run, CellRef(row_name, column_index), rate_cell(run, row_name, column_index))
 
 
 def counter_mark(run: RunView, counter_index: int) -> Span:
     """Return the mark of a counter, which is a single value for the whole run."""
     counter = run.view.counter[counter_index]
-    rank = rank_of(counter, run.counters[counter_index].compared)
-    # A count or sum that is below its required minimum is neutral until the run is over, because it may still grow.
-    if rank < 0 and not run.is_over and _may_still_reach_minimum(counter):
-        return _MARK_BY_RANK[0]
-    return CAUSED_BY_FAULT_MARK if rank < 0 and _is_caused_by_fault(run, "", counter_index) else _MARK_BY_RANK[rank]
+    rating = rate_value(counter, run.counters[counter_index].compared)
+    if rating is Rating.BAD and not run.is_over and _has_required_minimum(counter):
+        rating = Rating.NEUTRAL  # the counter may still reach its minimum
+    return _choose_mark(run, CellRef(COUNTER_ROW, counter_index), rating)
 
 
-def _may_still_reach_minimum(counter: Column) -> bool:
-    """Return whether a counter is a count or sum with a required minimum, such as `bad = "< 10"`."""
+def _has_required_minimum(counter: Column) -> bool:
+    """Return whether a counter is a count or sum with a condition such as `bad = "< 10"`."""
     return parse_show(counter)[0] in ("count", "sum") and not counter.stage and counter.bad.startswith("<")
 
 
-def value_mark(run: RunView, row_name: str, column_index: int) -> Span:
-    """Return the mark of a table value, judged together with its row: ▒ becomes ✓ if the row also has a good value."""
-    rank = rank_of_cell(run, row_name, column_index)
-    if rank < 0 and _is_caused_by_fault(run, row_name, column_index):
-        return ("✓", "good") if is_fault_handled(run, row_name, column_index) else CAUSED_BY_FAULT_MARK
-    return _MARK_BY_RANK[rank]
+def _choose_mark(run: RunView, cell: CellRef, rating: Rating) -> Span:
+    return CAUSED_BY_FAULT_MARK if rating is Rating.BAD and _is_caused_by_fault(run, cell) else _MARK_BY_RATING[rating]
 
 
 def is_fault_handled(run: RunView, row_name: str, column_index: int) -> bool:
-    """Return whether the fault made a value bad, but a good value in the same row shows that the system coped."""
-    bad = rank_of_cell(run, row_name, column_index) < 0 and _is_caused_by_fault(run, row_name, column_index)
-    return bad and any(rank_of_cell(run, row_name, other) > 0 for other in run.rows[row_name])
+    """Return whether the fault made a cell bad, but a good cell in the same row shows that the system recovered."""
+    return cell_mark_ignoring_row(run, row_name, column_index) == CAUSED_BY_FAULT_MARK and any(
+        rate_cell(run, row_name, other) is Rating.GOOD for other in run.rows[row_name]
+    )
 
 
-def _is_caused_by_fault(run: RunView, row_name: str, column_index: int) -> bool:
-    """Return whether to blame a bad value on the fault rather than on the bug. For a counter, `row_name` is ""."""
-    # The bug is not the cause if the value is bad in both the broken and the fixed run, or if the run passed.
-    return (row_name, column_index) in run.bad_in_both or (run.outcome is not None and run.outcome.verdict == "PASS")
+def _is_caused_by_fault(run: RunView, bad_cell: CellRef) -> bool:
+    """Return whether the bug cannot explain a bad cell: the cell is bad with and without the fix, or the run passed."""
+    return bad_cell in run.bad_in_both or (run.outcome is not None and run.outcome.verdict == "PASS")
 
 
 def format_with_gauge(column: Column, value: object) -> str:

@@ -37,7 +37,7 @@ def run(levels: dict[int, int], ends_s: int, *, reverse: bool = False, view: Vie
     ]
     running = RecordLines("phases.jsonl", 1, ({"mono_ns": SECOND, "phase": "running"},))
     news = [
-        replace(opened, view=view, rows=("mallory",)),
+        replace(opened, view=view, initial_row_ids=("mallory",)),
         running,
         *(reversed(told) if reverse else told),
         Clock(ends_s * SECOND, 0),
@@ -114,9 +114,9 @@ def test_chart_adapts_to_the_available_space(width: int, height: int) -> None:
 
 
 def test_count_curve_is_cumulative(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("scenarios.watch.run_view.CURVE_MAX", 3)
+    monkeypatch.setattr("scenarios.watch.curves.SAMPLES_MAX", 3)
     counted = Curve(title="arrived:", of="ledger/payd:served", show="count", full=10)
-    opened = replace(RISES.description, view=View(curve=(counted,)), rows=())  # type: ignore[arg-type]
+    opened = replace(RISES.description, view=View(curve=(counted,)), initial_row_ids=())  # type: ignore[arg-type]
     lines = [{"mono_ns": (1 + number) * SECOND, "kind": "served"} for number in range(10)]
     running = RecordLines("phases.jsonl", 1, ({"mono_ns": SECOND, "phase": "running"},))
     news = [

@@ -3,7 +3,10 @@
 import pytest
 from msgspec.structs import replace
 
-from scenarios.watch.differences import Change, Differences, Row, Value
+from scenarios.watch.differences import Differences
+from scenarios.watch.ratings import Rating
+from scenarios.watch.run_pair import Change, RatedValue
+from scenarios.watch.table_summary import SummaryRow
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.row_text import joined_text, lines
 from tui.modes.incidents.panes.differences import preferred_height, render_plain_text, rows
@@ -20,7 +23,7 @@ def test_settings_are_credited_only_if_results_differ(broken: str, said: str) ->
         (),
         (),
         10,
-        {"violations": Change(Value(broken), Value("0"))},
+        {"violations": Change(RatedValue(broken), RatedValue("0"))},
         SETTINGS,
         sufficient_settings=("fencing",),
     )
@@ -34,34 +37,47 @@ def test_settings_are_credited_only_if_results_differ(broken: str, said: str) ->
 def test_only_the_minimal_fix_is_credited(cure: tuple[str, ...], said: list[str]) -> None:
     settings = {"fencing": ("off", "on"), "lock": ("redis", "raft")}
     found = Differences(
-        "orders", (), (), 10, {"violations": Change(Value("10"), Value("0"))}, settings, sufficient_settings=cure
+        "orders",
+        (),
+        (),
+        10,
+        {"violations": Change(RatedValue("10"), RatedValue("0"))},
+        settings,
+        sufficient_settings=cure,
     )
     told = [line.strip() for line in render_plain_text(found, 80)[1:]]
     assert all(line.startswith(start) for line, start in zip(told, said, strict=True)), told
 
 
 def test_rule_uses_its_display_name() -> None:
-    rules = {"apart": Change(Value("9", -1), Value("0"))}
+    rules = {"apart": Change(RatedValue("9", Rating.BAD), RatedValue("0"))}
     found = Differences(
-        "keys", (), (), 10, {"violations": rules["apart"]}, {}, rules=rules, rule_names={"apart": "keys that differ"}
+        "keys",
+        (),
+        (),
+        10,
+        {"violations": rules["apart"]},
+        {},
+        violations_by_rule=rules,
+        rule_names={"apart": "keys that differ"},
     )
     assert render_plain_text(found, 80) == ["  totals      keys that differ 9 ✖ → 0"]
 
 
 def test_large_numbers_use_the_common_format() -> None:
-    found = Differences("slots", (), (), 10, {"mails": Change(Value("4035", -1), Value("2020"))}, {})
+    found = Differences("slots", (), (), 10, {"mails": Change(RatedValue("4035", Rating.BAD), RatedValue("2020"))}, {})
     assert render_plain_text(found, 80) == ["  totals      mails 4 035 ✖ → 2 020"]
 
 
 def _compared() -> IncidentView:
     """Build a comparison with four distinct rows, two settings and a two-line lesson."""
-    changes = [Change(Value(str(n), -1), Value("1")) for n in range(2, 6)]
+    changes = [Change(RatedValue(str(n), Rating.BAD), RatedValue("1")) for n in range(2, 6)]
     found = Differences(
         "slots",
         ("sent",),
-        tuple(Row((f"slot{n}",), (change,)) for n, change in enumerate(changes)),
+        tuple(SummaryRow((f"slot{n}",), (change,)) for n, change in enumerate(changes)),
         10,
-        {"violations": Change(Value("10"), Value("0"))},
+        {"violations": Change(RatedValue("10"), RatedValue("0"))},
         {"lock": ("redis", "raft"), "fencing": ("off", "on")},
         sufficient_settings=("lock",),
     )
@@ -122,6 +138,6 @@ def test_prose_wraps_at_a_readable_width_on_wide_terminals() -> None:
     ],
 )
 def test_small_group_of_equal_rows_lists_all_names(names: tuple[str, ...], told: str) -> None:
-    change = Change(Value("-15", -1), Value("0", 0))
-    found = Differences("shop", ("stock",), (Row(names, (change,)),), len(names), {}, {})
+    change = Change(RatedValue("-15", Rating.BAD), RatedValue("0", Rating.NEUTRAL))
+    found = Differences("shop", ("stock",), (SummaryRow(names, (change,)),), len(names), {}, {})
     assert render_plain_text(found, 80)[1].strip().startswith(f"{told}  -15 ✖ → 0")

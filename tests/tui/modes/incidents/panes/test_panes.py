@@ -43,7 +43,7 @@ def crowded() -> IncidentView:
     """Two hundred orders, three of them charged twice."""
     lines = [{"mono_ns": i, "kind": "charged", "order": f"o-{i:03}", "caller": "w1"} for i in range(200)]
     lines += [{"mono_ns": 500 + i, "kind": "charged", "order": f"o-{i:03}", "caller": "w2"} for i in (7, 77, 177)]
-    opened = replace(OVER.runs["broken"].description, rows=())  # type: ignore[arg-type]
+    opened = replace(OVER.runs["broken"].description, initial_row_ids=())  # type: ignore[arg-type]
     run = apply_updates(RunView(), (opened, RecordLines("ledger/payd.jsonl", 1, tuple(lines))))
     return replace(OVER, runs={"broken": run}, running_sides=("broken",))
 
@@ -477,7 +477,7 @@ def test_earlier_run_with_other_rows_takes_no_space() -> None:
     assert broken.description is not None
     assert canonical.description is not None
     others = {f"other-{name}": row for name, row in canonical.rows.items()}
-    earlier = replace(canonical, rows=others, description=replace(canonical.description, rows=tuple(others)))
+    earlier = replace(canonical, rows=others, description=replace(canonical.description, initial_row_ids=tuple(others)))
     view = replace(both, runs={"broken": broken, "canonical": earlier})
     for side, other in (("broken", "other-"), ("canonical", " order-")):
         text = "\n".join(

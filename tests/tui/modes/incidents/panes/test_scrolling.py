@@ -7,7 +7,9 @@ import re
 import pytest
 from msgspec.structs import replace
 
-from scenarios.watch.differences import Change, Differences, Row, Value
+from scenarios.watch.differences import Differences
+from scenarios.watch.run_pair import Change, RatedValue
+from scenarios.watch.table_summary import SummaryRow
 from tests.tui.modes.incidents.panes.test_strips import sketch
 from tests.tui.modes.incidents.panes.test_table import OVER, pair
 from tests.tui.modes.incidents.test_controller import Bench
@@ -20,7 +22,7 @@ ROWS = 40
 
 def zoomed(kind: str) -> Bench:
     if kind == "differences":
-        changed = tuple(Row((f"u{i}",), (Change(Value("2"), Value("1")),)) for i in range(ROWS))
+        changed = tuple(SummaryRow((f"u{i}",), (Change(RatedValue("2"), RatedValue("1")),)) for i in range(ROWS))
         view = replace(OVER, differences=Differences("units", ("paid",), changed, ROWS, {}, {}))
         return Bench(view, pane=COMPARISON_PANE).press("z")
     if kind == "strips":

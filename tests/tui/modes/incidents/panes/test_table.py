@@ -70,7 +70,7 @@ def test_rows_of_an_earlier_seed_do_not_displace_current_rows() -> None:
     view = pair(3, {side: {0, 1, 2} for side in SIDES})
     run, earlier = (view.runs[side] for side in SIDES)
     assert run.description is not None
-    opened = replace(run.description, rows=())  # they are named by what happens
+    opened = replace(run.description, initial_row_ids=())  # they are named by what happens
     named = {f"of-1-{name}": cells for name, cells in earlier.rows.items()}
     other = replace(earlier, rows=named, description=replace(opened, seed=opened.seed + 1))
     shown = table(replace(view, runs={"broken": replace(run, description=opened), "canonical": other}), "broken", 80, 9)

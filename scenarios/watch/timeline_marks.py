@@ -1,0 +1,46 @@
+"""Decides which records of an incident run get a mark on the dashboard's timeline.
+
+The timeline marks events, such as a charge or a change of leader. It omits the records that a process writes
+periodically: gauge readings, and repeats of the previous value.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+
+from scenarios.spec.view import Column, ColumnStage, field, format_value, parse_show, stage_text
+from scenarios.watch.messages import Record
+from scenarios.watch.run_view import TIMELINE_SLOT_NS, TIMELINE_SLOTS_MAX, RecordKey, RunView, ValueSource
+
+
+class TimelineMarks:
+    """A mutable copy of a snapshot's timeline, to which the marks of one batch of records are added."""
+
+    def __init__(self, run: RunView) -> None:
+        self.slots = dict(run.timeline_slots)
+        self.previous_values = dict(run.previous_values)
+
+    def observe(self, source: ValueSource, definition: Column | ColumnStage, row_name: str, record: Record) -> bool:
+        """Remember the value that `record` wrote to a cell, and return whether the write is an event to mark."""
+        value: object
+        if isinstance(definition, ColumnStage):
+            value = stage_text(definition, record)
+        else:
+            function, field_name = parse_show(definition)
+            if function != "newest":
+                return True  # an aggregate, such as a count or sum, marks every record
+            value = field(record, field_name)
+        if isinstance(value, int | float | dict):
+            return False  # a number or an object is a gauge
+        current = row_name, format_value(value)
+        changed = self.previous_values.get(source) != current
+        self.previous_values[source] = current
+        return changed
+
+    def add(self, key: RecordKey, at_ns: int) -> None:
+        """Add a mark, unless the time slot that contains `at_ns` already has one for `key`."""
+        slots = self.slots.get(key, ())
+        slot = at_ns // TIMELINE_SLOT_NS
+        index = bisect_left(slots, slot)
+        if index == len(slots) or slots[index] != slot:
+            self.slots[key] = (*slots[:index], slot, *slots[index:])[-TIMELINE_SLOTS_MAX:]
